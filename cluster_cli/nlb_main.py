@@ -15,7 +15,7 @@ from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from cluster_cli import render, streams
-from cluster_cli.main import BAD_SYNTAX, exit_code
+from cluster_cli.execution import BAD_SYNTAX, exit_code
 from cluster_cli.nlb_syntax import parse, usage
 from cluster_cli.session import Failed, Session, report_of_error
 from cluster_cli.syntax import SyntaxProblem

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import subprocess
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
@@ -37,6 +36,8 @@ def service_program(words: Sequence[str], *, quiet: bool = False) -> list[str]:
     It shares this terminal, unless it is ``quiet``. CLUSSVC_CONFIG names its node file, if that is not in its place.
     """
     config = os.environ.get("CLUSSVC_CONFIG")
+    import subprocess
+
     finished = subprocess.run(
         [sys.executable, "-m", "clussvc.service.main", *words, *(("--config", config) if config else ())],
         check=False,

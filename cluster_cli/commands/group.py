@@ -7,7 +7,7 @@ from dataclasses import asdict
 from typing import Any
 
 from cluster_cli import render
-from cluster_cli.commands import common, upkeep
+from cluster_cli.commands import common
 from cluster_cli.render import Screen
 from cluster_cli.session import Failed, Session
 from cluster_cli.syntax import Invocation, split_list
@@ -54,6 +54,8 @@ def run(invocation: Invocation, session: Session) -> Screen:
             session.change("Group", "set_owners", name, list(split_list(action.argument or "")))
             return _owners(session, name)
         case "hold":
+            from cluster_cli.commands import upkeep
+
             return upkeep.hold(invocation, session)
         case "clearfailures":
             session.change("Group", "clear_failures", name)

@@ -12,7 +12,7 @@ from typing import Any, Final
 from clussvc.admin.roles import Caller
 from cluster_cli import documents, drawings, render
 from cluster_cli.commands import examining
-from cluster_cli.main import screen_of
+from cluster_cli.execution import screen_of
 from cluster_cli.session import Failed, Session
 from cluster_cli.syntax import parse
 

@@ -30,7 +30,7 @@ HEAVY = (
 def run(*words: str, **environment: str) -> subprocess.CompletedProcess[str]:
     """``cluster`` with these words."""
     return subprocess.run(
-        [sys.executable, "-m", "cluster_cli.main", *words],
+        [sys.executable, "-m", "cluster_cli", *words],
         env={**os.environ, **environment},
         capture_output=True,
         text=True,
@@ -171,10 +171,11 @@ def test_nothing_heavy_is_loaded(tmp_path: Path) -> None:
     """A status command stays quick because it loads little."""
     socket = str(tmp_path / "admin.sock")
     program = (
-        "import sys\n"
-        "from cluster_cli.main import execute\n"
-        f"assert 0 == execute(('group',), json=False, socket_path={socket!r})\n"
-        f"print([name for name in {HEAVY!r} if name in sys.modules])\n"
+        "import atexit, os, sys\n"
+        "from cluster_cli.__main__ import start\n"
+        f"atexit.register(lambda: print([name for name in {(*HEAVY, 'click')!r} if name in sys.modules]))\n"
+        f"sys.argv[1:], os.environ['CLUSSVC_SOCKET'] = ['group'], {socket!r}\n"
+        "start()\n"
     )
     with AdminServer(FakeAccess(), socket):
         result = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, timeout=60, check=True)
