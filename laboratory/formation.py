@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.model.states import NodePhase
-from cluster_cli.main import execute
+from cluster_cli.execution import execute
 from laboratory.lab import REPOSITORY, VIP, Lab, Node, eventually
 
 NAME: Final = "DEMO"
@@ -148,8 +148,9 @@ class Cluster:
             if node.service() is None:
                 node.start_service()
         self.wait_all_up()
-        if self.owner(on=first) is not first:
-            self.command("group", GROUP, f"/moveto:{first.name}", "/wait:60")
+        # The cluster may be bringing it home by itself, and refuses a second move meanwhile.
+        home = ("group", GROUP, f"/moveto:{first.name}", "/wait:60")
+        self._wait(lambda: typed(first.socket, home).stderr, "", "the move home ends with", STEP_LIMIT_S)
         self.command("group", GROUP, "/clearfailures")
         for node in self.lab.nodes:
             self.wait_group(first.name, on=node)

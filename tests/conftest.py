@@ -3,9 +3,14 @@
 from __future__ import annotations
 
 import gc
+import os
+from collections.abc import Iterator
 
 import pytest
 from hypothesis import HealthCheck, settings
+
+from clussvc.linux.cgroups import ControlGroup, own_group
+from clussvc.model.errors import ClusterError
 
 # How long an example takes says something of the machine and nothing of the product.
 # Fifty examples a law, in every run anew, show what is wrong as well as hundreds.
@@ -22,6 +27,23 @@ def pytest_collection_finish() -> None:
     """Thousands of collected tests are no garbage; searching them again and again would slow every simulation down."""
     gc.freeze()
     gc.set_threshold(20_000, 10, 10)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _own_control_group() -> Iterator[None]:
+    """Monitors that are killed for good leave their control groups behind; these go with that of the run."""
+    try:
+        home = own_group()
+    except ClusterError:
+        yield
+        return
+    run = ControlGroup(home.path / f"tests-{os.urandom(4).hex()}")
+    run.make()
+    run.add(os.getpid())
+    yield
+    if home.add(os.getpid()):
+        run.kill()
+    run.remove(limit_ms=5_000)
 
 
 @pytest.fixture

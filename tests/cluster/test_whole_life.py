@@ -34,8 +34,8 @@ def test_from_the_plan_to_the_recovery(folder):
         assert code in (None, done.returncode), done.stdout + done.stderr
         return done.stdout + done.stderr
 
-    with Lab(folder=folder, nodes=2) as lab:
-        one, two = lab.nodes
+    with Lab(folder=folder, nodes=3) as lab:
+        one, two, other = lab.nodes
         install(lab)
         create, hook = (
             "cluster SHOP /create /nodes:NODE1,NODE2 /profile:loopback /user:a@b /unattend",
@@ -57,11 +57,19 @@ def test_from_the_plan_to_the_recovery(folder):
         sh(f"echo opens >/etc/app.key; cluster /apply:{folder}/g.yaml /yes; cluster group G /on:NODE1 /wait:60", one)
         eventually(lambda: "NODE1" in sh("cluster res APP /cryptochk", one), "the key is saved")
         (trusted,) = folder.glob("clussvc/**/ca.pem")
-        first = trusted.read_text()
-        assert "New keys are on NODE1, NODE2" in sh(f"cluster SHOP /backup:{folder}/old.zip; cluster SHOP /rotatekeys")
+        sh(f"cluster SHOP /backup:{folder}/old.zip; cluster MAIL /create /nodes:NODE3 /profile:loopback")
+        authority = "cat /var/lib/clussvc/keys/ca.pem"
+        first, of_other = trusted.read_text(), sh(authority, other)
+        assert sh("cluster /cluster:SHOP,MAIL /rotatekeys /whatif").count("Nothing was changed") == 2
+        assert (sh(authority, two), sh(authority, other)) == (first, of_other)
+        assert sh("cluster /cluster:SHOP,MAIL /rotatekeys").count("New keys are on") == 2
+        assert sh(authority, other) != of_other
+        assert sh("cluster /cluster:SHOP,MAIL node").count(" Up") == 3
+        other.crash()
+        other.boot()
         before = sh(f"cluster SHOP /backup:{folder}/b.zip >/dev/null; cluster SHOP /export")
         assert (folder / "b.zip").stat().st_mode & 0o077 == 0
-        assert first != trusted.read_text() == sh("cat /var/lib/clussvc/keys/ca.pem", two)
+        assert first != trusted.read_text() == sh(authority, two)
 
         recover = f"cluster /recover:{folder}/b.zip"
         one.crash()
