@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import asdict
 from pathlib import Path
 
+from clussvc.model.text import read_text
 from cluster_cli import pacemaker
 from cluster_cli.render import Screen
 from cluster_cli.session import Failed, Session
@@ -24,14 +24,16 @@ def run(invocation: Invocation, session: Session) -> Screen:
         raise Failed(2, f"{invocation.name} cannot be read: {error.strerror}.", "file-unreadable") from error
     if len(text) > FILE_BYTES_MAX:
         raise Failed(87, f"{invocation.name} is longer than {FILE_BYTES_MAX >> 20} MiB.", "bad-argument")
-    found = pacemaker.translate(text.decode("utf-8", "replace"))
-    lines = list(pacemaker.told(found))
+    try:
+        found = pacemaker.translate(read_text(text))
+    except ValueError as error:
+        raise Failed(87, f"{invocation.name} cannot be used: {error}.", "bad-argument") from error
+    lines = [*found.lines()]
     if not found.homes:
         lines.append("Nothing of it can be made here.")
     elif invocation.has("yes"):
-        session.change_many(found.changes())
+        session.change_many([*found.changes()])
         lines += ["", "It was made, and is offline. Bring a group online with: cluster group NAME /online"]
     else:
         lines += ["", "Nothing was changed. Make it, offline, by the same command with /yes."]
-    groups = [{"name": home.name, "resources": [asdict(part) for part in home.parts]} for home in found.homes]
-    return Screen(text="\n".join(lines), data={"groups": groups, "not_translated": found.left_out})
+    return Screen(text="\n".join(lines), data=found.data())

@@ -6,7 +6,7 @@
       </primitive>
       <primitive id="web_server" class="systemd" type="nginx"/>
     </group>
-    <clone id="many"><primitive id="one" class="ocf" provider="heartbeat" type="Dummy"/></clone>
+    <primitive id="power" class="stonith" type="fence_apc"/>
   </resources>
   <constraints><rsc_location id="l" rsc="web" node="NODE2" score="50"/></constraints>
 </configuration></cib>

@@ -4,57 +4,189 @@ from __future__ import annotations
 
 import pytest
 
+from clussvc.admin.server import AdminServer
 from cluster_cli.pacemaker import translate
 from cluster_cli.session import Failed
-
-WEB = """<?xml version="1.0"?>
-<cib><configuration><resources>
-  <group id="web">
-    <primitive id="web_ip" class="ocf" provider="heartbeat" type="IPaddr2">
-      <instance_attributes id="a"><nvpair id="b" name="ip" value="192.0.2.10"/></instance_attributes>
-      <operations><op id="c" name="monitor" interval="10s"/><op id="d" name="start" timeout="90s"/></operations>
-      <meta_attributes id="e"><nvpair id="f" name="migration-threshold" value="3"/></meta_attributes>
-    </primitive>
-    <primitive id="web_server" class="systemd" type="nginx"/>
-  </group>
-  <primitive id="disk" class="ocf" provider="heartbeat" type="Filesystem">
-    <operations><op id="g" name="monitor" interval="1m" OCF_CHECK_LEVEL="10"/></operations>
-  </primitive>
-  <primitive id="fence" class="stonith" type="fence_ipmilan"/>
-  <clone id="many"><primitive id="one" class="ocf" provider="heartbeat" type="Dummy"/></clone>
-</resources><constraints>
-  <rsc_order id="o1" first="disk" then="web"/>
-  <rsc_location id="l1" rsc="web" node="alpha" score="50"/>
-  <rsc_location id="l2" rsc="disk" node="beta" score="INFINITY"/>
-  <rsc_location id="l3" rsc="web" node="gamma" score="-INFINITY"/>
-  <rsc_colocation id="c1" rsc="web" with-rsc="disk" score="INFINITY"/>
-  <rsc_order id="o2" first="disk" then="many"/>
-</constraints></configuration></cib>"""
+from laboratory.formation import typed
+from tests.cli.fake_access import FakeAccess
 
 
-def test_what_belongs_together_becomes_one_group() -> None:
-    found = translate(WEB)
-
-    (home,) = found.homes
-    assert "web" == home.name
-    assert {"disk": [], "web_ip": ["disk"], "web_server": ["web_ip"]} == {one.name: one.needs for one in home.parts}
-    parts = {part.name: part for part in home.parts}
-    assert {"Agent": "ocf:heartbeat:IPaddr2", "ip": "192.0.2.10"} == parts["web_ip"].private
-    expected = {"LooksAlivePollInterval": "10000", "PendingTimeout": "100000", "RestartThreshold": "3"}
-    assert expected == parts["web_ip"].common
-    assert ("Generic Service", {"ServiceName": "nginx"}) == (parts["web_server"].type, parts["web_server"].private)
-    assert "10" == parts["disk"].private["CheckLevel"]
-    assert ("Group", "set_owners", "web", ["beta", "alpha"]) == found.changes()[-1]
+def values(tag="meta_attributes", **said):
+    pairs = "".join(f'<nvpair name="{name.replace("_", "-")}" value="{text}"/>' for name, text in said.items())
+    return f"<{tag}>{pairs}</{tag}>"
 
 
-def test_what_has_no_counterpart_is_named() -> None:
-    told = "\n".join(translate(WEB).left_out)
+def agent(name, inside="", kind="Dummy"):
+    return f'<primitive id="{name}" class="ocf" provider="heartbeat" type="{kind}">{inside}</primitive>'
 
-    for words in ("cluster fence NAME /create", "clone many", "rsc_location l3", "rsc_order o2"):
-        assert words in told
+
+def members(*names, **said):
+    how = " ".join(f'{name}="{text}"' for name, text in said.items())
+    return f"<resource_set {how}>" + "".join(f'<resource_ref id="{name}"/>' for name in names) + "</resource_set>"
+
+
+def cib(resources, constraints="", more=""):
+    nodes = "".join(f'<node id="{number}" uname="NODE{number}"/>' for number in (1, 2, 3))
+    inside = f"<nodes>{nodes}</nodes><resources>{resources}</resources><constraints>{constraints}</constraints>"
+    return f"<cib><configuration>{inside}{more}</configuration></cib>"
+
+
+def needs(plan):
+    return {part.name: [each.name for each in part.needs] for home in plan.homes for part in home.parts}
+
+
+ABC = agent("a") + agent("b") + agent("c")
+TOGETHER = f'<rsc_colocation id="all" score="INFINITY">{members("a", "b", "c")}</rsc_colocation>'
+WEB = f'<group id="web">{agent("ip")}<primitive id="server" class="systemd" type="nginx"/></group>'
+MIRRORED = cib(
+    f'{WEB}<clone id="mirror">{agent("disk", kind="Stateful")}{values(promotable="true", clone_max=2)}</clone>',
+    """<rsc_order id="o" first="mirror" first-action="promote" then="web" then-action="start"/>
+    <rsc_colocation id="c" rsc="web" with-rsc="mirror" with-rsc-role="Master" score="INFINITY"/>
+    <rsc_location id="l1" rsc="mirror" node="NODE3" score="-INFINITY"/>
+    <rsc_location id="l2" rsc="mirror" role="Promoted" node="NODE2" score="50"/>
+    <rsc_location id="l3" rsc="ip" node="NODE1" score="20"/>""",
+)
+
+
+def test_a_service_on_a_promoted_clone():
+    assert [*translate(MIRRORED).lines()] == [
+        "Group mirror, never on NODE3, GroupType=parallel MaxInstances=2",
+        "  disk: OCF Agent Agent=ocf:heartbeat:Stateful",
+        "Group web, preferably on NODE2 NODE1, AutoFailbackType=1",
+        "  disk-leader: Leadership Of=disk",
+        "  ip: OCF Agent Agent=ocf:heartbeat:Dummy (after disk-leader)",
+        "  server: Generic Service ServiceName=nginx (after ip)",
+    ]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_the_cluster_takes_it(tmp_path, encoding):
+    access, file = FakeAccess(), tmp_path / "cib.xml"
+    access.value_problems = lambda *_: ()
+    file.write_text(MIRRORED, encoding=encoding)
+
+    with AdminServer(access, str(tmp_path / "socket")):
+        done = typed(tmp_path / "socket", ("import", str(file), "/yes"))
+
+    assert not done.returncode, done.stderr
+    config = access.config()
+    assert config.resource_named("ip").depends_on == (config.resource_named("disk-leader").id,)
+    assert config.group_named("web").preferred_owners == (2, 1)
+    assert {*config.resource_named("disk").possible_owners} == {1, 2}
+
+
+def test_operations_and_failures():
+    operations = """<operations><op name="monitor" interval="10s"/><op name="start" timeout="90s"/>
+    <op name="monitor" interval="1s" enabled="false"/><op name="monitor" interval="1m">
+    <instance_attributes><nvpair name="OCF_CHECK_LEVEL" value="10"/></instance_attributes></op></operations>"""
+    defaults = f"<rsc_defaults>{values(migration_threshold=3, failure_timeout='2min')}</rsc_defaults>"
+    defaults += f"<op_defaults>{values(timeout='9s')}</op_defaults>"
+
+    plan = translate(cib(agent("a", operations) + agent("b", values(migration_threshold=0)), more=defaults))
+
+    (a,), (b,) = plan.spans.values()
+    assert a.private["CheckLevel"] == "10"
+    assert a.common == {
+        "LooksAlivePollInterval": "10000",
+        "IsAlivePollInterval": "60000",
+        "PendingTimeout": "100000",
+        "RestartThreshold": "2",
+        "RestartPeriod": "120000",
+    }
+    assert b.common == {"PendingTimeout": "10000", "RestartPeriod": "120000"}
+
+
+def test_templates_and_references():
+    shared = values("instance_attributes", x=1, y=1).replace(">", ' id="shared">', 1)
+    resources = f"""<template id="t" class="ocf" provider="own" type="app">{shared}</template>
+    <primitive id="a" template="t">{values("instance_attributes", y=2)}</primitive>"""
+
+    plan = translate(cib(resources + agent("b", '<instance_attributes id-ref="shared"/>')))
+
+    assert plan.spans["a"][0].private == {"Agent": "ocf:own:app", "x": "1", "y": "2"}
+    assert plan.spans["b"][0].private["x"] == "1"
+    assert plan.left_out == []
+
+
+@pytest.mark.parametrize(
+    ("order", "expected"),
+    [
+        (f"<rsc_order>{members('a', 'b', 'c')}</rsc_order>", {"b": ["a"], "c": ["b"]}),
+        (f"<rsc_order>{members('a', 'b', sequential='false')}{members('c')}</rsc_order>", {"c": ["a", "b"]}),
+        (f"<rsc_order>{members('a')}{members('b', 'c', sequential='no')}</rsc_order>", {"b": ["a"], "c": ["a"]}),
+        ('<rsc_order first="a" first-action="stop" then="b"/>', {"a": ["b"]}),
+        ('<rsc_order first="a" then="b"/><rsc_order first="b" then="a"/>', {"b": ["a"]}),
+        ('<rsc_order first="a" then="b" kind="Optional"/>', {}),
+    ],
+)
+def test_orders(order, expected):
+    plan = translate(cib(ABC, order + TOGETHER))
+
+    assert len(plan.homes) == 1
+    assert needs(plan) == {"a": [], "b": [], "c": []} | expected
+
+
+@pytest.mark.parametrize(("stickiness", "goes_home"), [(0, True), (49, True), (50, False), ("INFINITY", False)])
+def test_a_group_goes_home_unless_it_sticks(stickiness, goes_home):
+    defaults = f"<rsc_defaults>{values(resource_stickiness=stickiness)}</rsc_defaults>"
+
+    (home,) = translate(cib(WEB, '<rsc_location rsc="web" node="NODE1" score="100"/>', defaults)).homes
+
+    assert ("AutoFailbackType" in home.common) == goes_home
+
+
+def test_nodes_that_are_not_allowed():
+    other = '<expression attribute="#uname" operation="ne" value="NODE1"/>'
+    located = f"""<rsc_location rsc="a" node="NODE2" score="0"/><rsc_location rsc="a" node="NODE1" score="9"/>
+    <rsc_location rsc="b"><rule score="-INFINITY">{other}</rule></rsc_location>
+    <rsc_location score="5" node="NODE1">{members("b")}</rsc_location>
+    <rsc_location rsc="b" node="NODE2" score="INFINITY"/>"""
+    opt_in = f"<crm_config>{values('cluster_property_set', symmetric_cluster='false')}</crm_config>"
+
+    plan = translate(cib(ABC, located, opt_in))
+
+    assert [home.banned for home in plan.homes] == [["NODE3"], ["NODE2", "NODE3"], []]
+    assert plan.left_out == ["c: it may run on no node there, and on every one here"]
+
+
+def test_groups_that_avoid_each_other():
+    plan = translate(cib(ABC, '<rsc_colocation id="apart" rsc="a" with-rsc="c" score="-100"/>'))
+
+    assert [home.common.get("AntiAffinityClassNames") for home in plan.homes] == ["apart", None, "apart"]
+    assert plan.left_out == []
+
+
+@pytest.mark.parametrize(
+    ("said", "words"),
+    [
+        (cib('<primitive id="f" class="stonith" type="fence_apc"/>'), "cluster fence NAME /create"),
+        (cib(agent("g", kind="galera")), "asking Pacemaker"),
+        (cib(f'<master id="m">{agent("p", kind="pgsql")}</master>'), "postgresql-copies"),
+        (cib(f'<master id="m">{agent("p")}{values(master_max=2)}</master>'), "exactly one copy"),
+        (cib(f'<clone id="m">{agent("p")}{values(globally_unique="true")}</clone>'), "all are alike"),
+        (cib('<bundle id="m"/>'), "Container"),
+        (cib(agent("a", values(allow_migrate="true"))), "a: allow-migrate"),
+        (cib(agent("a", '<operations><op name="stop" on-fail="fence"/></operations>')), "on-fail=fence"),
+        (cib(agent("a", "<instance_attributes><rule/></instance_attributes>")), "have a rule"),
+        (cib(ABC, '<rsc_order first="a" then="b"/>'), "do not wait for each other"),
+        (cib(ABC, '<rsc_order first="a" then="gone"/>'), "gone is nothing"),
+        (cib(ABC, '<rsc_colocation rsc="a" with-rsc="b" score="100"/>'), "only should be together"),
+        (cib(ABC, '<rsc_colocation rsc="a" with-rsc="b" score="-INFINITY"/>'), "share a node"),
+        (cib(ABC, '<rsc_location rsc="a" node="NODE1" score="red"/>'), "no number"),
+        (cib(ABC, '<rsc_location rsc="a"><rule score="1"><date_expression/></rule></rsc_location>'), "a rule"),
+        (cib(ABC, '<rsc_ticket id="t" rsc="a"/>'), "rsc_ticket t"),
+        (cib(ABC, more="<alerts><alert/></alerts>"), "NotifyProgram"),
+        (cib(ABC, more=f"<crm_config>{values('cluster_property_set', stonith_enabled=1)}</crm_config>"), "stonith-"),
+    ],
+    ids=lambda each: "" if each.startswith("<") else each,
+)
+def test_what_has_no_counterpart_is_named(said, words):
+    (sentence,) = translate(said).left_out
+
+    assert words in sentence
 
 
 @pytest.mark.parametrize("text", ["", "no XML", "<a/>", '<!DOCTYPE a [<!ENTITY b "c">]><cib><resources/></cib>'])
-def test_what_is_no_configuration_is_refused(text: str) -> None:
+def test_what_is_no_configuration_is_refused(text):
     with pytest.raises(Failed):
         translate(text)

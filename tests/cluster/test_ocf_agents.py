@@ -1,4 +1,4 @@
-"""A group that ran under Pacemaker runs here: imported, brought online, moved, and taken over from a dead machine."""
+"""A group on a promoted clone of Pacemaker runs here: imported, brought online, moved, taken from a dead machine."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ pytestmark = pytest.mark.skipif(
 
 ADDRESS = f"{NETWORK}.202"
 LINK = "/run/old-link"
+STATE = "/run/old-state"
 CIB = """<cib><configuration><resources><group id="old">
 <primitive id="old_ip" class="ocf" provider="heartbeat" type="IPaddr2"><instance_attributes id="a">
   <nvpair id="b" name="ip" value="{address}"/><nvpair id="c" name="cidr_netmask" value="24"/>
@@ -22,7 +23,13 @@ CIB = """<cib><configuration><resources><group id="old">
 <primitive id="old_link" class="ocf" provider="heartbeat" type="symlink"><instance_attributes id="e">
   <nvpair id="f" name="link" value="{link}"/><nvpair id="g" name="target" value="/usr/bin/sleep"/>
   </instance_attributes></primitive>
-</group></resources></configuration></cib>"""
+</group>
+<master id="copies"><primitive id="copy" class="ocf" provider="heartbeat" type="Stateful"><instance_attributes id="h">
+  <nvpair id="i" name="state" value="{state}"/></instance_attributes></primitive></master>
+</resources><constraints>
+<rsc_colocation id="j" rsc="old" with-rsc="copies" with-rsc-role="Master" score="INFINITY"/>
+<rsc_order id="k" first="copies" first-action="promote" then="old" then-action="start"/>
+</constraints></configuration></cib>"""
 
 
 def has_address(node: Node) -> bool:
@@ -32,9 +39,10 @@ def has_address(node: Node) -> bool:
 def test_a_group_of_agents_moves_and_fails_over(cluster: Cluster) -> None:
     first, second, third = cluster.lab.nodes
     file = cluster.lab.folder / "cib.xml"
-    file.write_text(CIB.format(address=ADDRESS, link=LINK))
+    file.write_text(CIB.format(address=ADDRESS, link=LINK, state=STATE))
     cluster.command("import", str(file), "/yes")
     try:
+        cluster.command("group", "copies", "/online", "/wait:60")
         cluster.command("group", "old", f"/online:{first.name}", "/wait:60")
         assert has_address(first)
 
@@ -42,11 +50,13 @@ def test_a_group_of_agents_moves_and_fails_over(cluster: Cluster) -> None:
         assert has_address(second)
         assert not has_address(first)
         assert [node.run("test", "-L", LINK).returncode for node in (first, second)] == [1, 0]
+        assert [node.run("cat", STATE).stdout.strip() for node in (first, second)] == ["slave", "master"]
 
         second.crash()
         eventually(lambda: has_address(first) or has_address(third), "another node has the address", timeout_s=60)
     finally:
-        cluster.command("group", "old", "/offline", "/wait:60")
-        for resource in ("old_link", "old_ip"):
-            cluster.command("res", resource, "/delete")
-        cluster.command("group", "old", "/delete")
+        for group, resources in (("old", ("old_link", "old_ip", "copy-leader")), ("copies", ("copy",))):
+            cluster.command("group", group, "/offline", "/wait:60")
+            for resource in resources:
+                cluster.command("res", resource, "/delete")
+            cluster.delete_group(group)

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from clussvc.model.agents import ALSO_ALONE, why_useless
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.asked_program import ask_program
 from clussvc.resources.types.ocf_metadata import TIMEOUT_MS, Metadata, parse_metadata
@@ -42,21 +43,6 @@ _MEANINGS: Final[Mapping[int, str]] = {
     8: "running as the promoted one",
     9: "failed as the promoted one",
 }
-
-_PACEMAKERS: Final[Mapping[str, str]] = {
-    "ClusterMon": "it shows the state of Pacemaker; 'cluster group' shows that of this cluster",
-    "NodeUtilization": "it tells Pacemaker what each node can bear, which nobody asks here",
-    "clvm": "it needs the lock manager of Corosync",
-    "controld": "it is the lock manager of Corosync",
-    "o2cb": "it needs the lock manager of Corosync",
-    "galera": "its nodes find their first one by asking Pacemaker for the attributes of all",
-    "rabbitmq-cluster": "its nodes find each other by asking Pacemaker for the attributes of all",
-    "remote": "it is a part of Pacemaker without a program of its own",
-}
-"""Agents that are of no use without Pacemaker, and why."""
-
-_ALSO_ALONE: Final = frozenset({"SAPInstance", "db2", "mysql", "pgsql"})
-"""Agents that can be promoted, and are only started here: their copies would ask for attributes of the others."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -92,13 +78,11 @@ class Agent:
     @property
     def needs_leader(self) -> bool:
         """Whether it serves only where it is promoted. Raises what ``metadata`` raises."""
-        return self.metadata().promotable and self.type not in _ALSO_ALONE
+        return self.metadata().promotable and self.type not in ALSO_ALONE
 
     def refusal(self, parameters: Mapping[str, str]) -> str:
         """Why this cluster cannot use it; empty: it can."""
-        why = _PACEMAKERS.get(self.type, "")
-        if not why and self.type == "pgsql" and parameters.get("rep_mode", "none") not in ("", "none"):
-            why = "with rep_mode its nodes ask Pacemaker for the attributes of all; take the type PostgreSQL Copy"
+        why = why_useless(self.type, parameters)
         return f"the agent {self} does not work in this cluster: {why}" if why else ""
 
     def environment(self, instance: str, parameters: Mapping[str, str], node: str, stand_ins: Path) -> dict[str, str]:

@@ -1,0 +1,28 @@
+"""What is known of OCF agents by their names alone: for the type that runs them, and for ``cluster import``."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+_PACEMAKERS: Final[Mapping[str, str]] = {
+    "ClusterMon": "it shows the state of Pacemaker; 'cluster group' shows that of this cluster",
+    "NodeUtilization": "it tells Pacemaker what each node can bear, which nobody asks here",
+    "clvm": "it needs the lock manager of Corosync",
+    "controld": "it is the lock manager of Corosync",
+    "o2cb": "it needs the lock manager of Corosync",
+    "galera": "its nodes find their first one by asking Pacemaker for the attributes of all",
+    "rabbitmq-cluster": "its nodes find each other by asking Pacemaker for the attributes of all",
+    "remote": "it is a part of Pacemaker without a program of its own",
+}
+"""Agents that are of no use without Pacemaker, and why."""
+
+ALSO_ALONE: Final = frozenset({"SAPInstance", "db2", "mysql", "pgsql"})
+"""Agents that can be promoted, and are only started here: their copies would ask for attributes of the others."""
+
+
+def why_useless(agent: str, parameters: Mapping[str, str]) -> str:
+    """Why that agent is of no use without Pacemaker; empty: it is."""
+    if agent == "pgsql" and parameters.get("rep_mode", "none") not in ("", "none"):
+        return "with rep_mode its nodes ask Pacemaker for the attributes of all; take the type PostgreSQL Copy"
+    return _PACEMAKERS.get(agent, "")
