@@ -10,7 +10,7 @@ told beside the times, count more than these on a machine that has other work. N
 | step | from | to |
 |---|---|---|
 | create | the first of the batches | the answer to the last |
-| online | one request for all groups | every resource has its file, and the cluster says Online of each |
+| online | ``cluster group * /online`` | every resource has its file, and the cluster says Online of each |
 | move | one request that moves all groups of a node | the same |
 | crash | a node's port is down and all its processes are killed | it is declared down; then as above |
 | idle | nothing happens for 20 s | CPU time per node |
@@ -78,10 +78,10 @@ class Bulk:
             _until(lambda: all(group["node"] for group in client.call("Group", "status")), "groups have owners")
 
     def online(self) -> None:
-        """One request."""
-        wishes = [("Group", "online", name) for name in self.groups]
+        """One command."""
         with self._client() as client:
-            self._timed("online", lambda: _in_batches(client, wishes), lambda: self._all_online(client))
+            words = ("group", "*", "/online", f"/wait:{LIMIT_S:.0f}")
+            self._timed("online", lambda: self.cluster.command(*words), lambda: self._all_online(client))
 
     def move(self) -> None:
         """All groups of the last node go elsewhere, in order, and come back."""
@@ -243,6 +243,7 @@ def measure(arguments: argparse.Namespace) -> dict[str, Any]:
         finally:
             for node in lab.nodes if arguments.keep_logs else ():
                 (arguments.keep_logs / f"{node.name}.log").write_bytes((node.data / "service.log").read_bytes())
+        bulk.result["gave_up"] = sum(node.log.read_text().count("node.releasing") for node in lab.nodes)
         return bulk.result
 
 
@@ -287,6 +288,7 @@ def main() -> int:
     console = Console()
     for table in tables(result, arguments):
         console.print(table)
+    print(f"Nodes gave up their resources {result['gave_up']} times.")
     stamp = time.strftime("%Y%m%dT%H%M%S")
     path = arguments.output or RESULTS / f"bulk-{arguments.nodes}-{arguments.resources}-{stamp}.json"
     path.parent.mkdir(parents=True, exist_ok=True)

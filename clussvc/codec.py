@@ -178,6 +178,8 @@ def digest_of(*parts: object) -> bytes:
 
 def _shaped(value: object) -> object:
     """A part of the configuration without the later fields that say nothing, which an older release does not have."""
+    if value is None or isinstance(value, (str, int, tuple)):
+        return value
     if isinstance(value, Mapping) and value and _grows(next(iter(value.values()))):
         return {key: _shaped(each) for key, each in value.items()}
     if not _grows(value):
@@ -350,6 +352,8 @@ def _encoded(form: object, what: str, max_bytes: int, *, version: int = FORM_VER
 
 def _small(value: object) -> bool:
     """Whether the database can keep all numbers; asked before they are in the log and must be kept by every node."""
+    if value is None or isinstance(value, str):
+        return True
     if isinstance(value, int):
         return -_INT_MAX <= value <= _INT_MAX
     if isinstance(value, Mapping):

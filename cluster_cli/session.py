@@ -20,6 +20,8 @@ STATUS_RESOURCE_FAILED = 5038
 
 CHANGES_AT_ONCE = 500
 """As many as the service takes in one request."""
+PORTION = 100
+"""Of more than that, which are several steps anyway; the log does nothing else while it applies one."""
 
 POLL_INTERVAL_S = 0.1
 FAILURE_CONFIRMED_S = 1.5
@@ -99,12 +101,13 @@ class Session:
         self._with_reason(self.client.change, object_, method, *args, **kwargs)
 
     def change_many(self, changes: Sequence[Sequence[Any]]) -> None:
-        """Change the cluster in as few steps as these fit into."""
+        """Change the cluster, in one step if these fit into one."""
         if self.whatif:
             self.supposed += [(*each, {}) for each in changes]
             return
-        for start in range(0, len(changes), CHANGES_AT_ONCE):
-            self._with_reason(self.client.change_many, changes[start : start + CHANGES_AT_ONCE])
+        size = CHANGES_AT_ONCE if len(changes) <= CHANGES_AT_ONCE else PORTION
+        for start in range(0, len(changes), size):
+            self._with_reason(self.client.change_many, changes[start : start + size])
 
     def suppose(self) -> Any:
         """What the gathered changes would change, and what would follow."""

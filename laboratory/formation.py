@@ -217,7 +217,7 @@ class Cluster:
     def tokens(self) -> list[str]:
         """One-time tokens for all the other nodes, in order."""
         names = [node.name for node in self.lab.nodes[1:]]
-        tokens = TOKEN.findall(self.command(f"/addnodes:{','.join(names)}"))
+        tokens = TOKEN.findall(self.command(f"/addnodes:{','.join(names)}")) if names else []
         assert len(tokens) == len(names), f"{len(names)} tokens were asked for, {len(tokens)} given"
         return tokens
 

@@ -137,6 +137,9 @@ def _note_refusal(caller: Caller, method: str, about: tuple[Any, ...], report: P
         structlog.get_logger().info("admin.refused", message=f"{caller.who} asked for {what}: {report['message']}")
 
 
+_hints_of = functools.cache(get_type_hints)
+
+
 def _checked(
     signature: inspect.Signature, method: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]
 ) -> dict[str, Any]:
@@ -145,7 +148,7 @@ def _checked(
         bound = signature.bind(None, *args, **kwargs)
     except TypeError as problem:
         raise Refused(reports.bad_argument(f"{method.__qualname__}: {problem}.")) from problem
-    hints = get_type_hints(method)
+    hints = _hints_of(method)
     checked = {}
     for name, value in list(bound.arguments.items())[1:]:
         try:

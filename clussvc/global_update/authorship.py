@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import compress
-from operator import is_, is_not
 from typing import Any, Final
 
 from clussvc.global_update.object_values import PRIVATE, Thing, secrets_of, values_of
 from clussvc.global_update.outcome import ASKED, note
 from clussvc.model.config import Config
+from clussvc.model.index import differing
 from clussvc.model.monitoring import PropertyValue
 from clussvc.model.properties import PROPERTIES, shown
 from clussvc.model.records import NOBODY, Author, Record, ValueChange
@@ -52,21 +51,10 @@ def numbered(records: list[Record], last: int) -> int:
 def value_changes(before: Config, after: Config) -> Iterator[ValueChange]:
     """Every value of every object that differs. What has not changed is the same object, so this costs little."""
     for kind, old, new in _sections(before, after):
-        for key in _differing(old, new):
+        for key in differing(old, new):
             former, present = old.get(key), new.get(key)
             if getattr(present or former, "instance_of", None) is None:
                 yield from _of_object(kind, (before, former), (after, present))
-
-
-def _differing(old: Mapping[Any, Thing], new: Mapping[Any, Thing]) -> Iterable[Any]:
-    """The keys of all objects that are not the same. An update may be one of hundreds in an entry, among thousands of
-    objects, so the usual case, in which none has come or gone, is left to the library."""
-    if old is new:
-        return ()
-    if len(old) == len(new) and all(map(is_, old, new)):
-        return compress(new, map(is_not, old.values(), new.values()))
-    gone = [key for key in old if new.get(key) is not old[key]]
-    return gone + [key for key in new if key not in old]
 
 
 def _sections(before: Config, after: Config) -> Iterator[tuple[str, Mapping[Any, Thing], Mapping[Any, Thing]]]:

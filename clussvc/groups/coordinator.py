@@ -25,6 +25,9 @@ from clussvc.model.ids import GroupId, NodeId, RequestId
 from clussvc.model.states import Ailment
 from clussvc.quorum.stand_in import Decision
 
+GROUPS_PER_PLAN_MAX = 100
+"""Deciding about a thousand groups, and reading that in the log, would each take longer than a lease."""
+
 UPDATES_PER_BATCH_MAX = 500
 """The rest follows in the next batch; keeps one log entry well below its size limit."""
 
@@ -86,7 +89,7 @@ def coordinate(
     if members or plan_due:
         expected = _after(config, members, node, wall_ms) if members else config
         trials = probation.trials(expected, now_ms) if probation is not None else None
-        planned = plan(expected, now_ms=wall_ms, unfit=unfit, trials=trials)
+        planned = plan(expected, now_ms=wall_ms, unfit=unfit, trials=trials, most=GROUPS_PER_PLAN_MAX)
     if unbegun and not members and not (planned and planned.updates):
         # Nothing else is to change, so these are decided on the configuration as it is.
         taken_back = take_back(config, unbegun, unfit=unfit, wall_ms=wall_ms)

@@ -21,6 +21,7 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.copies import Leader
 from clussvc.model.holds import held
 from clussvc.model.ids import GroupId, NodeId, ResourceId
+from clussvc.model.index import differing
 from clussvc.model.monitoring import (
     BringOnline,
     CommandRefused,
@@ -106,7 +107,7 @@ class Ownership:
         if (
             self._config is None
             or config.resources is not self._config.resources
-            or set(self._by_group) != set(config.groups)
+            or self._by_group.keys() != config.groups.keys()
         ):
             self._by_group = config.resources_by_group()
             for deleted in self._streaks.keys() - config.resources.keys():
@@ -116,7 +117,8 @@ class Ownership:
         owned = {group.id: group for group in config.groups_owned_by(self._node)}
         for gone in [group for group in self._machines if group not in owned]:
             self._drop(gone)
-        for group in owned.values():
+        touched = _touched(before, config) if before is not None else owned.keys()
+        for group in (each for each in owned.values() if each.id in touched):
             machine = self._machines.get(group.id)
             if machine is None or machine.epoch != group.epoch:
                 self._machines[group.id] = GroupMachine(group=group.id, epoch=group.epoch, streaks=self._streaks)
@@ -346,7 +348,7 @@ class Ownership:
             if looked >= RESOURCES_PER_STEP_MAX or len(wanted.commands) >= COMMANDS_PER_STEP_MAX:
                 self._left.add(group_id)
                 continue
-            looked += 1 + len(machine.locals)
+            looked += 1 + len(self._by_group.get(group_id, ()))
             self._unsaid.add(group_id)
             step = machine.step(group, self._by_group.get(group_id, []), now_ms, ready=ready)
             self._note_failures(machine, machine.locals)
@@ -526,3 +528,10 @@ class Ownership:
             if resource_id in machine.locals:
                 return machine
         return None
+
+
+def _touched(before: Config, now: Config) -> set[GroupId]:
+    """The groups that are not what they were, or whose resources are not."""
+    changed = differing(before.resources, now.resources)
+    homes = {one.resources[each].group for one in (before, now) for each in changed if each in one.resources}
+    return homes.union(differing(before.groups, now.groups))

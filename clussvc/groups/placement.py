@@ -63,6 +63,8 @@ class Hosting:
         """By owner, or by the decided target of a move."""
         hosting = cls(unfit=unfit or {})
         for group in config.groups.values():
+            if not group.anti_affinity and group.instance_of is None:
+                continue
             target = group.move.to if group.move is not None and group.move.to is not None else group.owned
             if target is not None:
                 hosting.put(group, target)

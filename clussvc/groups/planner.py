@@ -21,6 +21,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from itertools import takewhile
 
 from clussvc.global_update.apply_resource import online_resource
 from clussvc.global_update.outcome import Done
@@ -82,10 +83,12 @@ def plan(
     busy: frozenset[GroupId] = frozenset(),
     unfit: Mapping[NodeId, str] | None = None,
     trials: Mapping[NodeId, Trial] | None = None,
+    most: int | None = None,
 ) -> Plan:
     """Decide about every group except those in ``busy``; ``now_ms`` is the wall clock. ``unfit``: the nodes that are up
     but cannot act now, each with the reason; they keep what they have and get nothing. ``trials`` is how those
-    that are up have fared; of the others nothing bad is known."""
+    that are up have fared; of the others nothing bad is known. After ``most`` decisions about groups the others are
+    left to the next plan."""
     hosting = Hosting.of(config, unfit)
     draft = _Draft(
         config=config, now_ms=now_ms, resources=config.resources_by_group(), hosting=hosting, trials=trials or {}
@@ -94,10 +97,11 @@ def plan(
     # Groups without an owner come first: their place decides where others may fail over to. Of the instances of a
     # parallel group those that can go back where they were come before those that look for a place.
     released = [group for group in groups if group.released]
-    for group in sorted(released, key=lambda each: each.instance_of is not None and not _may_return(draft, each)):
+    released.sort(key=lambda each: each.instance_of is not None and not _may_return(draft, each))
+    for group in takewhile(lambda _: len(draft.updates) != most, released):
         _assign(draft, group)
     networks_work = nothing_wrong(config)
-    for group in groups:
+    for group in takewhile(lambda _: len(draft.updates) != most, groups):
         if not group.released and group.failover is not None and group.move is None:
             _answer_failover(draft, group)
         elif group.move is None and held(config, group):

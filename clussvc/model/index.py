@@ -13,6 +13,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import compress
+from operator import is_, is_not
 from typing import Any, Protocol, TypeVar
 
 KEPT_MAX = 8
@@ -38,6 +40,8 @@ class Index:
 
     ids: Mapping[str, Any]
     """By the name in folded case, which is unique among the objects of a kind."""
+    places: Mapping[Any, int]
+    """Where each object stands in the mapping."""
     members: Mapping[Any, tuple[Any, ...]] = field(default_factory=dict)
     """The resources of each group that has any, in order of creation. For a mapping of groups: the instances of each
     parallel group."""
@@ -46,6 +50,8 @@ class Index:
 
 
 _kept: tuple[tuple[Mapping[Any, Any], Index], ...] = ()
+_steps: tuple[tuple[Mapping[Any, Any], Mapping[Any, Any], list[Any]], ...] = ()
+"""The last mappings that were made of others, with the keys in which they may differ."""
 
 
 def index_of(objects: Mapping[Any, Any]) -> Index:
@@ -67,17 +73,34 @@ def carry(before: Mapping[Any, V], after: Mapping[Any, V], changed: Iterable[V])
     Nothing is done when there is none to begin with, or when an object has another name or group than before, or has
     become parallel.
     """
+    global _steps
     index = _find(before)
     if index is None:
         return
-    added = []
+    added, keys = [], []
     for each in changed:
+        keys.append(each.id)
         old = before.get(each.id)
         if old is None:
             added.append(each)
         elif old.name != each.name or _group_of(old) != _group_of(each) or _parallel(old) != _parallel(each):
             return
-    _keep(after, _extended(index, added) if added else index)
+    index = _extended(index, added) if added else index
+    _keep(after, index)
+    _steps = ((before, after, sorted(keys, key=index.places.__getitem__)), *_steps[: KEPT_MAX // 2 - 1])
+
+
+def differing(old: Mapping[Any, Any], new: Mapping[Any, Any]) -> list[Any]:
+    """The keys whose objects are not the same, in the order of ``old``, then of ``new``."""
+    if old is new:
+        return []
+    for before, after, keys in _steps:
+        if before is old and after is new:
+            return [key for key in keys if old.get(key) is not new[key]]
+    if len(old) == len(new) and all(map(is_, old, new)):
+        # None has come or gone, which the library finds out much sooner.
+        return [*compress(new, map(is_not, old.values(), new.values()))]
+    return [key for key in old if new.get(key) is not old[key]] + [key for key in new if key not in old]
 
 
 def _find(objects: Mapping[Any, Any]) -> Index | None:
@@ -93,9 +116,11 @@ def _keep(objects: Mapping[Any, Any], index: Index) -> None:
 
 def _made(objects: Iterable[Named]) -> Index:
     ids: dict[str, Any] = {}
+    places: dict[Any, int] = {}
     members: dict[Any, list[Any]] = {}
     parallel: list[Any] = []
     for each in objects:
+        places[each.id] = len(places)
         ids.setdefault(each.name.casefold(), each.id)
         group = _group_of(each)
         if group is not None:
@@ -103,18 +128,19 @@ def _made(objects: Iterable[Named]) -> Index:
         if _parallel(each):
             parallel.append(each.id)
     found = {group: tuple(held) for group, held in members.items()}
-    return Index(ids=ids, members=found, parallel=tuple(parallel))
+    return Index(ids=ids, places=places, members=found, parallel=tuple(parallel))
 
 
 def _extended(index: Index, added: Sequence[Named]) -> Index:
-    ids, members = dict(index.ids), dict(index.members)
+    ids, places, members = dict(index.ids), dict(index.places), dict(index.members)
     for each in added:
+        places[each.id] = len(places)
         ids.setdefault(each.name.casefold(), each.id)
         group = _group_of(each)
         if group is not None:
             members[group] = (*members.get(group, ()), each.id)
     parallel = tuple(each.id for each in added if _parallel(each))
-    return Index(ids=ids, members=members, parallel=(*index.parallel, *parallel))
+    return Index(ids=ids, places=places, members=members, parallel=(*index.parallel, *parallel))
 
 
 def _group_of(each: Any) -> Any:

@@ -82,6 +82,7 @@ class Logs:
         self._answered_s: dict[int, float] = {}
         self._contest: ContestQuorum | None = None
         self._timing: Timing | None = None
+        self._untold: dict[NodeId, TellNews] = {}
         self._changes: list[ChangeLog] = []
         self._changing: threading.Thread | None = None
         self._stopping = threading.Event()
@@ -240,7 +241,26 @@ class Logs:
         self._tell(QuorumNews(index=index, config=codec.decode_config(image), beginning=beginning))
 
     def tell_news(self, action: TellNews) -> None:
-        """Perform the action."""
+        """Perform the action; returns at once, since writing a large configuration down takes longer than a lease."""
+        with self._lock:
+            idle = not self._untold
+            self._untold[action.node] = action
+        if idle:
+            threading.Thread(target=self._tell_all, name="log-news", daemon=True).start()
+
+    def _tell_all(self) -> None:
+        with self._lock:
+            action = next(iter(self._untold.values()))
+        while True:
+            self._tell_one(action)
+            with self._lock:
+                # What was wanted for that node meanwhile is dropped; it is wanted again while the node lacks it.
+                del self._untold[action.node]
+                if not self._untold or self._stopping.is_set():
+                    return
+                action = next(iter(self._untold.values()))
+
+    def _tell_one(self, action: TellNews) -> None:
         quorum = action.config.quorum
         index, data = action.index, b""
         replicated = quorum.replicated and not action.newcomer

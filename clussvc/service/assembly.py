@@ -137,8 +137,7 @@ class Node(Runtime):
     ) -> None:
         """Open everything; nothing is sent or started yet. ``lost_log``: why this node's part of the log cannot be
         used, if it is to wait for another one. Raises ClusterError that names what is wrong."""
-        self._lost_log = lost_log
-        self._file = file
+        self._file, self._lost_log = file, lost_log
         self._switches = switches or Switches()
         self._clock_ = SystemClock()
         self._born_ms = self._clock_.now_ms()
@@ -156,13 +155,7 @@ class Node(Runtime):
         quorum = config.quorum if config else birth.quorum
         timing = config.timing if config else quorum.timing_of(birth.profile)
         self._abilities = self._watch_abilities(inbox)
-        self._inspector, self._reserve = TypeInspector(), TypeInspector(patient=True)
-        self._types = TypeKeeper(
-            NodeId(file.node_id), installed=self._inspector.installed, config=self.config, execute=self.execute
-        )
-        self._rehearsal = Rehearsal(
-            NodeId(file.node_id), ready=self._reserve.ready, config=self.config, execute=self.execute
-        )
+        self._open_types()
         self._home = Home(addresses=file.addresses, port=file.port, admin_port=file.admin_port)
         super().__init__(
             core=self._make_core(birth, stored, quorum, timing),
@@ -187,9 +180,7 @@ class Node(Runtime):
         """Who says that the cluster has evicted this node; empty: nobody. Then what makes it a node is of no use."""
         self._peer_addresses: dict[NodeId, tuple[tuple[str, int], ...]] = {}
         self._timing = timing
-        self._fences = Fences(file.self_fence, self._clock_, inbox.put, self._silence_of)
-        self._witness_writer = Writer(node=NodeId(file.node_id), boot=boot)
-        self._witness = WitnessKeeper(file.cluster_id, self._witness_writer, inbox.put)
+        self._open_tie_breakers()
         self._open_network(boot, came.heartbeats if came else 0)
         self._open_keys()
         self._open_logs(birth, stored, quorum)
@@ -207,6 +198,19 @@ class Node(Runtime):
         if self._memory.why or found != (came.estate.index, str(came.boot)):
             raise ClusterError("handover-failed", "the data folder was changed during the restart; start the service")
         return came.boot
+
+    def _open_types(self) -> None:
+        node = NodeId(self._file.node_id)
+        self._inspector, self._reserve = TypeInspector(), TypeInspector(patient=True)
+        self._types = TypeKeeper(node, installed=self._inspector.installed, config=self.config, execute=self.execute)
+        self._rehearsal = Rehearsal(node, ready=self._reserve.ready, config=self.config, execute=self.execute)
+
+    def _open_tie_breakers(self) -> None:
+        """What decides between nodes that do not hear each other: fences, and the witness."""
+        file = self._file
+        self._fences = Fences(file.self_fence, self._clock_, self._inbox.put, self._silence_of)
+        self._witness_writer = Writer(node=NodeId(file.node_id), boot=self._boot)
+        self._witness = WitnessKeeper(file.cluster_id, self._witness_writer, self._inbox.put)
 
     def _open_succession(self, came: Handover | None) -> None:
         self._succession = Succession(

@@ -219,6 +219,19 @@ def _load_sparingly() -> None:
     sys.modules["rich"] = None  # type: ignore[assignment]
 
 
+def _switches(options: argparse.Namespace) -> Switches:
+    switches = Switches(
+        fixquorum=options.fixquorum,
+        noquorumlogging=options.noquorumlogging,
+        resetquorumlog=options.resetquorumlog,
+        forcequorum=tuple(filter(None, (name.strip() for name in options.forcequorum.split(",")))),
+        nogroupinfoevtlogging=options.nogroupinfoevtlogging,
+        norepevtlogging=options.norepevtlogging,
+    )
+    switches.validate()
+    return switches
+
+
 def _run(options: argparse.Namespace) -> int:
     from clussvc.eventlog.log import configure
     from clussvc.service.assembly import Node
@@ -232,15 +245,7 @@ def _run(options: argparse.Namespace) -> int:
         why = f"node_id is {file.node_id}, but this machine was made one of the nodes {known}"
         raise ClusterError("node-file-bad", f"{options.config}: {why}")
     level = "debug" if options.debug else LEVELS.get(options.loglevel, options.loglevel)
-    switches = Switches(
-        fixquorum=options.fixquorum,
-        noquorumlogging=options.noquorumlogging,
-        resetquorumlog=options.resetquorumlog,
-        forcequorum=tuple(filter(None, (name.strip() for name in options.forcequorum.split(",")))),
-        nogroupinfoevtlogging=options.nogroupinfoevtlogging,
-        norepevtlogging=options.norepevtlogging,
-    )
-    switches.validate()
+    switches = _switches(options)
     threading.excepthook = _die_with_thread
     with service_lock(file.data):
         # Between the first look and the lock the node may have been cleaned up, and have become another one.

@@ -59,12 +59,19 @@ Heartbeats are not among them: the extension keeps them in a queue of its own.""
 
 EVENTS_PER_TURN_MAX = 64
 
+LINES_PER_TURN_MAX = 32
+"""Records that go to the service log and to hooks between two turns. An entry may have a thousand, and the lease does
+not wait for them."""
+
 CATCH_UP_MS = 2_000
 """With a disk that takes longer the history is shown without its newest events."""
 
 SAVE_GAP_S = 0.2
 """Pause between two saves. One in such a time is enough for a copy of the log; with a save for each entry, every report
 of states would have whole rows written of the same resources again and again."""
+
+SAVE_GAP_S_MAX = 1.0
+"""After a long save the pause is longer, so that the copy leaves most of the interpreter to the log and the core."""
 
 SAVE_ATTEMPTS_MAX = 60
 SAVE_PAUSE_S = 1.0
@@ -175,6 +182,7 @@ class HistoryWriter:
                 (index, config), entries = self._pending, list(self._entries)
                 self._pending = None
                 self._entries.clear()
+            begun_s = time.thread_time()
             try:
                 self._save(index, config, entries)
             except Exception as error:  # noqa: BLE001 -- whatever it is, the node must not go on without its store
@@ -185,7 +193,8 @@ class HistoryWriter:
                     self._last_cursor = max(self._last_cursor, entries[-1].cursor)
                 self._changed.notify_all()
                 # What comes first is written at once, what follows closely is gathered.
-                self._changed.wait_for(lambda: self._closing, SAVE_GAP_S)
+                gap_s = min(max(SAVE_GAP_S, 4 * (time.thread_time() - begun_s)), SAVE_GAP_S_MAX)
+                self._changed.wait_for(lambda: self._closing, gap_s)
 
     def _save(self, index: int, config: Config, entries: list[HistoryEntry]) -> None:
         """Write; what may pass (a busy file, a full disk) is tried again, since the log has everything anyway."""
@@ -221,6 +230,7 @@ class Runtime:
         self._store = store
         self._writer = HistoryWriter(store, self.die)
         self._log_record = log_record
+        self._unlogged: deque[HistoryEntry] = deque(maxlen=ENTRIES_WAITING_MAX)
         self._tracing = Tracing()
         self._perform: dict[type[Action], Callable[[Any], None]] = {}
         self._stopped = threading.Event()
@@ -252,12 +262,14 @@ class Runtime:
                         self._turn(HeartbeatsHeard(heard=heard))
                     if not (heard and isinstance(event, Tick)):
                         self._turn(event)
-            self._between_turns()
+            if not self._unlogged:
+                self._between_turns()
             spare_time.use(self._clock.now_ms(), idle=all(isinstance(event, Tick) for event in events))
             due_ms = self._core.deadline_ms
-            wait_ms = due_ms - self._clock.now_ms()
+            wait_ms = 0 if self._unlogged else due_ms - self._clock.now_ms()
             events = self._inbox.take(timeout_s=max(0, wait_ms) / 1000) or [Tick()]
             self._late_max_ms = max(self._late_max_ms, self._clock.now_ms() - due_ms)
+        self._log_some(len(self._unlogged))
         self._writer.close()
 
     def _between_turns(self) -> None:
@@ -270,12 +282,17 @@ class Runtime:
         self._view = self._core.view(self._clock.now_ms())
         if isinstance(event, Committed | ConfigInstalled) and event.index > index:
             self._remember(event)
+        self._log_some(LINES_PER_TURN_MAX)
         if self._core.index > index:
             with self._applied:
                 self._applied.notify_all()
         self._tracing.turn(self._core.config, event, actions)
         for action in actions:
             self._perform[type(action)](action)
+
+    def _log_some(self, most: int) -> None:
+        for _ in range(min(most, len(self._unlogged))):
+            self._log_record(self._unlogged.popleft())
 
     def _remember(self, event: Committed | ConfigInstalled) -> None:
         entries: list[HistoryEntry] = []
@@ -288,8 +305,7 @@ class Runtime:
                 )
                 for position, record in enumerate(event.records[:RECORDS_PER_ENTRY_MAX])
             ]
-            for entry in entries:
-                self._log_record(entry)
+            self._unlogged += entries
         else:
             message = "This node has missed events up to here; other nodes may have them."
             gap = Record(name=GAP, message=message, kind="cluster", object=event.config.name)

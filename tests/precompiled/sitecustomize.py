@@ -36,3 +36,5 @@ if __name__ == "__main__":
 elif os.path.exists(STORE) and any(word.startswith("clussvc.") for word in sys.orig_argv[:3]):
     with open(STORE, "rb") as file:
         use(marshal.loads(file.read()))
+    # Only benchmarks need it and no installation has it, but structlog loads it wherever it is.
+    sys.modules["rich"] = None

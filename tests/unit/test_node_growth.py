@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from types import FrameType
 from typing import Any
 
 from benchmarks.core import bring_online, created
-from clussvc.events import Event
+from clussvc.events import ConfigInstalled, Event
 from clussvc.node import NodeCore
 
 
@@ -21,8 +21,8 @@ class Effort:
     most_actions: int = 0
 
 
-def effort_of(groups: int, resources: int, monkeypatch) -> Effort:
-    """What it takes to bring all of them online."""
+def effort_of(groups: int, resources: int, monkeypatch, work=bring_online) -> Effort:
+    """What it takes to bring all of them online, or to do other work."""
     bench, effort = created(groups, resources), Effort()
     handle = NodeCore.handle
 
@@ -45,7 +45,7 @@ def effort_of(groups: int, resources: int, monkeypatch) -> Effort:
         return actions
 
     monkeypatch.setattr(NodeCore, "handle", counted)
-    bring_online(bench, groups, resources)
+    work(bench, groups, resources)
     monkeypatch.undo()
     return effort
 
@@ -63,6 +63,19 @@ def test_no_turn_keeps_the_lease_waiting_with_thousands_of_resources(monkeypatch
 
     assert effort.longest_turn < 150_000
     assert effort.most_actions < 600
+
+
+def test_nor_does_finding_owners_for_all_groups(monkeypatch) -> None:
+    """As after a start of all nodes."""
+
+    def release_all(bench, *_) -> None:
+        groups = {key: replace(each, released=True) for key, each in bench.config.groups.items()}
+        bench.config, bench.index = replace(bench.config, groups=groups), bench.index + 1
+        bench.events.append(ConfigInstalled(index=bench.index, config=bench.config))
+        bench.tick()
+        assert all(each.owned for each in bench.config.groups.values())
+
+    assert effort_of(1_500, 5_000, monkeypatch, release_all).longest_turn < 100_000
 
 
 def test_one_group_may_have_thousands_of_resources(monkeypatch) -> None:

@@ -451,8 +451,8 @@ def test_an_open_quorum_disk_cannot_be_mounted_and_a_mounted_one_not_opened(tmp_
                 open_device(place, initiator="", timeout_ms=1_000)
             assert caught.value.code == "device-unsuitable"
         finally:
+            # A mount namespace that another test has made meanwhile keeps its copy, so the device may stay in use.
             subprocess.run(["umount", str(point)], check=True)
-        open_device(place, initiator="", timeout_ms=1_000).close()
     finally:
         detach(place)
 

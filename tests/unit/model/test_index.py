@@ -36,8 +36,10 @@ def test_every_answer_is_that_of_a_scan(steps: list[list[Resource]], asked_befor
     for changed in steps:
         if asked_before:
             index.index_of(config.resources)
-        config = with_resources(config, changed)
+        before, config = config.resources, with_resources(config, changed)
 
+        scanned = [key for key, each in config.resources.items() if each is not before.get(key)]
+        assert scanned == index.differing(before, config.resources)
         for group in GROUPS:
             scanned = [each for each in config.resources.values() if each.group == group.id]
             assert scanned == list(config.resources_of(group.id))

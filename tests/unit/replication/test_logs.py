@@ -23,6 +23,7 @@ from clussvc.quorum.news import NewsPiece, Notice, pieces
 from clussvc.quorum.stand_in import Decision
 from clussvc.replication import logs as module
 from clussvc.replication.logs import LogMakers, Logs
+from tests.waiting import wait_until
 
 LIMIT_S = 20.0
 CLUSTER = "c" * 32
@@ -206,15 +207,29 @@ def test_a_log_that_cannot_be_begun_ends_the_process(room: Room) -> None:
     assert "no space left" in room.deaths[0]
 
 
+def test_the_core_does_not_wait_while_a_configuration_is_written_down(room: Room, monkeypatch) -> None:
+    """All members do that at the same moment, and with thousands of resources they lost their quorum by it."""
+    returned, encode = threading.Event(), codec.encode_config
+    monkeypatch.setattr(codec, "encode_config", lambda config: returned.wait(LIMIT_S) and encode(config))
+
+    for node in (2, 3, 2):
+        room.logs.tell_news(TellNews(node=NodeId(node), index=9, config=config(MAJORITY), newcomer=True))
+    assert room.sent == []
+    returned.set()
+
+    wait_until(lambda: [node for node, *_ in room.sent] == [2, 3])
+
+
 def test_who_is_behind_is_told_and_follows(room: Room) -> None:
     image = beginning(
         cluster_id=CLUSTER, members=frozenset({1, 2}), index=4, image=codec.encode_config(config(MAJORITY))
     )
     room.logs.tell_news(TellNews(node=NodeId(2), index=9, config=config(MAJORITY)))
+    wait_until(lambda: not room.logs._untold)
     assert room.words() == [], "its snapshot is being made"
     room.snapshot = encode_snapshot(image)
     room.logs.tell_news(TellNews(node=NodeId(2), index=9, config=config(MAJORITY)))
-    assert len(room.words()) == 1
+    wait_until(lambda: len(room.words()) == 1)
 
     # The other way round: this node is behind.
     for piece in pieces(generation=2, index=9, snapshot=False, data=codec.encode_config(config(DISK))):

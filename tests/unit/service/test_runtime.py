@@ -6,10 +6,12 @@ import threading
 import time
 from collections.abc import Sequence
 from types import SimpleNamespace
+from unittest import mock
 
 import pytest
 
-from clussvc.events import Tick
+from clussvc.actions import StopService
+from clussvc.events import Committed, Tick
 from clussvc.global_update.update import SetClusterProperties
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -141,3 +143,31 @@ def test_a_change_that_no_log_can_take_is_refused_at_once() -> None:
     assert refusal is not None
     assert (refusal.code, refusal.status) == ("too-large", 87)
     assert "at most 524288" in refusal.message
+
+
+def test_the_lease_is_looked_after_between_the_lines_of_a_long_entry() -> None:
+    """Each is written all the same, in its order, also when the service stops."""
+    inbox, happened = Inbox(), []
+
+    def handle(event, **_):
+        core.index = 1
+        happened.append("turn")
+        return [StopService(why="enough")] if happened.count("turn") == 6 else []
+
+    core = SimpleNamespace(index=0, config=CONFIG, deadline_ms=0, view=lambda _: None, handle=handle)
+    loop = Runtime(
+        core=core,
+        inbox=inbox,
+        clock=runtime.SystemClock(),
+        store=SlowStore(),
+        log_record=lambda one: happened.append(one.cursor),
+        take_heartbeats=tuple,
+    )
+    loop.performs({})
+    records = (entry(0).record,) * 500
+    loop._turn(Committed(index=1, proposal=SimpleNamespace(at_ms=0), config=CONFIG, refusal=None, records=records))
+    with mock.patch.object(runtime, "SpareTime"):
+        loop.run()
+
+    assert happened.index("turn", 1) == 1 + runtime.LINES_PER_TURN_MAX
+    assert [one for one in happened if one != "turn"] == [*range(1000, 1500)]
