@@ -44,9 +44,10 @@ def judge(agent: str) -> tuple[str, str]:
         return "not tried", "it belongs to a cloud"
     known = Agent(provider="heartbeat", type=agent)
     if refused := known.refusal({}) or ("it needs a Leadership" if known.needs_leader else ""):
-        return "refused", refused.partition(": ")[2]
+        return "refused", refused.split(": ", 1)[-1]
     if agent in KNOWN["tried"]:
-        return in_own_world(agent)
+        needs = KNOWN["tried"][agent].get("needs", "sh")
+        return in_own_world(agent) if shutil.which(needs) else (MISSING, needs)
     needs = KNOWN["untried"].get(agent, "settings")
     if " " not in needs and shutil.which(needs) is None:
         return MISSING, needs
@@ -77,7 +78,7 @@ def in_own_world(agent: str) -> tuple[str, str]:
 
 def live(agent: str) -> tuple[str, str]:
     """Its life, inside."""
-    given = dict(KNOWN["tried"][agent])
+    given = {name: value for name, value in KNOWN["tried"][agent].items() if name != "needs"}
     folder = Path(tempfile.mkdtemp(dir="/run/trial"))
     folder.chmod(0o755)
     for name, text in given.pop("files", {}).items():

@@ -40,6 +40,7 @@ while [ $# -gt 0 ]; do
     --*) ;;
     -[nvUNldtsSrgpi]?*) set -- "${word#??}" "$@"; word=${word%"${word#??}"} ;;
     esac
+    more=$(($# > 0))
     case $command$word in
     crm_node-n | crm_node--name) echo "$node"; exit ;;
     crm_node-N | crm_node--name-for-id) echo "$node"; exit ;;
@@ -48,15 +49,15 @@ while [ $# -gt 0 ]; do
     crm_node-l | crm_node--list) echo "1 $node member"; exit ;;
     pacemakerd*) echo "Pacemaker 2.1.5"; exit ;;
     crm_resource-W | crm_resource--locate) echo "resource $OCF_RESOURCE_INSTANCE is running on: $node"; exit ;;
-    crm_resource-[gp] | crm_resource--[gs]et-parameter) name=$1; shift ;;
-    crm_resource--delete-parameter) name=$1 does=delete; shift ;;
+    crm_resource-[gp] | crm_resource--[gs]et-parameter) name=$1; shift $more ;;
+    crm_resource--delete-parameter) name=$1 does=delete; shift $more ;;
     crm_attribute-p | attrd_updater-p) [ "$command" = crm_attribute ] && name=promotion ;;
     crm_attribute--promotion) name=promotion ;;
-    *-n | *--name | *--attr-name) name=$1; shift ;;
-    *-v | *-U | *--update | *--attr-value | *--parameter-value) value=$1 does=update; shift ;;
-    crm_attribute-d | *--default) default=$1; shift ;;
+    *-n | *--name | *--attr-name) name=$1; shift $more ;;
+    *-v | *-U | *--update | *--attr-value | *--parameter-value) value=$1 does=update; shift $more ;;
+    crm_attribute-d | *--default) default=$1; shift $more ;;
     *-D | *--delete | *--delete-attr) does=delete ;;
-    *-[NldtsSri] | *--node | *--lifetime | *--type | *--set-name | *--resource | *--delay) shift ;;
+    *-[NldtsSri] | *--node | *--lifetime | *--type | *--set-name | *--resource | *--delay) shift $more ;;
     esac
 done
 case $command in attrd_updater | crm_attribute | crm_master | crm_resource) ;; *) unanswered ;; esac
