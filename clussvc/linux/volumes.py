@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
 import subprocess
 from collections.abc import Sequence
 from typing import Final
@@ -120,10 +121,7 @@ def _lvm(*words: str) -> None:
 
 def unlock(device: str, name: str, passphrase: str) -> str:
     """Show what is encrypted there under that name; the device. Raises ClusterError(``locked``)."""
-    words = ("cryptsetup", "open", "--type", "luks", device, name)
-    status, output = (
-        _run((*words, "--key-file", "-"), passphrase.encode()) if passphrase else _run((*words, "--token-only"))
-    )
+    status, output = _with_key(("open", "--type", "luks", device, name), device, passphrase)
     if status:
         way = (
             "its property Passphrase does not fit"
@@ -143,12 +141,22 @@ def lock(name: str) -> None:
             raise ClusterError("still-running", f"the encrypted volume {name} cannot be closed: {output}")
 
 
-def follow_size(name: str, passphrase: str) -> None:
+def follow_size(device: str, name: str, passphrase: str) -> None:
     """Have an encrypted volume take notice that the device below has grown. Raises ClusterError(``locked``)."""
-    words = ("cryptsetup", "resize", name)
     # The key is in the kernel's memory, which gives it to nobody, so it is asked for again.
-    status, output = (
-        _run((*words, "--key-file", "-"), passphrase.encode()) if passphrase else _run((*words, "--token-only"))
-    )
+    status, output = _with_key(("resize", name), device, passphrase)
     if status:
         raise ClusterError("locked", f"the encrypted volume {name} cannot grow: {output}")
+
+
+def _with_key(words: Sequence[str], device: str, passphrase: str) -> tuple[int, str]:
+    """Tokens are tried one by one: by itself cryptsetup gives up at the first that belongs to another node's TPM."""
+    if passphrase:
+        return _run(("cryptsetup", *words, "--key-file", "-"), passphrase.encode())
+    listed = _run(("cryptsetup", "luksDump", device))[1].rpartition("\nTokens:")[2].partition("\nDigests:")[0]
+    status, output = 1, ""
+    for token in re.findall(r"^ +([0-9]+): ", listed, re.MULTILINE):
+        status, output = _run(("cryptsetup", *words, "--token-only", "--token-id", token))
+        if not status:
+            break
+    return status, output

@@ -132,7 +132,7 @@ def follow_growth(resource: Resource, record: Mapping[str, Any], before: int) ->
         resource.log_information(f"the disk has grown to {size >> 20} MB; the file system follows")
         if name := record.get("crypt"):
             try:
-                volumes.follow_size(name, text_property(resource, "Passphrase"))
+                volumes.follow_size(below, name, text_property(resource, "Passphrase"))
             except ClusterError as error:
                 resource.log_warning(error.message)
         mount = mount_at(record["point"])

@@ -141,11 +141,7 @@ def test_a_volume_group_passes_from_node_to_node(machine: Machine) -> None:
         run("losetup", "--detach", device)
 
 
-@needs_mapper
-@pytest.mark.skipif(shutil.which("cryptsetup") is None, reason="needs cryptsetup-bin")
-@pytest.mark.parametrize("key", ["passphrase", "token"])
-def test_an_encrypted_disk_is_open_while_it_is_used(machine: Machine, key: str) -> None:
-    """By its property, or by a token in its header that finds the key in the kernel's memory."""
+def encrypted(machine: Machine) -> str:
     disk = str(machine.folder / "secret")
     with open(disk, "wb") as made:
         made.truncate(48 << 20)
@@ -153,7 +149,15 @@ def test_an_encrypted_disk_is_open_while_it_is_used(machine: Machine, key: str) 
     run("cryptsetup", "open", "--key-file", "-", disk, "making", said="open sesame")
     run("mkfs.ext4", "-q", "-F", "/dev/mapper/making")
     run("cryptsetup", "close", "making")
+    return disk
 
+
+@needs_mapper
+@pytest.mark.skipif(shutil.which("cryptsetup") is None, reason="needs cryptsetup-bin")
+@pytest.mark.parametrize("key", ["passphrase", "token"])
+def test_an_encrypted_disk_is_open_while_it_is_used(machine: Machine, key: str) -> None:
+    """By its property, or by a token in its header that finds the key in the kernel's memory."""
+    disk = encrypted(machine)
     locked = machine.driver.online(machine.spec(disk))
     assert "is encrypted, and cannot be opened: no token" in locked.detail
     machine.terminate(machine.spec(disk))
@@ -175,3 +179,43 @@ def test_an_encrypted_disk_is_open_while_it_is_used(machine: Machine, key: str) 
     assert not os.path.exists("/dev/mapper/clussvc-disk")
     machine.wait_gone(disk)
     assert b"kept" not in Path(disk).read_bytes()
+
+
+@contextmanager
+def tpm(folder: Path) -> Iterator[None]:
+    """Meanwhile this machine has the chip whose memory is in that folder; it is made of software."""
+    folder.mkdir(exist_ok=True)
+    device = Path("/dev/tpmrm0")
+    with subprocess.Popen(["swtpm", "chardev", "--vtpm-proxy", "--tpm2", "--tpmstate", f"dir={folder}"]) as chip:
+        try:
+            wait_until(device.exists, "the chip is there")
+            yield
+        finally:
+            chip.terminate()
+    wait_until(lambda: not device.exists(), "the chip is gone")
+
+
+@pytest.mark.skipif(not os.environ.get("CLUSSVC_TPM"), reason="only in the machine of script/test-kernels")
+def test_the_key_follows_in_the_header_and_fits_the_chips_of_the_nodes(machine: Machine) -> None:
+    """Nothing that is on any disk opens it elsewhere. The registers are those of the manual."""
+    disk = encrypted(machine)
+    resource, nodes = machine.spec(disk), {"one": "7", "two": "7+23"}
+    for node, registers in nodes.items():
+        with tpm(machine.folder / node):
+            run(
+                "env",
+                "PASSWORD=open sesame",
+                "systemd-cryptenroll",
+                "--tpm2-device=auto",
+                f"--tpm2-pcrs={registers}",
+                disk,
+            )
+
+    for epoch, node in enumerate(nodes, 1):
+        with tpm(machine.folder / node):
+            assert ResourceState.ONLINE is (report := machine.driver.online(resource, epoch=epoch)).state, report
+        machine.run("sh", "-c", f"echo {node} >> {machine.point}/kept")
+        assert machine.run("cat", f"{machine.point}/kept").split() == [*nodes][:epoch]
+        machine.offline(resource, epoch=epoch)
+    with tpm(machine.folder / "stranger"):
+        assert "no token in its header opens it on this node" in machine.driver.online(resource, epoch=3).detail
