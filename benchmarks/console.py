@@ -1,11 +1,12 @@
 """How quick the console and explanations are, and what they cost: ``python -m benchmarks.console``. Needs root.
 
-First on three real nodes. Then the service's part for 64 nodes with 1,000 groups, which are a configuration only, and
+First on three real nodes. Then the page and the service's part for 64 nodes with 1,000 groups, which are a configuration only, and
 for an outage in a real database of 100,000 events.
 """
 
 from __future__ import annotations
 
+import os
 import statistics
 import tempfile
 import time
@@ -17,6 +18,7 @@ from benchmarks import planning
 from benchmarks.usage import usage_of
 from clussvc.admin.objects import make_servants
 from clussvc.admin.roles import Caller, Role
+from clussvc.admin.server import AdminServer
 from clussvc.configdb.store import SqliteConfigStore
 from clussvc.model.records import HistoryEntry, Record
 from laboratory.browser import browser_of
@@ -55,6 +57,24 @@ def on_real_nodes() -> None:
             time.sleep(0.5)
             delays_ms.append(page.evaluate("(name) => seen[name]", group) - typed_ms)
         print(f"from a command to the page: {statistics.median(delays_ms):.0f} ms, at most {max(delays_ms):.0f}")
+        lab[3].socket.unlink()
+        with AdminServer(large(), lab[3].socket):
+            look_at_large(page)
+
+
+def look_at_large(page) -> None:
+    """The same console, with a service behind it that only has a configuration."""
+    steps = {
+        "the page Now is loaded": (page.reload, "Group 1"),
+        "a group is found": (lambda: page.get_by_label("Find a group").fill("Group 999"), "Group 999"),
+    }
+    for what, (act, group) in steps.items():
+        began_s = time.monotonic()
+        act()
+        page.get_by_role("link", name=group, exact=True).wait_for()
+        print(f"64 nodes, 1,000 groups: {what} after {time.monotonic() - began_s:.2f} s")
+        if folder := os.environ.get("CLUSSVC_PICTURES"):
+            page.screenshot(path=f"{folder}/large {group}.png")
 
 
 def large() -> FakeAccess:

@@ -35,6 +35,7 @@ def start(node: Node, said: Path) -> None:
                 stderr=log,
                 cwd="/",
                 env=environment(),
+                start_new_session=True,  # As in the lab: else both get together what the kernel gives one monitor.
             )
         )
 
@@ -68,7 +69,10 @@ def test_creating_and_joining_with_the_cluster_command(folder: Path) -> None:
         assert "Majority Node Set" in program(one, "/quorum:majority")
         program(two, f"/join:{token.group()}", "/node:NODE2", f"/ipaddr:{two.address}")
         start(two, folder / "two")
-        eventually(lambda: up(one, "NODE1", "NODE2") and up(two, "NODE1", "NODE2"), "both are up", timeout_s=60)
+        try:
+            eventually(lambda: up(one, "NODE1", "NODE2") and up(two, "NODE1", "NODE2"), "both are up", timeout_s=60)
+        finally:
+            print((folder / "one").read_text(), (folder / "two").read_text())
         again = one.run(sys.executable, "-m", "cluster_cli.main", "OTHER", "/create", f"/ipaddr:{one.address}")
 
         assert again.returncode != 0
