@@ -186,12 +186,17 @@ def tpm(folder: Path) -> Iterator[None]:
     """Meanwhile this machine has the chip whose memory is in that folder; it is made of software."""
     folder.mkdir(exist_ok=True)
     device = Path("/dev/tpmrm0")
-    with subprocess.Popen(["swtpm", "chardev", "--vtpm-proxy", "--tpm2", "--tpmstate", f"dir={folder}"]) as chip:
-        try:
-            wait_until(device.exists, "the chip is there")
-            yield
-        finally:
-            chip.terminate()
+    for _ in range(5):
+        with subprocess.Popen(["swtpm", "chardev", "--vtpm-proxy", "--tpm2", "--tpmstate", f"dir={folder}"]) as chip:
+            try:
+                wait_until(lambda: device.exists() or chip.poll() is not None, "the chip is there")
+                if device.exists():
+                    yield
+                    break
+            finally:
+                chip.terminate()
+    else:
+        pytest.fail("the kernel has given the chip up each time; it waits two seconds for an answer")
     wait_until(lambda: not device.exists(), "the chip is gone")
 
 
