@@ -1,7 +1,7 @@
 """How quick the console and explanations are, and what they cost: ``python -m benchmarks.console``. Needs root.
 
-First on three real nodes. Then the page and the service's part for 64 nodes with 1,000 groups, which are a configuration only, and
-for an outage in a real database of 100,000 events.
+First on three real nodes. Then the page and the service's part for 64 nodes with 1,000 groups,
+which are a configuration only, and for an outage in a real database of 100,000 events.
 """
 
 from __future__ import annotations

@@ -59,7 +59,7 @@ class Home:
     @property
     def common(self) -> dict[str, str]:
         """Its properties. Pacemaker moves a group to a node that it wants more than it sticks to the present one."""
-        found = {}
+        found: dict[str, str] = {}
         if self.instances is not None:
             found |= {"GroupType": "parallel", "MaxInstances": str(self.instances)}
         best, second, *_ = (*(self.scores[node] for node in self.preferred), 0, 0)
