@@ -29,7 +29,7 @@ from clussvc.resources.types.needs import missing
 from clussvc.resources.types.postgresql_home import NOBODY, Home
 from clussvc.resources.types.postgresql_keeper import node_of, places_in
 from clussvc.resources.types.postgresql_settings import PENDING, Settings, listed, wrong_settings
-from clussvc.resources.types.postgresql_source import NO_LIMIT_MS, Source
+from clussvc.resources.types.postgresql_source import NO_LIMIT_MS, Headway, Source
 from clussvc.resources.types.postgresql_talk import Talk, literal
 from clussvc.resources.value_rules import check_absolute
 
@@ -55,7 +55,8 @@ REPLAYS: Final = "select pg_is_in_recovery(), case when pg_is_in_recovery() then
 FOLLOWS: Final = f"""
 select not pg_is_in_recovery() and current_setting('synchronous_standby_names') <> {literal(NOBODY)},
        (select received_tli from pg_stat_wal_receiver where status = 'streaming'),
-       (select pid from pg_stat_activity where backend_type = 'walreceiver')
+       (select pid from pg_stat_activity where backend_type = 'walreceiver'),
+       pg_last_wal_replay_lsn()
 """  # noqa: S608
 
 
@@ -225,7 +226,7 @@ class PostgreSQLCopy(ResourceType):
         home.make_copy(self._source.place())
         self._timeline = self._sent = self._receiver = ""
         self._known = max((int(each.stem, 16) for each in home.data.glob("pg_wal/*.history")), default=1)
-        self._steady, self._tried_s = 0, time.monotonic()
+        self._steady, self._tried_s, self._headway = 0, time.monotonic(), Headway()
         self._changing_until_s = self._tried_s + CHANGE_S
         self.close()
         self._server = self.resource.start_process(self._settings.words(), user=home.user, essential=False)
@@ -313,7 +314,7 @@ class PostgreSQLCopy(ResourceType):
 
     def _follow(self, talk: Talk, *, moved: bool) -> None:
         """Tell the leader by the copy's name which timeline it follows, when it does; only then its word counts."""
-        ((leads, timeline, pid),) = talk.ask(FOLLOWS)
+        ((leads, timeline, pid, replayed),) = talk.ask(FOLLOWS)
         if self._home.write_access(leads=leads == "t"):  # Also when somebody has changed pg_hba.conf.
             talk.ask("select pg_reload_conf()")
         now_s = time.monotonic()
@@ -323,7 +324,8 @@ class PostgreSQLCopy(ResourceType):
             self._sent = timeline or self._sent
         # One that cannot follow is sent what it has already, again and again.
         self._steady = self._steady + 1 if timeline and timeline == self._timeline else 0
-        if leads == "t" or self._steady > STEADY:
+        self._headway.see(replayed, sent=bool(timeline))
+        if leads == "t" or (self._steady > STEADY and not self._headway.in_vain(timeline, self._source.timeline)):
             self._followed_s, self._mended = now_s, 0
         elif timeline and not self._steady and now_s >= self._name_after_s:
             self._timeline = timeline

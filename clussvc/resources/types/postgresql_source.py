@@ -19,9 +19,35 @@ from clussvc.resources.types.postgresql_talk import literal
 NO_LIMIT_MS: Final = 2**31
 """Copying a large database, and waiting for somebody to copy from."""
 CHECKPOINT_LIMIT_MS: Final = 600_000
+QUESTION_LIMIT_MS: Final = 5_000
 IDENTITY: Final = (
     "select current_setting('server_version_num')::int / 10000, system_identifier from pg_control_system()"
 )
+
+
+class Headway:
+    """Whether what a copy is sent gets it anywhere.
+
+    One that has what the leader never had asks for its old timeline again and again. On a busy machine it is being sent
+    that nearly all the time, like one that follows; but it replays nothing, and the leader is on another timeline.
+    """
+
+    def __init__(self) -> None:
+        self._replayed = ""
+        self._interrupted = self._left = False
+
+    def see(self, replayed: str, *, sent: bool) -> None:
+        """At each look."""
+        if replayed != self._replayed:
+            self._replayed, self._interrupted, self._left = replayed, False, False
+        self._interrupted |= not sent
+
+    def in_vain(self, timeline: str, of_leader: Callable[[], int]) -> bool:
+        """While it is sent that timeline. The leader is asked only after an interruption that no progress followed."""
+        if self._interrupted:
+            self._interrupted = False
+            self._left = of_leader() != int(timeline)
+        return self._left
 
 
 class Source:
@@ -54,11 +80,15 @@ class Source:
                 f" leader's (PostgreSQL {version}, system {theirs}). They are kept: move them away to have it copied",
             )
 
-    def _ask(self, *queries: str) -> str:
+    def timeline(self) -> int:
+        """The one on which it writes."""
+        return int(self._ask("select pg_walfile_name(pg_current_wal_insert_lsn())", limit_ms=QUESTION_LIMIT_MS)[:8], 16)
+
+    def _ask(self, *queries: str, limit_ms: int = CHECKPOINT_LIMIT_MS) -> str:
         """The last line of the answers."""
         words = [str(self._programs() / "psql"), "-XAtqw", "-d", f"{self.place()} dbname=postgres"]
         words += [word for query in queries for word in ("-c", query)]
-        done = self._resource.run(words, user=self._home.user, limit_ms=CHECKPOINT_LIMIT_MS)
+        done = self._resource.run(words, user=self._home.user, limit_ms=limit_ms)
         if done.status:
             raise ClusterError("leader-refuses", f"the leader does not let this copy in: {done.output}")
         return done.output.split("\n")[-1]

@@ -32,6 +32,7 @@ from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.resources.types.postgresql_home import Home
 from clussvc.resources.types.postgresql_keeper import places_in, standby_names
+from clussvc.resources.types.postgresql_source import Headway
 from tests.adapters.monitor.conftest import Driver, spec, wait_until
 from tests.adapters.monitor.test_postgresql import driver, free_port, new_data, pytestmark  # noqa: F401
 
@@ -220,3 +221,23 @@ def test_each_change_moves_every_name_that_stays() -> None:
         assert not before.items() & places_in(setting).items()
         assert setting.startswith(f"FIRST {len(copies)} (")
     assert "" == standby_names([], setting)
+
+
+@pytest.mark.parametrize(
+    ("looks", "leader_at", "in_vain"),
+    [
+        ([("0/1", True), ("0/1", False), ("0/1", True)], 2, True),
+        ([("0/1", True), ("0/1", False), ("0/1", True)], 1, False),
+        ([("0/1", True), ("0/1", False), ("0/2", True)], None, False),
+        ([("0/1", True), ("0/1", True)], None, False),
+    ],
+    ids=["has what the leader never had", "idle after an interruption", "catches up", "idle"],
+)
+def test_being_sent_a_timeline_is_not_following(looks, leader_at, in_vain):
+    headway, answers = Headway(), [] if leader_at is None else [leader_at]
+    for replayed, sent in looks:
+        headway.see(replayed, sent=sent)
+
+    assert [headway.in_vain("1", answers.pop) for _ in range(3)] == [in_vain] * 3
+    headway.see("0/3", sent=True)
+    assert not headway.in_vain("1", answers.pop)
