@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import subprocess
 import time
@@ -253,11 +254,15 @@ def test_a_target_beyond_a_cable_answers_by_ipv6(interface: str) -> None:
     ip("address", "add", "fe80::77/64", "dev", f"{interface}p", "nodad")
     pinger = Pinger()
     wanted = {0: (ADDRESS6, interface, ("fe80::77",)), 1: (ADDRESS6, f"{interface}p", ("2001:db8:77::100",))}
+    tenths = itertools.count()
+
+    def only_the_second_is_silent() -> bool:
+        """Its time runs ahead of the kernel's, which may need a second to find a neighbour."""
+        pinger.step(wanted, now_s := next(tenths) / 10)
+        return now_s > SILENCE_S + 2 and pinger.silent(now_s) == {1: ("2001:db8:77::100",)}
+
     try:
-        for tenth in range(int(SILENCE_S * 10) + 20):
-            pinger.step(wanted, tenth / 10)
-            time.sleep(0.005)
-        assert pinger.silent(SILENCE_S + 2) == {1: ("2001:db8:77::100",)}
+        wait_until(only_the_second_is_silent, "one answers and the other does not")
     finally:
         pinger.close()
 

@@ -94,7 +94,7 @@ def odd(request: pytest.FixtureRequest) -> Iterator[OddTarget]:
 
 
 def connect(odd: OddTarget, machine: int = 1) -> Any:
-    return open_device(odd.place, initiator=initiator(machine), timeout_ms=1_000)
+    return open_device(odd.place, initiator=initiator(machine), timeout_ms=5_000)
 
 
 @pytest.mark.parametrize(
