@@ -66,7 +66,7 @@ missing_tools() {
 missing_for_all_tests() {
     local each
     command -v tgtd >/dev/null || printf '%s\n' tgt
-    ldconfig -p 2>/dev/null | grep -q 'libiscsi\.so\.' || printf '%s\n' libiscsi-bin
+    [[ $(ldconfig -p 2>/dev/null) == *libiscsi.so.* ]] || printf '%s\n' libiscsi-bin
     command -v tshark >/dev/null || printf '%s\n' tshark
     PATH=$PATH:/usr/sbin command -v nft >/dev/null || printf '%s\n' nftables
     command -v clang >/dev/null || printf '%s\n' clang
