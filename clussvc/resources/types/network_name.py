@@ -10,7 +10,6 @@ A DNS server that is slow or down holds up nobody, unless RequireDNS is 1: a thr
 
 from __future__ import annotations
 
-import re
 import threading
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, ClassVar, Final
@@ -22,6 +21,7 @@ from clussvc.model.states import StateChangeReason
 from clussvc.resources.dns_records import VirtualServer, check_names, read_key, read_server
 from clussvc.resources.type_info import Claim, PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, ResourceType, text_property
+from clussvc.resources.types.keytab import prove_identity
 from clussvc.resources.value_rules import check_absolute
 
 if TYPE_CHECKING:
@@ -35,7 +35,6 @@ REFRESH_S: Final = 86_400.0
 """Once a day the records are put right, should somebody have removed them."""
 GOODBYE_S: Final = 5.0
 """How long offline waits for the DNS."""
-REALM_MS: Final = 30_000
 NETBIOS_MAX: Final = 15
 
 
@@ -132,7 +131,7 @@ class NetworkName(ResourceType):
                 f" {name[:NETBIOS_MAX].upper()}"
             )
         if keytab := text_property(self.resource, "Keytab"):
-            self._prove(keytab, name, required=self.resource.properties.get("RequireKerberos") == 1)
+            prove_identity(self.resource, keytab, name, required=self.resource.properties.get("RequireKerberos") == 1)
         if self.resource.properties.get("DnsServers"):
             self._thread = threading.Thread(target=self._keep_published, name="dns", daemon=True)
             self._thread.start()
@@ -174,22 +173,6 @@ class NetworkName(ResourceType):
         return self._online
 
     is_alive = looks_alive
-
-    def _prove(self, keytab: str, name: str, *, required: bool) -> None:
-        """Servers take tickets without a word with the realm, so a failover waits for it only where that is wanted."""
-        try:
-            listed = self.resource.run(["klist", "-k", keytab])
-            own = re.findall(rf"(?im) (\S+/{re.escape(name)}(?:\.\S+)?@\S+|{re.escape(name)}\$@\S+)$", listed.output)
-            if not own:
-                raise ClusterError("no-identity", f"{keytab} has no key of {name}: add one (kadmin, ktadd host/NAME)")
-            # In an Active Directory only the account of the computer may log in.
-            words = ["kinit", "-c", "MEMORY:", "-kt", keytab, min(own, key=lambda each: "/" in each)]
-            if required and (done := self.resource.run(words, limit_ms=REALM_MS)).status:
-                raise ClusterError("no-identity", f"the realm does not take the keys in {keytab}: {done.output}")
-        except ClusterError as error:
-            if required:
-                raise
-            self.resource.log_warning(f"nobody can log in by ticket: {error.message}")
 
     # --- the DNS --------------------------------------------------------------------------------------------------
 
