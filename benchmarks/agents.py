@@ -30,7 +30,7 @@ POSTGRESQL: Final = max(Path("/usr/lib/postgresql").glob("*/bin"), default=Path(
 WORLD: Final = """
 mount --rbind /sys/fs/cgroup /mnt && mount -t sysfs sysfs /sys && mount --rbind /mnt /sys/fs/cgroup && umount -l /mnt &&
 mount -t tmpfs tmpfs /run && mkdir -p /run/lock /run/resource-agents /run/trial && chmod 755 /run /run/trial &&
-mount -t tmpfs tmpfs /tmp && chmod 1777 /tmp &&
+mount -t tmpfs tmpfs /tmp && chmod 1777 /tmp && mount -t tmpfs tmpfs /dev/shm &&
 ip link set lo up && ip link add eth0 type veth peer name eth1 && ip link set eth1 up && ip link set eth0 up &&
 ip address add 10.77.0.1/24 dev eth0 && ip address add 10.77.0.2/24 dev eth0 &&
 ip address add fd77::1/64 dev eth0 nodad && ip route add default via 10.77.0.254 && exec "$@"
