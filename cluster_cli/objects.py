@@ -7,9 +7,8 @@ tables, and so is the understanding of a command line (:mod:`cluster_cli.syntax`
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
 from enum import Enum, unique
-from typing import Final
+from typing import Final, NamedTuple
 
 
 @unique
@@ -25,8 +24,7 @@ class Argument(Enum):
     """One that is required, and then ``name=value`` in the words that follow."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class OptionSpec:
+class OptionSpec(NamedTuple):
     """One option of one object."""
 
     name: str
@@ -43,8 +41,7 @@ class OptionSpec:
     """It meant something on Windows alone; ``help`` says what takes its place."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ObjectSpec:
+class ObjectSpec(NamedTuple):
     """One kind of object that commands name."""
 
     name: str
@@ -118,12 +115,12 @@ def _with(name: str, shown: str, help_: str) -> OptionSpec:
 
 
 def _does(name: str, shown: str, help_: str, *aliases: str, needs_name: bool = False) -> OptionSpec:
-    return replace(_with(name, shown, help_), modifier=False, aliases=aliases, needs_name=needs_name)
+    return _with(name, shown, help_)._replace(modifier=False, aliases=aliases, needs_name=needs_name)
 
 
 def _idle(names: str, shown: str, help_: str, *, modifier: bool = True) -> OptionSpec:
     name, *aliases = names.split()
-    return replace(_with(name, shown, help_), modifier=modifier, aliases=tuple(aliases), idle=True)
+    return _with(name, shown, help_)._replace(modifier=modifier, aliases=tuple(aliases), idle=True)
 
 
 _NO_ACCOUNT = "The service has no account and no password; nodes know each other by certificates."
@@ -327,7 +324,7 @@ CLUSTER = ObjectSpec(
         ),
         OptionSpec(name="prune", modifier=True, help="With /apply: delete what the file does not name."),
         OptionSpec(name="yes", modifier=True, help="With /apply and /restore: make the change without a question."),
-        *(replace(each, aliases=("test",)) if each is _WHAT_IF else each for each in _COMMON),
+        *(each._replace(aliases=("test",)) if each is _WHAT_IF else each for each in _COMMON),
         *_OF_WINDOWS,
     ),
 )
@@ -414,7 +411,7 @@ _GROUP = ObjectSpec(
             help="Set the preferred owners, best first; nothing clears them.",
         ),
         OptionSpec(name="explain", needs_name=True, help="Say why the group is where it is."),
-        replace(_HOLD, needs_name=True),
+        _HOLD._replace(needs_name=True),
         OptionSpec(name="clearfailures", needs_name=True, help="Forget its failures, and try again what has given up."),
         _WAIT,
         *_COMMON,
@@ -821,7 +818,7 @@ _ADMIN_CERTIFICATE = ObjectSpec(
         OptionSpec(name="create", help="Make the certificate (the default)."),
         _does("list", "", "Show those that were given out."),
         _does("revoke", "[:KEY]", "That one of this name, or all of them, open nothing any more.", needs_name=True),
-        replace(_WAIT, help="First wait until the node takes part."),
+        _WAIT._replace(help="First wait until the node takes part."),
         _REASON,
         OptionSpec(
             name="role",

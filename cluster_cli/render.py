@@ -8,8 +8,8 @@ widths are those of captured sessions.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
-from typing import Any, Final
+from dataclasses import dataclass
+from typing import Any, Final, NamedTuple
 
 from clussvc.model.text import acts, harmless, width
 
@@ -24,8 +24,7 @@ class Screen:
     """The Win32 status that the command ends with."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Column:
+class Column(NamedTuple):
     """One column of a table."""
 
     header: str
@@ -33,11 +32,10 @@ class Column:
     right: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Table:
+class Table(NamedTuple):
     """The columns of one kind of table."""
 
-    columns: tuple[Column, ...] = field(default=())
+    columns: tuple[Column, ...] = ()
 
     def lines(self, rows: Iterable[Sequence[object]]) -> list[str]:
         """Header, dashes and rows, without blanks at the end of lines."""

@@ -75,7 +75,7 @@ class Session:
         if self.supposed:
             raise Enough
         if self._client is None:
-            self._client = connect(self.target, socket_path=self.socket_path)
+            self._client = connect(self.target, socket_path=self.socket_path, plain=True)
         return self._client
 
     def call(self, object_: str, method: str, *args: Any, **kwargs: Any) -> Any:

@@ -21,12 +21,13 @@ import os
 import re
 import socket
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import Any, cast
 
-from clussvc.admin.wire import DEFAULT_PORT, DEFAULT_SOCKET, MESSAGE_BYTES_MAX, OBJECT_NAMES, SERIALIZER
+from clussvc.admin.lines import Line, Lost, NotUnderstood, PlainLine, ProxyLine, TooLarge
+from clussvc.admin.wire import DEFAULT_PORT, DEFAULT_SOCKET, MESSAGE_BYTES_MAX, OBJECT_NAMES
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report, Severity, outcome_unknown
 from clussvc.model.text import read_text
@@ -86,18 +87,24 @@ def certificate_end(folder: Path) -> str:
 
 
 def connect(
-    target: str | None = None, *, socket_path: str | None = None, call_timeout_s: float = CALL_TIMEOUT_S
+    target: str | None = None,
+    *,
+    socket_path: str | None = None,
+    call_timeout_s: float = CALL_TIMEOUT_S,
+    plain: bool = False,
 ) -> ClusterClient:
     """A client of the cluster that the target names; the connection is made and tried.
 
     A call without an answer for ``call_timeout_s`` counts as a lost connection; less than the usual 60 s is for those
-    who would rather ask another node.
+    who would rather ask another node. ``plain`` spares a short program the loading of Pyro5 where the node is this
+    machine (:mod:`clussvc.admin.lines`).
 
     Raises ClusterError: ``service-not-running``, ``access-denied``, ``unknown-cluster``, ``no-certificate``,
     ``cannot-connect``.
     """
+    local = _Unix(socket_path or default_socket(), PlainLine if plain else ProxyLine)
     if target in (None, "", "."):
-        return ClusterClient([_Unix(socket_path or default_socket())], call_timeout_s)
+        return ClusterClient([local], call_timeout_s)
     assert target is not None
     host, colon, port = target.rpartition(":")
     if colon and port.isdecimal():
@@ -110,7 +117,7 @@ def connect(
             # A folder that is found by the name of the cluster cannot be that of another one.
             _require_name(client, target, folder)
         return client
-    return _local_by_name(target, socket_path or default_socket(), folder, call_timeout_s)
+    return _local_by_name(target, local, folder, call_timeout_s)
 
 
 def _listed(path: Path) -> list[tuple[str, int]]:
@@ -145,10 +152,10 @@ def _require_name(client: ClusterClient, name: str, folder: Path) -> None:
         )
 
 
-def _local_by_name(name: str, path: str, folder: Path, call_timeout_s: float) -> ClusterClient:
+def _local_by_name(name: str, here: _Unix, folder: Path, call_timeout_s: float) -> ClusterClient:
     local = "no cluster service answers on this machine"
     try:
-        client = ClusterClient([_Unix(path)], call_timeout_s)
+        client = ClusterClient([here], call_timeout_s)
     except ClusterError as problem:
         if problem.code != "service-not-running":
             raise
@@ -184,8 +191,9 @@ def _only_folder() -> Path:
 class _Unix:
     """The service of this machine."""
 
-    def __init__(self, path: str) -> None:
+    def __init__(self, path: str, line: Callable[[str, socket.socket], Line] = ProxyLine) -> None:
         self.path = path
+        self.line = line
 
     def open(self) -> socket.socket:
         """Connect. Raises ClusterError."""
@@ -218,6 +226,7 @@ class _Tls:
         self.host = host
         self.port = port
         self.folder = folder
+        self.line = ProxyLine
         self.shown = b""
         """The node's certificate (DER)."""
 
@@ -267,12 +276,12 @@ class ClusterClient:
     def __init__(self, endpoints: list[_Unix] | list[_Tls], call_timeout_s: float = CALL_TIMEOUT_S) -> None:
         self._endpoints = endpoints
         self._call_timeout_s = call_timeout_s
-        self._open: dict[str, tuple[Any, socket.socket]] = {}
+        self._open: dict[str, Line] = {}
         self.notes: list[str] = []
         """Remarks that came with the answers so far, each once: whether they may be old."""
         self.always: dict[str, Any] = {}
         """Keywords that go with every call."""
-        self._proxy("Cluster")
+        self._line("Cluster")
         if isinstance(self._endpoints[0], _Tls):
             self._renew_certificate(self._endpoints[0])
 
@@ -422,30 +431,28 @@ class ClusterClient:
         return answer["ok"]
 
     def _invoke(self, object_: str, method: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-        import Pyro5.errors
-
-        proxy = self._proxy(object_)
+        line = self._line(object_)
         try:
-            return getattr(proxy, method)(*args, **kwargs)
-        except Pyro5.errors.CommunicationError as problem:
+            return line.invoke(method, args, kwargs)
+        except Lost as problem:
             self._drop(object_)
-            if "too large" in str(problem):
+            if isinstance(problem, TooLarge):
                 message = f"The command is too large ({problem}); at most {MESSAGE_BYTES_MAX} bytes can be sent."
                 raise ClusterError("too-large", message) from problem
             message = f"The connection to the cluster service was lost during {object_}.{method} ({problem})."
             raise ClusterError("connection-lost", message, retryable=True) from problem
-        except Pyro5.errors.PyroError as problem:
+        except NotUnderstood as problem:
             message = f"The cluster service does not understand {object_}.{method}: {problem}; is it another version?"
             raise ClusterError("bad-request", message, remote=True) from problem
         except KeyboardInterrupt:
             self._drop(object_)
             raise
 
-    def _proxy(self, object_: str) -> Any:
-        """The proxy of an object, connected now if it is not yet; an unreachable endpoint goes to the end."""
+    def _line(self, object_: str) -> Line:
+        """The line to an object, connected now if it is not yet; an unreachable endpoint goes to the end."""
         assert object_ in OBJECT_NAMES, object_
         if object_ in self._open:
-            return self._open[object_][0]
+            return self._open[object_]
         problems: list[ClusterError] = []
         for _ in range(len(self._endpoints)):
             try:
@@ -462,17 +469,11 @@ class ClusterClient:
         message = "No node of the cluster answers: " + " ".join(problem.message for problem in problems)
         raise ClusterError("cannot-connect", message, retryable=True)
 
-    def _wrap(self, object_: str, connected: socket.socket) -> Any:
-        import Pyro5
-        import Pyro5.client
-        import Pyro5.errors
-
-        Pyro5.config.SERIALIZER = SERIALIZER
-        Pyro5.config.MAX_MESSAGE_SIZE = MESSAGE_BYTES_MAX
+    def _wrap(self, object_: str, connected: socket.socket) -> Line:
         connected.settimeout(self._call_timeout_s)
         try:
-            proxy = Pyro5.client.Proxy(object_, connected_socket=connected)
-        except Pyro5.errors.PyroError as problem:
+            self._open[object_] = self._endpoints[0].line(object_, connected)
+        except (Lost, NotUnderstood) as problem:
             connected.close()
             raise ClusterError(
                 "cannot-connect",
@@ -483,14 +484,12 @@ class ClusterClient:
         except BaseException:
             connected.close()
             raise
-        self._open[object_] = (proxy, connected)
-        return proxy
+        return self._open[object_]
 
     def _drop(self, object_: str) -> None:
-        entry = self._open.pop(object_, None)
-        if entry is not None:
-            entry[0]._pyroRelease()
-            entry[1].close()
+        line = self._open.pop(object_, None)
+        if line is not None:
+            line.close()
 
 
 def _as_sent(change: Sequence[Any]) -> list[Any]:

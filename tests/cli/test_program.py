@@ -173,7 +173,7 @@ def test_nothing_heavy_is_loaded(tmp_path: Path) -> None:
     program = (
         "import atexit, os, sys\n"
         "from cluster_cli.__main__ import start\n"
-        f"atexit.register(lambda: print([name for name in {(*HEAVY, 'click')!r} if name in sys.modules]))\n"
+        f"atexit.register(lambda: print([name for name in {(*HEAVY, 'click', 'Pyro5')!r} if name in sys.modules]))\n"
         f"sys.argv[1:], os.environ['CLUSSVC_SOCKET'] = ['group'], {socket!r}\n"
         "start()\n"
     )
