@@ -20,6 +20,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
+from clussvc.linux.neighbours import Neighbour
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import PropertyValue
 from clussvc.resources.type_info import Claim, PropertyInfo, ResourceTypeInfo
@@ -50,7 +51,6 @@ PATIENCE_S: Final = 2.0
 """How long a copy may be without a leader that answers before something is done about it."""
 STEADY: Final = 5
 """Looks in a row at which a copy is sent its timeline; then it follows."""
-ARP_TABLE: Final = Path("/proc/net/arp")
 REPLAYS: Final = "select pg_is_in_recovery(), case when pg_is_in_recovery() then pg_is_wal_replay_paused() end"
 FOLLOWS: Final = f"""
 select not pg_is_in_recovery() and current_setting('synchronous_standby_names') <> {literal(NOBODY)},
@@ -157,7 +157,8 @@ class PostgreSQLCopy(ResourceType):
         self._over = threading.Event()
         self._start()
         self.resource.wait_until(self._answers, every_ms=10)
-        threading.Thread(target=self._look_after, args=(self._over,), name="follower", daemon=True).start()
+        leader = Neighbour(text_property(self.resource, "LeaderAddress"))
+        threading.Thread(target=self._attend, args=(self._over, leader), name="follower", daemon=True).start()
 
     def offline(self) -> None:
         """Stop in order."""
@@ -246,12 +247,28 @@ class PostgreSQLCopy(ResourceType):
 
     # --- following ------------------------------------------------------------------------------------------------
 
-    def _look_after(self, over: threading.Event) -> None:
+    def _attend(self, over: threading.Event, leader: Neighbour) -> None:
+        with contextlib.closing(leader):
+            self._look_after(over, leader)
+
+    def _pause(self, over: threading.Event, leader: Neighbour, *, in_session: bool) -> bool:
+        """Wait for the next look; False: there is none. In calm times the kernel says when one is needed early."""
+        now_s, watched = time.monotonic(), self._watched
+        if (
+            in_session
+            and leader.is_followed
+            and watched >= 0
+            and self._changing_until_s < now_s < self._followed_s + CALM_S
+        ):
+            leader.wait(self._followed_s + CALM_S - now_s, or_readable=watched)
+            return not over.is_set()
+        return not over.wait(LOOK_AGAIN_S if now_s < self._changing_until_s else LOOK_EVERY_S)
+
+    def _look_after(self, over: threading.Event, leader: Neighbour) -> None:
         """Start it again when it was stopped to lead no more; find the leader when it has moved; be able to follow."""
-        card, talk = self._card(), None
-        sees_moves = ":" not in text_property(self.resource, "LeaderAddress")
+        card, talk = leader.card(), None
         self._followed_s = settings_s = time.monotonic()
-        while not over.wait(LOOK_AGAIN_S if time.monotonic() < self._changing_until_s else LOOK_EVERY_S):
+        while self._pause(over, leader, in_session=talk is not None):
             try:
                 server = self._server
                 if server is not None and server.ended is not None:
@@ -260,16 +277,10 @@ class PostgreSQLCopy(ResourceType):
                     self._start()
                     self.resource.wait_until(self._answers, every_ms=10)
                     talk = None
-                before, card = card, self._card()
+                before, card = card, leader.card()
                 if card != before:
                     self._changing_until_s = time.monotonic() + CHANGE_S
-                if (
-                    talk is not None
-                    and sees_moves
-                    and self._changing_until_s < time.monotonic() < self._followed_s + CALM_S
-                ):
-                    continue
-                talk = talk or self._home.talk()
+                talk = talk or self._session()
                 self._follow(talk, moved=card != before)
                 if time.monotonic() - settings_s > SETTINGS_EVERY_S:
                     settings_s = time.monotonic()
@@ -306,15 +317,14 @@ class PostgreSQLCopy(ResourceType):
             self.resource.log_information(f"the copy restarts to take {pending}")
             self._stop()
 
-    def _card(self) -> str:
-        """The network card that has the leader's address, as far as this node knows."""
-        address = text_property(self.resource, "LeaderAddress")
-        lines = (line.split() for line in ARP_TABLE.read_text().splitlines())
-        return next((words[3] for words in lines if words and words[0] == address), "")
+    def _session(self) -> Talk:
+        talk = self._home.talk()
+        talk.ask(f"prepare follows as {FOLLOWS}")  # Planning it would cost several times what running it does.
+        return talk
 
     def _follow(self, talk: Talk, *, moved: bool) -> None:
         """Tell the leader by the copy's name which timeline it follows, when it does; only then its word counts."""
-        ((leads, timeline, pid, replayed),) = talk.ask(FOLLOWS)
+        ((leads, timeline, pid, replayed),) = talk.ask("execute follows")
         if self._home.write_access(leads=leads == "t"):  # Also when somebody has changed pg_hba.conf.
             talk.ask("select pg_reload_conf()")
         now_s = time.monotonic()
