@@ -297,9 +297,8 @@ class Node:
         """Start ``clussvc run`` with these switches; returns at once."""
         # The service of this machine is the child of nsenter, which waits for it outside.
         with self.log.open("ab") as log:
-            words = self.enter(
-                sys.executable, "-m", "clussvc.service.main", "run", "--config", str(self.config), *switches
-            )
+            program = sys.executable, "-m", "clussvc.service.main", "run", "--config", str(self.config)
+            words = self.enter("setsid", *program, *switches)  # It leads a session, as under systemd.
             self._services.append(
                 subprocess.Popen(
                     words,
@@ -308,7 +307,6 @@ class Node:
                     stderr=log,
                     cwd="/",
                     env=environment(**self._programs),
-                    # As on a machine of its own: else all services together get what the kernel gives one monitor.
                     start_new_session=True,
                 )
             )

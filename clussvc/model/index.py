@@ -62,7 +62,7 @@ def index_of(objects: Mapping[Any, Any]) -> Index:
                 # Many changes of another mapping must not push out one that is asked for all the time.
                 _keep(objects, index)
             return index
-    found = _made(objects.values())
+    found = _borrowed(objects) or _made(objects.values())
     _keep(objects, found)
     return found
 
@@ -83,7 +83,7 @@ def carry(before: Mapping[Any, V], after: Mapping[Any, V], changed: Iterable[V])
         old = before.get(each.id)
         if old is None:
             added.append(each)
-        elif old.name != each.name or _group_of(old) != _group_of(each) or _parallel(old) != _parallel(each):
+        elif not _listed_alike(old, each):
             return
     index = _extended(index, added) if added else index
     _keep(after, index)
@@ -101,6 +101,20 @@ def differing(old: Mapping[Any, Any], new: Mapping[Any, Any]) -> list[Any]:
         # None has come or gone, which the library finds out much sooner.
         return [*compress(new, map(is_not, old.values(), new.values()))]
     return [key for key in old if new.get(key) is not old[key]] + [key for key in new if key not in old]
+
+
+def _borrowed(objects: Mapping[Any, Any]) -> Index | None:
+    """That of a kept mapping which has the same objects in other states: a long batch in one thread pushes out what
+    all others ask for, and comparing takes a fraction of the time of a scan."""
+    for mapping, index in _kept:
+        if len(mapping) == len(objects) and all(map(is_, mapping, objects)):
+            changed = compress(objects, map(is_not, mapping.values(), objects.values()))
+            return index if all(_listed_alike(mapping[key], objects[key]) for key in changed) else None
+    return None
+
+
+def _listed_alike(old: Named, new: Named) -> bool:
+    return old.name == new.name and _group_of(old) == _group_of(new) and _parallel(old) == _parallel(new)
 
 
 def _find(objects: Mapping[Any, Any]) -> Index | None:

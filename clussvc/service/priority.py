@@ -27,6 +27,9 @@ whenever it has waited for anything else, which it does many times within a leas
 
 SERVICE_PRIORITY = 1
 SERVICE_NICE = -10
+SESSION_NICE = -6
+"""Where the kernel shares processors among sessions first, a nice value counts only within one, and every monitor and
+program has a session of its own. This is nearly four shares; more would leave the monitors too little."""
 REALTIME_BELOW_MS = 200
 """With a shorter lease than this, the delays of an ordinary scheduler on a busy machine would end it."""
 
@@ -38,6 +41,9 @@ def take_priority(lease_ms: int) -> tuple[str, ...]:
     """
     sys.setswitchinterval(SWITCH_S)
     missing = list(_take(0, lease_ms))
+    if os.getsid(0) == os.getpid():  # Somebody else's session, a shell's, is left as it is.
+        with contextlib.suppress(OSError), open("/proc/self/autogroup", "w") as session:
+            session.write(str(SESSION_NICE))
     refused = lock_memory()
     if refused:
         missing.append(

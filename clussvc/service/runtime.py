@@ -73,6 +73,11 @@ of states would have whole rows written of the same resources again and again.""
 SAVE_GAP_S_MAX = 1.0
 """After a long save the pause is longer, so that the copy leaves most of the interpreter to the log and the core."""
 
+SLOW_TURN_MS = 25
+GIVE_WAY_S = 0.5
+GIVE_WAY_S_MAX = 5.0
+"""After a slow turn of the core nothing is saved for a moment, and after many in a row for so long at most."""
+
 SAVE_ATTEMPTS_MAX = 60
 SAVE_PAUSE_S = 1.0
 """A database that cannot be written for a minute ends the service; its folder also holds the log."""
@@ -145,7 +150,8 @@ class HistoryWriter:
         self._pending: tuple[int, Config] | None = None
         self._entries: deque[HistoryEntry] = deque(maxlen=ENTRIES_WAITING_MAX)
         self._closing = False
-        self._last_cursor = self._added_cursor = store.last_cursor()
+        self._calm_s = 0.0
+        self._last_cursor = self._added_cursor = self._wanted_cursor = store.last_cursor()
         self._thread = threading.Thread(target=self._run, name="store", daemon=True)
         self._thread.start()
 
@@ -157,8 +163,15 @@ class HistoryWriter:
             self._added_cursor = entries[-1].cursor if entries else self._added_cursor
             self._changed.notify_all()
 
+    def give_way(self) -> None:
+        """The core needs the interpreter more: the lease depends on it."""
+        self._calm_s = time.monotonic() + GIVE_WAY_S
+
     def catch_up(self) -> None:
         """Wait until what was added so far can be read: who has made a change finds it in the history."""
+        with self._changed:
+            self._wanted_cursor = self._added_cursor
+            self._changed.notify_all()
         self.wait(after=self._added_cursor - 1, wait_ms=CATCH_UP_MS)
 
     def wait(self, *, after: int, wait_ms: int) -> None:
@@ -179,6 +192,7 @@ class HistoryWriter:
                 self._changed.wait_for(lambda: self._pending is not None or self._closing)
                 if self._pending is None:
                     return
+                self._wait_for_calm()
                 (index, config), entries = self._pending, list(self._entries)
                 self._pending = None
                 self._entries.clear()
@@ -195,6 +209,13 @@ class HistoryWriter:
                 # What comes first is written at once, what follows closely is gathered.
                 gap_s = min(max(SAVE_GAP_S, 4 * (time.thread_time() - begun_s)), SAVE_GAP_S_MAX)
                 self._changed.wait_for(lambda: self._closing, gap_s)
+
+    def _wait_for_calm(self) -> None:
+        """Unless somebody waits for what is to be written. Under the lock."""
+        latest_s = time.monotonic() + GIVE_WAY_S_MAX
+        while (left_s := min(self._calm_s, latest_s) - time.monotonic()) > 0:
+            if self._changed.wait_for(lambda: self._closing or self._wanted_cursor > self._last_cursor, left_s):
+                return
 
     def _save(self, index: int, config: Config, entries: list[HistoryEntry]) -> None:
         """Write; what may pass (a busy file, a full disk) is tried again, since the log has everything anyway."""
@@ -276,8 +297,8 @@ class Runtime:
         """All that the core has wanted is done."""
 
     def _turn(self, event: Event) -> None:
-        index = self._core.index
-        actions = self._core.handle(event, now_ms=self._clock.now_ms(), wall_ms=self._clock.wall_ms())
+        index, begun_ms = self._core.index, self._clock.now_ms()
+        actions = self._core.handle(event, now_ms=begun_ms, wall_ms=self._clock.wall_ms())
         # Whoever is woken by a new index finds it here.
         self._view = self._core.view(self._clock.now_ms())
         if isinstance(event, Committed | ConfigInstalled) and event.index > index:
@@ -289,6 +310,8 @@ class Runtime:
         self._tracing.turn(self._core.config, event, actions)
         for action in actions:
             self._perform[type(action)](action)
+        if self._clock.now_ms() - begun_ms >= SLOW_TURN_MS:
+            self._writer.give_way()
 
     def _log_some(self, most: int) -> None:
         for _ in range(min(most, len(self._unlogged))):

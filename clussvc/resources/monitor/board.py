@@ -94,3 +94,11 @@ def holder(board: Mapping[int, ResourceId], before: Mapping[int, float], now: Ma
         if used.get(thread, 0.0) >= max(HOLDER_SHARE * sum(used.values()), HOLDER_S_MIN):
             return resource
     return None
+
+
+def is_busy(main: int, before: Mapping[int, float], now: Mapping[int, float]) -> bool:
+    """Whether it has worked between two such looks, and no thread has kept the main one from it."""
+    used = {thread: now_s - before.get(thread, 0.0) for thread, now_s in now.items()}
+    others = (used_s for thread, used_s in used.items() if thread != main)
+    all_s = sum(used.values())
+    return all_s >= HOLDER_S_MIN and max(others, default=0.0) < HOLDER_SHARE * all_s

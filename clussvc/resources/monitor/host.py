@@ -3,11 +3,11 @@
 One thread does all input and output; ``send`` only queues. The monitor is deliberately not tied to the life of the
 service: when the service dies the connection closes, and the monitor terminates its resources before it ends.
 
-A monitor counts as hung when it has not answered a ping for ``hang_ms`` (it may be stopped by a signal) or when it
-does not read its commands; it is then killed. Its death, however it came, is reported exactly once as MonitorDied,
-with the resource whose entry point was running when there was only one. Afterwards ``start`` may be called again;
-whether and when is the service's decision. The new monitor finds leftovers of the old one when it is told
-TerminateEverything, provided that it is given the same run folder; two living monitors never share one.
+A monitor counts as hung when it has not answered a ping for ``hang_ms`` (it may be stopped by a signal) and is not
+merely busy, or when it does not read its commands; it is then killed. Its death, however it came, is reported exactly
+once as MonitorDied, with the resource whose entry point was running when there was only one. Afterwards ``start`` may
+be called again; whether and when is the service's decision. The new monitor finds leftovers of the old one when it is
+told TerminateEverything, provided that it is given the same run folder; two living monitors never share one.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitoring import LeaseExtended, MonitorCommand, MonitorDied, MonitorReport
-from clussvc.resources.monitor.board import holder, processor_times, read_board
+from clussvc.resources.monitor.board import holder, is_busy, processor_times, read_board
 from clussvc.resources.monitor.kernel import boottime_ms, monotonic_ms
 from clussvc.resources.monitor.lease_word import LeaseWord, make_lease_memory
 from clussvc.resources.monitor.protocol import HUNG_STATUS, FrameReader, Ping, Pong, command_codec, report_codec
@@ -44,6 +44,8 @@ HANG_UP_MS: Final = 500
 """How long a monitor that has closed its connection may take to end."""
 START_FACTOR: Final = 10
 """How many times longer the first answer may take: the interpreter has to start first."""
+BUSY_FACTOR: Final = 10
+"""How many times longer a monitor may be silent that works all the while: hundreds of starts on a busy machine."""
 
 _log = logging.getLogger(__name__)
 
@@ -353,12 +355,17 @@ class _Life:
         allowed = PINGS_PER_HANG if self._answered else PINGS_PER_HANG * START_FACTOR
         if self._unanswered == 1:
             self._used = processor_times(self.process.pid)
-        if self._unanswered > allowed:
-            self._holder = holder(read_board(self._board), self._used, processor_times(self.process.pid))
-            self._kill(f"it has not answered for {self._hang_ms} ms")
+        if self._unanswered > allowed and (self._unanswered - 1) % PINGS_PER_HANG == 0:
+            self._judge_silence()
         self._unanswered += 1
         self._pings += 1
         self.send(Ping(number=self._pings))
+
+    def _judge_silence(self) -> None:
+        before, self._used = self._used, processor_times(self.process.pid)
+        if self._unanswered > PINGS_PER_HANG * BUSY_FACTOR or not is_busy(self.process.pid, before, self._used):
+            self._holder = holder(read_board(self._board), before, self._used)
+            self._kill(f"it has not answered for {self._hang_ms * (self._unanswered // PINGS_PER_HANG)} ms")
 
     def _hang_up(self) -> None:
         if self._open:

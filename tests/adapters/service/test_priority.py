@@ -103,3 +103,17 @@ def test_every_thread_follows_another_lease() -> None:
         str(sorted([realtime, realtime, native])),
         str(sorted([ordinary, ordinary, native])),
     ]
+
+
+@needs_root
+@pytest.mark.skipif(not os.path.exists("/proc/self/autogroup"), reason="this kernel does not group by sessions")
+@pytest.mark.parametrize(("shell", "nice"), [('exec "$@"', "-6"), ('"$@"; true', "0")], ids=["its own", "a shell's"])
+def test_the_session_has_priority_if_it_is_that_of_the_service(shell: str, nice: str) -> None:
+    """Between sessions the nice value of a thread counts for nothing."""
+    code = "from clussvc.service.priority import *; print(take_priority(500), open('/proc/self/autogroup').read())"
+    words = ["sh", "-c", shell, "-", sys.executable, "-c", code]
+    said = subprocess.run(words, start_new_session=True, capture_output=True, text=True, check=True).stdout
+    if "priority over others" in said:
+        pytest.skip("this machine permits no priority")
+
+    assert said.split()[-1] == nice

@@ -80,6 +80,19 @@ def test_a_batch_scans_once() -> None:
     assert scan.call_count <= 2, "one scan for the groups and one for the resources, at the beginning"
 
 
+def test_a_long_batch_elsewhere_costs_no_scan() -> None:
+    """Though it pushes out the index of the configuration that everybody else still works with."""
+    config = with_resources(EMPTY, [Resource(id=ResourceId("r"), name="R", type="Generic Script", group=GROUPS[0].id)])
+    index.index_of(config.resources)
+    ahead = config
+    for ticket in range(3 * index.KEPT_MAX):
+        ahead = with_resources(ahead, [replace(config.resources["r"], online_ticket=ticket)])
+
+    with mock.patch.object(index, "_made", wraps=index._made) as scan:
+        assert config.resource_named("R") is config.resources["r"]
+    assert not scan.called
+
+
 def _applied(config: Config, request: str, updates: list[Update]) -> Config:
     batch = Batch(updates=tuple(updates))
     applied = apply(config, Proposal(request=RequestId(request), proposer=NodeId(1), at_ms=0, update=batch))

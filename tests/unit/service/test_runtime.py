@@ -110,6 +110,35 @@ def test_what_follows_closely_is_written_together() -> None:
     assert len(store.saved) <= 3 + took_s / runtime.SAVE_GAP_S
 
 
+def test_the_writer_gives_way_to_a_slow_core_until_somebody_asks(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(runtime, "GIVE_WAY_S", 600)
+    monkeypatch.setattr(runtime, "GIVE_WAY_S_MAX", 600)
+    monkeypatch.setattr(runtime, "CATCH_UP_MS", 10_000)
+    store = SlowStore()
+    writer = HistoryWriter(store, pytest.fail)
+    writer.give_way()
+    writer.add(1, CONFIG, [entry(1)])
+    writer.wait(after=0, wait_ms=100)
+    assert store.saved == []
+
+    writer.catch_up()
+    assert store.saved == [(1, [1])]
+    writer.close()
+
+
+def test_the_writer_does_not_give_way_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(runtime, "GIVE_WAY_S", 600)
+    monkeypatch.setattr(runtime, "GIVE_WAY_S_MAX", 0.01)
+    store = SlowStore()
+    writer = HistoryWriter(store, pytest.fail)
+    writer.give_way()
+    writer.add(1, CONFIG, [entry(1)])
+    writer.wait(after=0, wait_ms=10_000)
+
+    assert store.saved == [(1, [1])]
+    writer.close()
+
+
 def test_a_busy_database_is_tried_again(monkeypatch: pytest.MonkeyPatch) -> None:
     """What may pass is waited for; the order is kept."""
     monkeypatch.setattr(runtime, "SAVE_PAUSE_S", 0.01)
