@@ -56,7 +56,11 @@ def test_what_was_there_all_the_time_is_in_every_list(machine: Elsewhere, tmp_pa
         if changing is None or changing.poll() is not None:
             assert changing is None or changing.returncode == 0
             changing = machine.call(subprocess.Popen, ["ip", "-batch", str(changes)])
-        addresses = machine.call(rtnetlink.addresses)
+        try:
+            addresses = machine.call(rtnetlink.addresses)
+        except BlockingIOError:  # No list is a true answer too, while nothing stands still; the changes come to an end.
+            assert changing.wait() == 0
+            addresses = machine.call(rtnetlink.addresses)
         seen.append(sum(str(each.address).startswith("10.2.") for each in addresses))
 
     assert changing is not None and changing.wait() == 0
