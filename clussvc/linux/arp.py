@@ -11,9 +11,11 @@ for all addresses that it has. Whether that is a stranger is for :mod:`clussvc.l
 from __future__ import annotations
 
 import ipaddress
+import os
 import select
 import socket
 import struct
+import threading
 import time
 from collections.abc import Collection
 from typing import Final, Self
@@ -60,8 +62,7 @@ class Listener:
     def __init__(self, interface: str, hardware: bytes, address: ipaddress.IPv4Address) -> None:
         self._hardware = hardware
         self._address = address.packed
-        kind = socket.SOCK_RAW | socket.SOCK_CLOEXEC
-        self.wire = socket.socket(socket.AF_PACKET, kind, socket.htons(_ETHERTYPE))
+        self.wire = _packet_socket()
         try:
             self.wire.bind((interface, _ETHERTYPE))
         except OSError:
@@ -74,7 +75,7 @@ class Listener:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.wire.close()
+        _close_aside(self.wire)
 
     def probe(self) -> None:
         """Ask whether somebody has the address, in the name of nobody; a host that has it answers whatever it thinks of
@@ -106,7 +107,20 @@ def _claimant(frame: bytes, hardware: bytes, address: bytes, *, probes_count: bo
 
 def announce(interface: str, hardware: bytes, address: ipaddress.IPv4Address) -> None:
     """Tell all neighbours, as a request and as a reply, since some heed only one of the two. Raises OSError."""
-    with socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_CLOEXEC, 0) as wire:
+    wire = _packet_socket()
+    try:
         wire.bind((interface, 0))
         wire.send(_frame(_REQUEST, hardware, address.packed, bytes(6), address.packed))
         wire.send(_frame(_REPLY, hardware, address.packed, _BROADCAST, address.packed))
+    finally:
+        _close_aside(wire)
+
+
+def _packet_socket() -> socket.socket:
+    """It hears nothing until it is bound. To bind one that hears already takes as long as to close it."""
+    return socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_CLOEXEC, 0)
+
+
+def _close_aside(wire: socket.socket) -> None:
+    """The kernel lets whoever closes it wait for all processors, 5 to 15 ms, while clients wait for the address."""
+    threading.Thread(target=os.close, args=(wire.detach(),), name="closer", daemon=True).start()

@@ -230,7 +230,9 @@ def test_several_cards_on_one_segment(tmp_path: Path, second: str) -> None:
         assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
 
         wait_until(lambda: cable.who_answers() == {cable.card("eth0")}, "only the card with the address answers")
-        said = cable.driver.wait(ResourceLogged, lambda report: "arp_ignore" in report.text)
+        # It may have been said before the address was reported online.
+        early = [each for each in cable.driver.seen if isinstance(each, ResourceLogged) and "arp_ignore" in each.text]
+        said = early[0] if early else cable.driver.wait(ResourceLogged, lambda report: "arp_ignore" in report.text)
         assert f"eth1, which is on the same segment as eth0, answered for {VIP} too" in said.text
 
 
