@@ -1,9 +1,10 @@
 """Looking groups and resources up by name, and resources by group, without a scan of all of them.
 
 The mappings of a configuration never change in place, so what was found out about one stays true. A few indexes are
-kept, by the identity of their mapping; one that is not at hand is made by a scan. When a mapping is made from another
-by exchanging or adding objects, :func:`carry` makes its index from the other's. With that, a batch of a thousand
-changes does not scan a thousand resources a thousand times, which would keep the log from its heartbeats.
+kept, by the identity of their mapping; one that is not at hand is borrowed from a mapping of the same objects, or made
+by a scan. When a mapping is made from another by exchanging or adding objects, :func:`carry` makes its index from the
+other's. With that, a batch of a thousand changes does not scan a thousand resources a thousand times, which would keep
+the log from its heartbeats.
 
 Nothing that is decided depends on whether an index was at hand: it only saves the scan. Indexes are values as well and
 are shared between threads.

@@ -89,7 +89,7 @@ def processor_times(pid: int) -> dict[int, float]:
 
 def holder(board: Mapping[int, ResourceId], before: Mapping[int, float], now: Mapping[int, float]) -> ResourceId | None:
     """Whose entry point has held the interpreter between two looks at :func:`processor_times`; None: nobody's."""
-    used = {thread: now_s - before.get(thread, 0.0) for thread, now_s in now.items()}
+    used = _used_between(before, now)
     for thread, resource in board.items():
         if used.get(thread, 0.0) >= max(HOLDER_SHARE * sum(used.values()), HOLDER_S_MIN):
             return resource
@@ -98,7 +98,11 @@ def holder(board: Mapping[int, ResourceId], before: Mapping[int, float], now: Ma
 
 def is_busy(main: int, before: Mapping[int, float], now: Mapping[int, float]) -> bool:
     """Whether it has worked between two such looks, and no thread has kept the main one from it."""
-    used = {thread: now_s - before.get(thread, 0.0) for thread, now_s in now.items()}
+    used = _used_between(before, now)
     others = (used_s for thread, used_s in used.items() if thread != main)
     all_s = sum(used.values())
     return all_s >= HOLDER_S_MIN and max(others, default=0.0) < HOLDER_SHARE * all_s
+
+
+def _used_between(before: Mapping[int, float], now: Mapping[int, float]) -> dict[int, float]:
+    return {thread: now_s - before.get(thread, 0.0) for thread, now_s in now.items()}

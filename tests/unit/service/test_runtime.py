@@ -174,6 +174,24 @@ def test_a_change_that_no_log_can_take_is_refused_at_once() -> None:
     assert "at most 524288" in refusal.message
 
 
+@pytest.mark.parametrize(("took_ms", "gives_way"), [(runtime.SLOW_TURN_MS - 1, False), (runtime.SLOW_TURN_MS, True)])
+def test_a_slow_turn_has_the_writer_give_way(took_ms: int, gives_way: bool) -> None:
+    clock = mock.Mock(**{"now_ms.return_value": 0})
+
+    def handle(event, **_):
+        clock.now_ms.return_value = took_ms
+        return []
+
+    core = SimpleNamespace(index=0, config=CONFIG, view=lambda _: None, handle=handle)
+    with mock.patch.object(runtime, "HistoryWriter") as writer:
+        loop = Runtime(
+            core=core, inbox=Inbox(), clock=clock, store=SlowStore(), log_record=print, take_heartbeats=tuple
+        )
+    loop._turn(Tick())
+
+    assert writer.return_value.give_way.called is gives_way
+
+
 def test_the_lease_is_looked_after_between_the_lines_of_a_long_entry() -> None:
     """Each is written all the same, in its order, also when the service stops."""
     inbox, happened = Inbox(), []
