@@ -158,11 +158,12 @@ def why_no_level(config: Config, table: HeartbeatTable, level: int, *, node: Nod
 def silence_needed_ms(config: Config, table: HeartbeatTable, member: Node) -> int:
     """How long a majority must have heard nothing of the node (rule R3).
 
-    That is known when the node has said that it acts by the present timing. A node says so only when leases of a slower
-    kind have run out, so it is enough to have heard it once (docs/decisions/timing-profiles.md).
+    That is known when the node has said that it acts by the present timing. A service says so only when its leases of a
+    slower kind have run out, so it is enough to have heard it once. It speaks for itself alone: the next one may begin
+    with what was stored before the change (docs/decisions/timing-profiles.md).
     """
     heartbeat = table.last(member.id)
-    said = heartbeat.voters_version if heartbeat is not None else -1
+    said = heartbeat.voters_version if heartbeat is not None and heartbeat.boot == member.boot else -1
     present_ms, former_ms = config.timing.silence_ms(), config.quorum.former_silence_ms
     if said >= config.timing_version or not config.timing_version:
         return present_ms
@@ -244,6 +245,13 @@ def admit(
             )
         )
     return tuple(found)
+
+
+def asks_anew(config: Config, table: HeartbeatTable, member: Node, now_ms: int) -> bool:
+    """Whether the node asks a question that the log has not answered. Then it holds nothing, and the incarnation in the
+    log is over: only an answer lets it act, and that gives it another one."""
+    asks = _asks(table, member.id, now_ms, config.timing.lease_ms)
+    return asks is not None and asks > (member.boot, member.attempt)
 
 
 def _asks(table: HeartbeatTable, node: NodeId, now_ms: int, fresh_ms: int) -> tuple[int, int] | None:

@@ -182,9 +182,18 @@ def test_a_last_will_is_no_sign_of_life(hearing: Hearing) -> None:
     assert hearing.judge.lease_until_ms(N3) == lease_until_ms
 
 
-@pytest.mark.parametrize(("version_heard", "limit_ms"), [(3, slowest_silence_ms(Quorum())), (4, LAN.silence_ms())])
+@pytest.mark.parametrize(
+    ("version_heard", "boot_admitted", "limit_ms"),
+    [
+        (3, 1, slowest_silence_ms(Quorum())),
+        (4, 1, LAN.silence_ms()),
+        # Another service of that node, which only others have heard, may have begun with the former profile.
+        (4, 2, slowest_silence_ms(Quorum())),
+        (4, 0, slowest_silence_ms(Quorum())),
+    ],
+)
 def test_a_node_that_may_act_by_a_slower_profile_is_waited_for(
-    hearing: Hearing, version_heard: int, limit_ms: int
+    hearing: Hearing, version_heard: int, boot_admitted: int, limit_ms: int
 ) -> None:
     """As long as by the slowest; what counts is which version it said when it was heard last."""
     beat = speaker(1)
@@ -193,6 +202,7 @@ def test_a_node_that_may_act_by_a_slower_profile_is_waited_for(
         data = beat.say(hearing.now_ms, voters_version=version_heard)
         hearing.judge.listen(data, hearing.now_ms)
     nodes = {node: replace(known, voter=node == N1) for node, known in hearing.config.nodes.items()}
+    nodes[N3] = replace(nodes[N3], boot=boot_admitted)
     hearing.config = replace(hearing.config, nodes=nodes, voters_version=4, timing_version=4)
     heard_ms = hearing.now_ms
 
