@@ -96,7 +96,7 @@ from clussvc.groups.replanning import Replanning
 from clussvc.groups.unbegun import Beginnings
 from clussvc.membership.admission import Admission
 from clussvc.membership.disk_hold import DiskHold
-from clussvc.membership.fencing import Fencing
+from clussvc.membership.fencing import Fencing, given_up
 from clussvc.membership.fitness import Abilities, Company, Fitness, LogContact
 from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.membership.interface_watch import InterfaceWatch
@@ -1328,7 +1328,8 @@ class NodeCore:
             return
         own_ailment = self._fitness.ailment(self._timing, self._now_ms)
         cannot = unfit(config, self._node, self._table, self._fitness.abilities, self._lag, own_ailment, self._now_ms)
-        cannot = {**cannot, **self._fencing.still_hit(config, self._now_ms)}
+        hit = self._fencing.still_hit(config, self._table, self._now_ms)
+        cannot = {**cannot, **hit}
         own = (
             (self._boot, self._admission.question)
             if self.phase is NodePhase.ASKING and self._admission.question
@@ -1346,7 +1347,7 @@ class NodeCore:
             now_ms=self._now_ms,
             wall_ms=self._wall_ms,
             plan_due=self._replanning.due(config, cannot, self._now_ms),
-            fenced=fenced,
+            fenced=(*fenced, *given_up(config, hit)),
             unfit=cannot,
             unbegun=self._beginnings.overdue(config, self._now_ms),
             probation=self._probation,

@@ -14,7 +14,8 @@ The coordinator itself may be heard and unable to let go. Then the first of the 
 silence is for the next coordinator to judge.
 
 A device may take longer than a node needs to be heard again. What it has begun against an earlier incarnation would
-then hit the next one, again and again; so a node is not admitted while a device is still at work on it.
+then hit the next one, again and again; so a node is not admitted while a device is still at work on it. One that
+asks meanwhile holds nothing, so it is declared down, and its groups do not wait for the device.
 
 What a device says is not simply believed. A node that is heard after it was said to be off is not off, whoever says so.
 """
@@ -24,10 +25,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from clussvc.global_update.update import FencingFailed, NodeFenced
+from clussvc.global_update.update import FencingFailed, NodeDown, NodeFenced
 from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.membership.jury import Jury
-from clussvc.membership.regroup import RESTART_GRACE_MS, proven_silence_ms, waiting_ms
+from clussvc.membership.regroup import RESTART_GRACE_MS, asks_anew, proven_silence_ms, waiting_ms
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.states import NodePhase
@@ -139,13 +140,14 @@ class Fencing:
                 else:
                     attempt.failures.append(f"{attempt.device}: {detail}")
 
-    def still_hit(self, config: Config, now_ms: int) -> dict[NodeId, str]:
-        """The nodes that are down and that a device is still at work on, each with the reason not to admit it yet."""
+    def still_hit(self, config: Config, table: HeartbeatTable, now_ms: int) -> dict[NodeId, str]:
+        """The nodes that are down, or ask to be admitted anew, and that a device is still at work on, each with the
+        reason not to admit it yet."""
         self._at_work = {ticket: held for ticket, held in self._at_work.items() if now_ms < held[1]}
         return {
-            device.node: f"fence device {device.name} is still switching it off"
+            member.id: f"fence device {device.name} is still switching it off"
             for device, _, _ in self._at_work.values()
-            if device.node in config.nodes and not config.nodes[device.node].up
+            if (member := config.nodes.get(device.node)) and (not member.up or asks_anew(config, table, member, now_ms))
         }
 
     def updates(self, config: Config, table: HeartbeatTable, now_ms: int) -> list[NodeFenced | FencingFailed]:
@@ -250,6 +252,20 @@ class Fencing:
         if heartbeat is None or quiet_from_ms is None or heartbeat.boot > member.boot:
             return True
         return now_ms - quiet_from_ms >= lease_ms
+
+
+def given_up(config: Config, still_hit: Mapping[NodeId, str]) -> list[NodeDown]:
+    """The end of the incarnations whose nodes ask to be admitted anew and have to wait for a device."""
+    return [
+        NodeDown(
+            node=node,
+            incarnation=config.nodes[node].incarnation,
+            voters_version=config.voters_version,
+            because=f"it has let go of everything, and {why}",
+        )
+        for node, why in still_hit.items()
+        if config.nodes[node].up
+    ]
 
 
 def _whom(config: Config, node: NodeId, coordinator: NodeId | None) -> list[Node]:

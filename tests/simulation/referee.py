@@ -10,7 +10,7 @@ anew from that, without the code that is under test:
 * **R2, R4** -- nothing runs longer than the release budget after the moment when the node can last have known a
   majority that heard it;
 * **R3** -- who proposes that a node is down is right: a majority has truly heard nothing of it for long enough, or it
-  is the node itself and runs nothing;
+  runs nothing and has said so;
 * **changes of the quorum** -- a node may act by what any quorum that it can know of gave it; it may be declared down
   only when all of that is over;
 * **the log** -- one entry at one index everywhere, the same state after it, acknowledged changes in it once, and none
@@ -146,6 +146,8 @@ class Referee:
         """When somebody first proposed to admit a node, for each of its boots and attempts."""
         self._wills: set[tuple[NodeId, int]] = set()
         """The incarnations that are over by their own will."""
+        self._questions: dict[NodeId, tuple[int, int]] = {}
+        """The newest boot and attempt with which each node has asked to be admitted, while nothing ran there."""
         self._answered: set[RequestId] = set()
         self._made: set[RequestId] = set()
         """Changes in the log that were not refused there."""
@@ -277,6 +279,11 @@ class Referee:
             raise Violation("R1", f"n{machine.id} says that it let go, but {', '.join(sorted(running))} runs there")
         self._wills.add((machine.id, incarnation))
 
+    def asks(self, machine: Watched, boot: int, attempt: int) -> None:
+        """A service asks in its heartbeats to be admitted."""
+        if not machine.all_running():
+            self._questions[machine.id] = max((boot, attempt), self._questions.get(machine.id, (0, 0)))
+
     def will_sent(self, machine: Watched, incarnation: int) -> None:
         """The last monitor of a dead service says on its behalf that the incarnation is over and nothing runs."""
         self.counts["wills"] += 1
@@ -387,13 +394,11 @@ class Referee:
 
     def look(self) -> None:
         """Everything that time alone can break; asked for again and again."""
-        if not self.strict:
-            return
         for machine in self._machines():
-            # A lease that was counted while nothing ran yet counts all the same, and one from before it was looked at.
+            # A lease counts though nothing ran when it was counted, or nothing was promised then.
             self._timings_of(machine, self._truth.setdefault(machine.id, _Truth()))
             running = machine.all_running()
-            if running and not machine.excused:
+            if running and self.strict and not machine.excused:
                 self._check_lease(machine, running)
 
     def _check_lease(self, machine: Watched, running: dict[ResourceId, int]) -> None:
@@ -481,6 +486,9 @@ class Referee:
         if config is None or victim is None or not self.strict or victim.incarnation != update.incarnation:
             return
         if config.voters_version != update.voters_version or (victim.id, victim.incarnation) in self._wills:
+            return
+        if self._questions.get(victim.id, (0, 0)) > (victim.boot, victim.attempt):
+            # Its own word: it asks anew.
             return
         timing = config.timing
         least_us = int((timing.lease_ms + timing.release_budget_ms) * 1000 * (1 - timing.drift_ppm / 1e6)) - 2_000

@@ -352,20 +352,28 @@ class _Teller:
             # Its instances are looked at, each by itself.
             return group.released
         states = {resource.state for resource in resources}
-        if any(state.pending for state in states) or group.move is not None:
+        if any(state.pending for state in states):
             return False
+        if group.move is not None:
+            # Where a group without an owner is to go remains a wish until somebody can take it.
+            return group.released and not self._takers(group)
         if any(each.state is ResourceState.FAILED and each.restart_action == 0 for each in resources):
             return True
         wanted = [resource for resource in resources if resource.persistent_state]
         if not wanted:
             return True
+        return self._world.online_on(group_id) is not None or not self._takers(group)
+
+    def _takers(self, group: Group) -> list[NodeId]:
+        """The nodes that could be given the group."""
+        config = self._world.config
+        resources = list(config.resources_of(group.id))
         taken = {other.owned for other in config.groups.values() if other.instance_of == group.instance_of is not None}
-        takers = [
-            node
+        return [
+            node.id
             for node in config.nodes.values()
             if node.up and not node.paused and node.id not in taken and possible(resources, node.id)
         ]
-        return self._world.online_on(group_id) is not None or not takers
 
     def _with_help(self) -> None:
         world, administrator = self._world, self._trouble.administrator
@@ -379,22 +387,20 @@ class _Teller:
 
     def _offline(self) -> list[GroupId]:
         """The groups with resources that are not wholly online, and the parallel groups with too few instances."""
-        config = self._world.config
-        return [
-            group.id
-            for group in config.groups.values()
-            if (
-                self._instances_missing(group)
-                if group.parallel
-                else any(True for _ in config.resources_of(group.id)) and self._world.online_on(group.id) is None
-            )
-        ]
+        groups = self._world.config.groups.values()
+        return [each.id for each in groups if (self._instances_missing(each) if each.parallel else self._lacks(each))]
+
+    def _lacks(self, group: Group) -> bool:
+        """An instance may be left over for a node that was admitted, and never heard of that and never came."""
+        if group.instance_of is not None and group.released and not self._takers(group):
+            return False
+        return any(True for _ in self._world.config.resources_of(group.id)) and self._world.online_on(group.id) is None
 
     def _instances_missing(self, group: Group) -> bool:
-        """Whether it runs on fewer nodes than it may and could: all nodes are up by now."""
+        """Whether it runs on fewer nodes than it may and could."""
         config = self._world.config
         resources = list(config.resources_of(group.id))
-        able = [node for node in config.nodes if possible(resources, node)] if resources else []
+        able = [node for node in config.nodes.values() if resources and node.up and possible(resources, node.id)]
         places = [self._world.online_on(each.id) for each in config.groups.values() if each.instance_of == group.id]
         online = {place for place in places if place is not None}
         return len(online) != min(group.max_instances or len(able), len(able))

@@ -40,6 +40,14 @@ TIE_BREAKER_LESSONS = (
     (1098, "witness-dynamic"),
     (1104, "witness-dynamic"),
 )
+SIZED_LESSONS = (
+    # A node began with a slower profile while nothing was promised, and the referee had not noted that.
+    (20_050_837, 3),
+    # An instance had been told to move while the only node was paused.
+    (20_051_495, 1),
+    # An instance was left over for a node that was admitted and never came.
+    (20_051_445, 3),
+)
 FENCED_SEEDS = range(FENCED_FROM + 1, FENCED_FROM + 2)
 PARALLEL_SEEDS = range(PARALLEL_FROM + 1, PARALLEL_FROM + 2)
 OUTAGE_SEEDS = range(OUTAGES_FROM + 1, OUTAGES_FROM + 2)
@@ -64,6 +72,11 @@ def test_a_random_story_breaks_no_promise_and_ends_well(seed: int) -> None:
 @pytest.mark.parametrize("seed", DISK_SEEDS)
 def test_a_random_story_with_a_quorum_disk_ends_well(seed: int, log: str) -> None:
     expect_well(tell(draw_plot(seed, log=log)))
+
+
+@pytest.mark.parametrize(("seed", "nodes"), SIZED_LESSONS)
+def test_a_story_that_was_misjudged_once_ends_well(seed: int, nodes: int) -> None:
+    expect_well(tell(draw_plot(seed, nodes=nodes, log="raft")))
 
 
 def test_a_late_write_of_who_owned_the_disk_twice_meets_no_log() -> None:

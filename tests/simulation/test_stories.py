@@ -604,6 +604,24 @@ def test_required_fencing_ends_when_the_node_comes_back(world: World) -> None:
     world.run_until(lambda: world.online_on(group) is not None, limit_ms=20_000)
 
 
+def test_a_machine_that_starts_quicker_than_its_device_switches_is_hit_once(world: World) -> None:
+    """Admitted at once it would be hit, be fenced for that silence, come back, be hit again, and so on for ever."""
+    group = sql(world)
+    fenced(world, ("slow", Agent(takes_ms=3_000)), required=True)
+    world.restarts = True
+    n1 = world.nodes[NodeId(1)]
+    world.crash("n1")
+    world.run_for(1_000)
+    world.start("n1")
+    boots = n1.boots
+    world.run_until(lambda: world.online_on(group) not in (None, "n1"), limit_ms=1_500)
+    assert "fence device slow is still switching it off" in world.config.nodes[n1.id].down_because
+
+    world.run_for(20_000)
+    assert n1.boots == boots + 1
+    assert "n1" in world.members()
+
+
 def test_fencing_that_fails_holds_nobody_up_unless_it_is_required(world: World) -> None:
     """The silence goes on being judged beside it."""
     group = sql(world)

@@ -741,6 +741,8 @@ class World:
                 assert machine.beacon is not None
                 if action.phase is NodePhase.ASKING and action.ailment is not Ailment.NONE and not action.attempt:
                     self.referee.says_it_let_go(machine, action.incarnation)
+                if action.phase is NodePhase.ASKING and action.attempt:
+                    self.referee.asks(machine, machine.boots, action.attempt)
                 machine.beacon.vouch(action)
             case Propose():
                 self.referee.proposes(machine, action.proposal)

@@ -301,14 +301,18 @@ def test_a_node_is_not_admitted_while_a_device_is_at_work_on_it() -> None:
     """A slow one would switch off what has come back since, which would be fenced for its silence again, for ever."""
     room = heard(device("slow"))
     assert len(room.run(LEASE_MS + 2 * STEP_MS)) == 1
-    assert room.fencing.still_hit(room.config, room.now_ms) == {}, "it is up in the log, and judged as before"
+    assert room.fencing.still_hit(room.config, room.judge, room.now_ms) == {}, (
+        "it is up in the log, and judged as before"
+    )
     down = replace(room.config.nodes[N3], up=False)
     room.config = replace(room.config, nodes={**room.config.nodes, N3: down})
     room.run(3_000, phase=NodePhase.ASKING)
-    assert "slow" in room.fencing.still_hit(room.config, room.now_ms)[N3]
+    assert "slow" in room.fencing.still_hit(room.config, room.judge, room.now_ms)[N3]
     room.end(off=True)
-    assert N3 in room.fencing.still_hit(room.config, room.now_ms + LAN.lease_ms), "it may have asked right before"
-    assert room.fencing.still_hit(room.config, room.now_ms + LAN.lease_ms + 1) == {}
+    assert N3 in room.fencing.still_hit(room.config, room.judge, room.now_ms + LAN.lease_ms), (
+        "it may have asked right before"
+    )
+    assert room.fencing.still_hit(room.config, room.judge, room.now_ms + LAN.lease_ms + 1) == {}
 
 
 def test_a_device_that_never_ends_keeps_nobody_out_for_ever() -> None:
@@ -317,5 +321,5 @@ def test_a_device_that_never_ends_keeps_nobody_out_for_ever() -> None:
     down = replace(room.config.nodes[N3], up=False)
     room.config = replace(room.config, nodes={**room.config.nodes, N3: down})
 
-    assert room.fencing.still_hit(room.config, room.now_ms + 3 * order.device.timeout_ms)
-    assert room.fencing.still_hit(room.config, room.now_ms + 4 * order.device.timeout_ms) == {}
+    assert room.fencing.still_hit(room.config, room.judge, room.now_ms + 3 * order.device.timeout_ms)
+    assert room.fencing.still_hit(room.config, room.judge, room.now_ms + 4 * order.device.timeout_ms) == {}
