@@ -205,8 +205,7 @@ class Cluster:
     def create(self, profile: str, quorum: str = "majority") -> None:
         """Make NODE1 a cluster of one node."""
         first = self.lab[1]
-        _succeed(
-            first,
+        first.clussvc(
             *("create", "--cluster", NAME, "--profile", profile, "--quorum", quorum),
             *("--node", first.name, *_addresses(first)),
             *("--config", str(first.config), "--data", str(first.data), "--socket", str(first.socket)),
@@ -223,8 +222,7 @@ class Cluster:
 
     def join(self, node: Node, token: str) -> None:
         """Take a machine into the cluster and start its service."""
-        _succeed(
-            node,
+        node.clussvc(
             *("join", token, "--node", node.name, *_addresses(node)),
             *("--config", str(node.config), "--data", str(node.data), "--socket", str(node.socket)),
         )
@@ -275,10 +273,3 @@ def shown(words: Sequence[str]) -> str:
 
 def _addresses(node: Node) -> list[str]:
     return [word for address in node.listed for word in ("--address", address)]
-
-
-def _succeed(node: Node, *words: str) -> str:
-    done = node.run(sys.executable, "-m", "clussvc.service.main", *words)
-    if done.returncode:
-        raise AssertionError(f"on {node.name}: clussvc {words[0]} failed: {done.stdout}{done.stderr}")
-    return done.stdout

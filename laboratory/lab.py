@@ -23,12 +23,13 @@ import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from types import TracebackType
-from typing import Final
+from typing import IO, ClassVar, Final, Protocol
 
 from laboratory.control_groups import remove_groups
 from laboratory.probe import LIMIT_MS, Attempt, read_attempts, settled
@@ -142,8 +143,23 @@ class Holder:
             self._unshare.wait(START_LIMIT_S)
 
 
+class Started(Protocol):
+    """What waits outside for a program on a machine, which is its child."""
+
+    pid: int
+
+    def poll(self) -> int | None:
+        """The program's exit code, once it has ended."""
+
+    def wait(self, timeout: float | None = None) -> int:
+        """The same. Raises subprocess.TimeoutExpired."""
+
+
 class Node:
     """One machine of the lab, and the cluster service on it."""
+
+    starter: ClassVar[Callable[..., Started] | None] = None
+    """Another way to start the program ``clussvc`` of this repository; the tests have a cheaper one."""
 
     def __init__(self, lab: Lab, number: int) -> None:
         self._lab = lab
@@ -164,7 +180,7 @@ class Node:
         self.release: Path | None = None
         """Where the programs of this machine come from, if not from this repository as it is."""
         self.holder: Holder | None = None
-        self._services: list[subprocess.Popen[bytes]] = []
+        self._services: list[Started] = []
 
     @property
     def port(self) -> str:
@@ -295,21 +311,31 @@ class Node:
 
     def start_service(self, *switches: str) -> None:
         """Start ``clussvc run`` with these switches; returns at once."""
-        # The service of this machine is the child of nsenter, which waits for it outside.
         with self.log.open("ab") as log:
-            program = sys.executable, "-m", "clussvc.service.main", "run", "--config", str(self.config)
-            words = self.enter("setsid", *program, *switches)  # It leads a session, as under systemd.
-            self._services.append(
-                subprocess.Popen(
-                    words,
-                    stdin=subprocess.DEVNULL,
-                    stdout=log,
-                    stderr=log,
-                    cwd="/",
-                    env=environment(**self._programs),
-                    start_new_session=True,
-                )
-            )
+            self._services.append(self._start(("run", "--config", str(self.config), *switches), log))
+
+    def clussvc(self, *words: str) -> None:
+        """Run the program ``clussvc`` to its end. Raises AssertionError with what it printed unless it succeeds."""
+        with tempfile.TemporaryFile() as output:
+            if self._start(words, output).wait(COMMAND_LIMIT_S):
+                output.seek(0)
+                raise AssertionError(f"on {self.name}: clussvc {words[0]} failed: {os.fsdecode(output.read())}")
+
+    def _start(self, words: Sequence[str], output: IO[bytes]) -> Started:
+        """The program leads a session, as under systemd."""
+        self._assert_up()
+        assert self.holder is not None
+        if Node.starter is not None and self.release is None:
+            return Node.starter(words, output=output, machine=self.holder.pid, environment=environment())
+        return subprocess.Popen(
+            self.enter("setsid", sys.executable, "-m", "clussvc.service.main", *words),
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            cwd="/",
+            env=environment(**self._programs),
+            start_new_session=True,
+        )
 
     def service(self) -> int | None:
         """The number of the service's process; None when it does not run."""

@@ -11,6 +11,10 @@ from hypothesis import HealthCheck, settings
 
 from clussvc.linux.cgroups import ControlGroup, own_group
 from clussvc.model.errors import ClusterError
+from laboratory.lab import Node
+from tests import preloaded
+
+Node.starter = preloaded.Started
 
 # How long an example takes says something of the machine and nothing of the product.
 # Fifty examples a law, in every run anew, show what is wrong as well as hundreds.

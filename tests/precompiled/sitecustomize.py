@@ -33,7 +33,7 @@ if __name__ == "__main__":
     with open(f"{STORE}.{os.getpid()}", "wb") as file:
         marshal.dump(found, file)
     os.replace(file.name, STORE)
-elif os.path.exists(STORE) and any(word.startswith("clussvc.") for word in sys.orig_argv[:3]):
+elif os.path.exists(STORE) and any(word.startswith(("clussvc.", "tests.preloaded")) for word in sys.orig_argv[:3]):
     with open(STORE, "rb") as file:
         use(marshal.loads(file.read()))
     # Only benchmarks need it and no installation has it, but structlog loads it wherever it is.

@@ -42,6 +42,7 @@ def parse(words: Sequence[str] | None = None) -> argparse.Namespace:
     parser.add_argument("--minutes", type=float, default=30.0, help="for how long (default: 30)")
     parser.add_argument("--nodes", type=int, default=5, help="machines, 3 to 9 (default: 5)")
     parser.add_argument("--clients", type=int, default=24, help="clients at once, 1 to 28 (default: 24)")
+    parser.add_argument("--think-ms", type=int, default=0, help="pause of a client between questions (default: none)")
     parser.add_argument("--seed", type=int, help="draws faults and operations (default: a new one)")
     parser.add_argument("--faults", default=",".join(KINDS), help="kinds of faults, with commas (default: all)")
     parser.add_argument("--profile", choices=sorted(PROFILES), default="lan", help="timing profile (default: lan)")
@@ -76,6 +77,7 @@ def torture(arguments: argparse.Namespace, folder: Path, console: Console) -> bo
         seed=seed,
         kinds=arguments.kinds,
         profile=arguments.profile,
+        think_s=arguments.think_ms / 1000,
     )
     with small_disks(folder, SMALL_DISKS) as disks:
         # What somebody interrupted has shown nothing, and is not kept unless that was asked for.

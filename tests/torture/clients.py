@@ -79,6 +79,7 @@ class Asker(threading.Thread):
         chance: random.Random,
         numbers: Numbers[int],
         stop: threading.Event,
+        think_s: float = 0.0,
     ) -> None:
         super().__init__(name=f"client-{number}", daemon=True)
         self.number = number
@@ -91,6 +92,7 @@ class Asker(threading.Thread):
         self._chance = chance
         self._numbers = numbers
         self._stop_asked = stop
+        self._think_s = think_s
         self._node = chance.choice(sorted(sockets))
         self._avoid: dict[str, float] = {}
         self._connections: dict[str, ClusterClient] = {}
@@ -98,7 +100,7 @@ class Asker(threading.Thread):
     def run(self) -> None:
         """Ask until asked to stop."""
         try:
-            while not self._stop_asked.is_set():
+            while not self._stop_asked.wait(self._think_s):
                 if self._chance.random() < 1 / STAY:
                     self._node = self._chance.choice(sorted(self._sockets))
                 self.turn()

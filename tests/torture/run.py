@@ -52,6 +52,7 @@ class Plan:
     seed: int
     kinds: Sequence[str]
     profile: str
+    think_s: float
 
 
 class Run:
@@ -140,6 +141,7 @@ class Run:
                 "numbers": numbers,
                 "stop": self._stop,
                 "run": run,
+                "think_s": self._plan.think_s,
             }
             if number <= self._plan.clients:
                 self._askers.append(Client(number, groups=self._data, **common))

@@ -46,7 +46,7 @@ def test_a_short_run_keeps_every_promise() -> None:
         faults = ("kill-some", "stop", "partition")
         done = torture(
             *("--minutes", "0.6", "--nodes", "3", "--clients", "2", "--seed", "5", "--faults", ",".join(faults)),
-            *("--keep-histories", str(kept)),
+            *("--think-ms", "100", "--keep-histories", str(kept)),
             tmp_path=tmp_path,
         )
 

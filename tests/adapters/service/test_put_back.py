@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import signal
 import time
@@ -20,7 +19,8 @@ def snapshot(machine: Machine, copy: Path) -> None:
     machine.wait_up()
     assert machine.ask("events") and machine.process is not None
     machine.process.send_signal(signal.SIGSTOP)
-    os.waitid(os.P_PID, machine.process.pid, os.WSTOPPED)
+    threads = Path(f"/proc/{machine.process.program}/task")
+    wait_until(lambda: all(") T " in each.read_text() for each in threads.glob("*/stat")), "it stands still")
     shutil.copytree(machine.data, copy)
     machine.process.send_signal(signal.SIGCONT)
 

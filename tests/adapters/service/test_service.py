@@ -25,6 +25,7 @@ from clussvc.admin.client import connect
 from clussvc.comms.authority import Authority, KeyPair, ends, today
 from clussvc.comms.token import parse_token
 from laboratory.formation import typed
+from tests import preloaded
 
 LIMIT_S = 60.0
 
@@ -46,16 +47,10 @@ class Machine:
         self.port = port
         self.config = self.folder / "node.toml"
         self.data = self.folder / "data"
-        self.process: subprocess.Popen[str] | None = None
+        self.process: preloaded.Started | None = None
 
     def clussvc(self, *words: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run(
-            [sys.executable, "-m", "clussvc.service.main", *words],
-            capture_output=True,
-            text=True,
-            timeout=LIMIT_S,
-            check=False,
-        )
+        return preloaded.run(*words, timeout=LIMIT_S)
 
     def options(self) -> list[str]:
         return [
@@ -73,13 +68,8 @@ class Machine:
 
     def start(self) -> None:
         assert self.process is None
-        with (self.folder / "stderr").open("a") as said:
-            self.process = subprocess.Popen(
-                [sys.executable, "-m", "clussvc.service.main", "run", "--config", str(self.config)],
-                stdout=subprocess.DEVNULL,
-                stderr=said,
-                text=True,
-            )
+        with (self.folder / "stderr").open("a") as said, open(os.devnull, "w") as nowhere:
+            self.process = preloaded.Started(("run", "--config", str(self.config)), output=nowhere, errors=said)
 
     def refused(self) -> str:
         """Start the service, which must refuse; what it says."""

@@ -1,0 +1,157 @@
+"""The program ``clussvc`` without the second that loading it takes; the tests start it several hundred times.
+
+One process loads it and does nothing else. For each start that forks a *waiter*, which enters the machine as nsenter(1)
+does, forks the program and tells how it ended. From its first line on the program runs as ever, in a process of its own
+that can be stopped and killed. The start from nothing is left to the tests of commands, releases, systemd and torture.
+"""
+
+from __future__ import annotations
+
+import atexit
+import ctypes
+import functools
+import gc
+import json
+import os
+import runpy
+import select
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+from pathlib import Path
+
+PROGRAM = "clussvc.service.main"
+NAMESPACES = ("net", "pid", "uts", "ipc", "mnt")
+PR_SET_PDEATHSIG = 1
+REQUEST_BYTES_MAX = 1 << 17
+
+
+class Started:
+    """As much of ``subprocess.Popen`` as the tests use. ``pid`` is the waiter; signals go to the ``program``."""
+
+    def __init__(self, words, *, output, errors=None, machine=None, environment=None):
+        """``machine``: a process whose namespaces it enters."""
+        self.args, self.returncode = words, None
+        self._told, telling = os.pipe()
+        request = {"words": words, "machine": machine, "environment": environment or dict(os.environ)}
+        socket.send_fds(
+            _loader(), [json.dumps(request).encode()], [output.fileno(), (errors or output).fileno(), telling]
+        )
+        os.close(telling)
+        self.pid, self.program = self._number(), self._number()
+        assert self.program, f"clussvc {words[0]} was not started"
+
+    def _number(self):
+        return int.from_bytes(os.read(self._told, 4), signed=True)
+
+    def poll(self, timeout=0):
+        if self.returncode is None and select.select([self._told], [], [], timeout)[0]:
+            ending = os.read(self._told, 4)
+            self.returncode = int.from_bytes(ending, signed=True) if ending else -signal.SIGKILL
+            os.close(self._told)
+        return self.returncode
+
+    def wait(self, timeout=None):
+        if self.poll(timeout) is None:
+            raise subprocess.TimeoutExpired(self.args, timeout)
+        return self.returncode
+
+    def send_signal(self, number):
+        if self.poll() is None:
+            os.kill(self.program, number)
+
+    def terminate(self):
+        self.send_signal(signal.SIGTERM)
+
+    def kill(self):
+        self.send_signal(signal.SIGKILL)
+
+
+def run(*words, timeout):
+    """As ``subprocess.run`` with the output as text."""
+    with tempfile.TemporaryFile("w+") as output, tempfile.TemporaryFile("w+") as errors:
+        started = Started(words, output=output, errors=errors)
+        try:
+            started.wait(timeout)
+        finally:
+            started.kill()
+        output.seek(0), errors.seek(0)
+        return subprocess.CompletedProcess(words, started.wait(), output.read(), errors.read())
+
+
+@functools.cache
+def _loader():
+    from laboratory.lab import environment
+
+    ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+    with theirs:
+        root = Path(__file__).parents[1]
+        process = subprocess.Popen([sys.executable, "-m", __name__], stdin=theirs, cwd=root, env=environment())
+    atexit.register(lambda: (ours.close(), process.wait()))
+    return ours
+
+
+# --- the process that has loaded it -----------------------------------------------------------------------------------
+
+
+def _load():
+    gc.disable()
+    sys.modules["rich"] = None  # As the program does.
+    import clussvc.service.assembly
+    import clussvc.setup.lifecycle  # noqa: F401
+    from clussvc.resources.types.catalogue import built_in_declarations
+
+    built_in_declarations()
+    __import__("sqlalchemy.dialects.sqlite")
+    assert threading.active_count() == 1, "no thread outlives a fork"
+    gc.freeze()
+    gc.enable()
+
+
+def _serve():
+    """Returns in the process of a program only."""
+    signal.signal(signal.SIGCHLD, signal.SIG_IGN)
+    with socket.socket(fileno=os.dup(0)) as asked:
+        while True:
+            request, files, _, _ = socket.recv_fds(asked, REQUEST_BYTES_MAX, 3)
+            if not request:
+                os._exit(0)
+            if not os.fork():
+                break
+            for file in files:
+                os.close(file)
+    output, errors, telling = files
+    for number, file in enumerate((os.open(os.devnull, os.O_RDONLY), output, errors)):
+        os.dup2(file, number)
+        os.close(file)
+    request = json.loads(request)
+    _wait_outside(request["machine"], telling)
+    os.environ.clear()
+    os.environ.update(request["environment"])
+    sys.argv[1:] = request["words"]
+    sys.orig_argv = [sys.executable, "-m", PROGRAM, *request["words"]]
+
+
+def _wait_outside(machine, telling):
+    """Returns in a child."""
+    libc = ctypes.CDLL(None, use_errno=True)
+    libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+    signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+    for file in [os.open(f"/proc/{machine}/ns/{kind}", os.O_RDONLY) for kind in NAMESPACES if machine]:
+        assert not libc.setns(file, 0), os.strerror(ctypes.get_errno())
+        os.close(file)
+    if program := os.fork():
+        os.write(telling, os.getpid().to_bytes(4) + program.to_bytes(4))
+        os.write(telling, os.waitstatus_to_exitcode(os.waitpid(program, 0)[1]).to_bytes(4, signed=True))
+        os._exit(0)
+    os.close(telling)
+    os.setsid()
+
+
+if __name__ == "__main__":
+    _load()
+    _serve()
+    runpy.run_module(PROGRAM, run_name="__main__", alter_sys=True)
