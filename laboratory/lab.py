@@ -211,7 +211,7 @@ class Node:
                 *("--net", "--pid", "--fork", "--mount", "--uts", "--ipc"),
                 *("--kill-child=SIGKILL", "--mount-proc", "--propagation=private"),
             ),
-            (sys.executable, "-I", str(NODE_INIT), self.name),
+            (sys.executable, "-IS", str(NODE_INIT), self.name),
             self.folder / "init.out",
         )
         for network, (port, address) in enumerate(zip(self.ports, self.homes, strict=True)):

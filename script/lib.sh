@@ -180,7 +180,7 @@ make_venv() {
 }
 
 build_venv() {
-    local python
+    local python plain=()
     rm -f "$stamp"
     if ! { is_python "$venv/bin/python" && "$venv/bin/python" -m pip --version; } >/dev/null 2>&1; then
         python=$(find_python)
@@ -188,7 +188,9 @@ build_venv() {
         "$python" -m venv --clear "$venv" || fail "cannot make $venv; the lines above say why"
     fi
     say "Installing the Python packages and building the extension (once; a minute or two) ..."
-    (cd "$root" && "$venv/bin/python" -m pip install -qq --disable-pip-version-check --editable '.[dev]') ||
+    # As a plain path, if pip can say so: the finder that setuptools makes otherwise costs every start of Python 20 ms.
+    [[ $("$venv/bin/python" -m pip install --help) != *--config-settings* ]] || plain=(--config-settings editable_mode=compat)
+    (cd "$root" && "$venv/bin/python" -m pip install -qq --disable-pip-version-check --editable '.[dev]' "${plain[@]}") ||
         fail "cannot install the Python packages; pip's lines above say why. Running the command again continues here"
     "$venv/bin/python" -c 'import clussvc.native' || fail "the extension was built but cannot be loaded"
     made_from >"$stamp.new"

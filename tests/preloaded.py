@@ -131,6 +131,7 @@ def _serve():
     _wait_outside(request["machine"], telling)
     os.environ.clear()
     os.environ.update(request["environment"])
+    sys.path[1:1] = [each for each in os.environ.get("PYTHONPATH", "").split(os.pathsep) if each not in ("", *sys.path)]
     sys.argv[1:] = request["words"]
     sys.orig_argv = [sys.executable, "-m", PROGRAM, *request["words"]]
 
