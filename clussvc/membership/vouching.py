@@ -86,6 +86,7 @@ class Vouching:
         self.next_probe_ms: int | None = None
         """When a silence will have lasted for as long as decides."""
         self._said: Word | None = None
+        self._grants_until_ms = 0
         self._watching: tuple[tuple[NodeId, ...], int] = (), 0
         self._probed_ms = now_ms
         self._fresh_until_ms, self._fresh_rounds = now_ms, 0
@@ -147,9 +148,11 @@ class Vouching:
             watch_ms = 0
         watching = (watched, watch_ms)
         changed = word != self._said
-        if not (changed or probe or watching != self._watching or now_ms >= self.next_ms):
+        # A hold of the quorum disk may be shorter than an interval; no heartbeat is to fall between two of them.
+        prolonged = grants_until_ms > self._grants_until_ms and self._grants_until_ms <= self.next_ms
+        if not (changed or probe or prolonged or watching != self._watching or now_ms >= self.next_ms):
             return None
-        self._said, self._watching = word, watching
+        self._said, self._watching, self._grants_until_ms = word, watching, grants_until_ms
         interval_ms = timing.heartbeat_interval_ms // (10 if now_ms < self._fresh_until_ms else 1)
         if now_ms < self._pace[1]:
             interval_ms = min(interval_ms, self._pace[0])

@@ -79,6 +79,10 @@ def test_a_story_that_was_misjudged_once_ends_well(seed: int, nodes: int) -> Non
     expect_well(tell(draw_plot(seed, nodes=nodes, log="raft")))
 
 
+def test_an_owner_whose_hold_is_shorter_than_a_heartbeat_grants_leases() -> None:
+    expect_well(tell(draw_plot(20_050_173, nodes=2, log="disk-leases")))
+
+
 def test_a_late_write_of_who_owned_the_disk_twice_meets_no_log() -> None:
     expect_well(tell(draw_plot(71542, log="disk-leases")))
 

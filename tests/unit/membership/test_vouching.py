@@ -34,11 +34,11 @@ class QuietTable(HeartbeatTable):
         return 0 if node == N2 else None
 
 
-def say(vouching, now_ms, *, word=MEMBER, watched=(), lease_ms=LEASE_MS):
+def say(vouching, now_ms, *, word=MEMBER, watched=(), lease_ms=LEASE_MS, grants_until_ms=0):
     return vouching.say(
         word,
         index=7,
-        grants_until_ms=0,
+        grants_until_ms=grants_until_ms,
         lease_until_ms=now_ms + lease_ms,
         watched=watched,
         table=QuietTable(),
@@ -68,6 +68,17 @@ def test_a_member_with_nothing_new_speaks_once_in_an_interval(vouching):
 )
 def test_news_is_said_at_once(vouching, news):
     assert say(vouching, 1, word=MEMBER._replace(**news)).at_once
+
+
+@pytest.mark.parametrize(("hold_ms", "passed_on"), [(LAN.heartbeat_interval_ms, True), (700, False)])
+def test_a_renewed_hold_is_passed_on_if_the_last_one_ends_before_the_next_word(vouching, hold_ms, passed_on):
+    """Else every heartbeat of the owner may be sent just when it grants nothing, and nobody else ever acts."""
+    owner = MEMBER._replace(grants=True)
+    assert say(vouching, 1, word=owner, grants_until_ms=hold_ms)
+    assert say(vouching, 20, word=owner, grants_until_ms=hold_ms) is None
+
+    told = say(vouching, 20, word=owner, grants_until_ms=20 + hold_ms)
+    assert (told.grants_until_ms == 20 + hold_ms and not told.at_once) if passed_on else told is None
 
 
 def test_every_heartbeat_counts_while_the_lease_is_short(vouching):
