@@ -137,7 +137,7 @@ from clussvc.quorum.majority import needed
 from clussvc.quorum.stand_in import electorates, is_stand_in
 from clussvc.quorum_disk.messages import GiveWay, Held, Lost
 from clussvc.resources.checkpoints import is_checkpoint
-from clussvc.resources.monitoring import Monitoring, in_words, logged
+from clussvc.resources.monitoring import Monitoring, logged
 from clussvc.resources.monitors import DEFAULT_MONITOR
 from clussvc.resources.property_changes import PropertyChanges
 
@@ -965,7 +965,7 @@ class NodeCore:
         if self._admission.acts:
             starved = self._monitoring.starved(self._now_ms)
             if starved is not None:
-                self._release(f"{in_words(starved, self._config)} was not fed in time by its service")
+                self._release(self._monitoring.why_starved(starved, self._config))
 
     # --- fitness ----------------------------------------------------------------------------------------------------
 

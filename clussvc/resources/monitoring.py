@@ -220,6 +220,13 @@ class Monitoring:
                 return monitor.name
         return None
 
+    def why_starved(self, name: str, config: Config | None) -> str:
+        """The same in a sentence; one that has died was not there to be fed."""
+        monitor = self._pool.get(name)
+        if monitor is not None and not monitor.started:
+            return f"{in_words(name, config)} ended, and the next one did not start before its lease was over"
+        return f"{in_words(name, config)} was not fed in time by its service"
+
     # --- what they are told -----------------------------------------------------------------------------------------
 
     def terminate_everything(self, why: str, *, only: str | None = None) -> list[CommandMonitor]:

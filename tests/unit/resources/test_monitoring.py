@@ -127,6 +127,10 @@ def test_who_was_not_fed_in_time_has_ended_what_ran(monitoring, owned):
     assert monitoring.starved(1_000) is None
     monitoring.tell([BringOnline(resource=A, epoch=1)], (), owned, 0)
     assert [monitoring.starved(now_ms) for now_ms in (999, 1_000)] == [None, ""]
+    assert "not fed in time by its service" in monitoring.why_starved("", None)
+    monitoring.died("", MonitorDied(why="signal 9"), None, 900)
+    assert monitoring.starved(1_000) == ""
+    assert "ended, and the next one did not start" in monitoring.why_starved("", None)
 
 
 def test_a_monitor_that_was_to_end_may_die(monitoring):
