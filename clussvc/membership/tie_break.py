@@ -26,7 +26,7 @@ from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.membership.regroup import all_use_present_voters, next_change
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
-from clussvc.model.states import Ailment
+from clussvc.model.states import Ailment, NodePhase
 from clussvc.quorum.stand_in import Decision, dropped_by, dropped_stand_in, split, version_of, witness_stand_in
 
 FRESH_HEARTBEATS = 2
@@ -85,7 +85,7 @@ def next_step(
         joiners=tuple(
             member for member in config.nodes if member not in nodes and _lives(config, table, node, member, now_ms)
         ),
-        leavers=tuple(sorted(member for member in nodes if _leaves_the_log(config, member))),
+        leavers=tuple(sorted(member for member in nodes if _leaves_the_log(config, table, node, member, now_ms))),
         change=next_change(config, table, node=node, now_ms=now_ms),
         settled=all_use_present_voters(config, table, node=node, now_ms=now_ms),
     )
@@ -112,12 +112,17 @@ def _lives(config: Config, table: HeartbeatTable, me: NodeId, node: NodeId, now_
     return False
 
 
-def _leaves_the_log(config: Config, member: NodeId) -> bool:
-    """Evicted; or, if votes are dynamic, down and without one."""
+def _leaves_the_log(config: Config, table: HeartbeatTable, me: NodeId, member: NodeId, now_ms: int) -> bool:
+    """Evicted; or, if votes are dynamic, down and without one. Not who is well and on the way back: a node that has
+    given up must follow the log for a while before it may ask, and never could if it were sent out again and again."""
     known = config.nodes.get(member)
     if known is None:
         return member in config.evicted
-    return config.dynamic_votes and not known.up and not known.voter
+    if not config.dynamic_votes or known.up or known.voter:
+        return False
+    heartbeat = table.last(member)
+    well = heartbeat is not None and (heartbeat.phase, heartbeat.ailment) == (NodePhase.ASKING, Ailment.NONE)
+    return not (well and _lives(config, table, me, member, now_ms))
 
 
 def _while_open(now: _Situation, decision: Decision | None) -> VoteStep:

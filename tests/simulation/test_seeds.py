@@ -39,6 +39,8 @@ TIE_BREAKER_LESSONS = (
     # A node that wanted to join waited for one that had come back, and the other way round.
     (1098, "witness-dynamic"),
     (1104, "witness-dynamic"),
+    # A node that had given up was taken into the log and sent out of it by turns, and never asked.
+    (20_050_019, "witness-dynamic"),
 )
 SIZED_LESSONS = (
     # A node began with a slower profile while nothing was promised, and the referee had not noted that.

@@ -11,6 +11,7 @@ from clussvc.membership.tie_break import VoteStep, next_step
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import ClusterId, NodeId
 from clussvc.model.settings import LAN
+from clussvc.model.states import NodePhase
 from clussvc.model.witness import Witness
 from clussvc.quorum.stand_in import Decision, dropped_stand_in, witness_stand_in
 from tests.unit.membership.station import Station
@@ -54,13 +55,14 @@ def step(
     decision: Decision | None = None,
     heard: tuple[NodeId, ...] | None = None,
     says: int = 7,
+    phase: NodePhase = NodePhase.MEMBER,
 ) -> VoteStep:
     """What N1 does next; those that are up, or ``heard``, speak and hear everybody."""
     present = tuple(n for n in config.nodes if config.nodes[n].up) if heard is None else (N1, *heard)
     stations = {node: Station(node, tuple(config.nodes)) for node in present}
     for now_ms in range(BEAT_MS, 6 * BEAT_MS, BEAT_MS):
         for speaker in stations.values():
-            beat = speaker.say(now_ms, voters_version=says)
+            beat = speaker.say(now_ms, voters_version=says, phase=phase)
             for listener in stations.values():
                 if listener is not speaker:
                     listener.listen(beat, now_ms)
@@ -178,3 +180,12 @@ def test_a_node_that_does_not_know_the_coordinator_comes_back_by_the_word_of_oth
     other.listen(away.say(6_000), 6_000)
     me.listen(other.say(6_001), 6_001)
     assert members(6_002) == (N3,)
+
+
+def test_a_node_on_its_way_back_stays_in_the_log_until_it_may_ask() -> None:
+    """Sent out and taken in by turns it would never have followed the log for long enough."""
+    config = config_of(N1, others=(N2,), down=(N2,), dynamic=True)
+
+    assert step(config, N1, N2, D2, heard=(N2,), phase=NodePhase.ASKING) == VoteStep()
+    assert step(config, N1, N2, D2, heard=(N2,), phase=NodePhase.STOPPING).remove_log_members == (N2,)
+    assert step(config, N1, N2, D2).remove_log_members == (N2,)
