@@ -96,7 +96,7 @@ from clussvc.groups.replanning import Replanning
 from clussvc.groups.unbegun import Beginnings
 from clussvc.membership.admission import Admission
 from clussvc.membership.disk_hold import DiskHold
-from clussvc.membership.fencing import Fencing, given_up
+from clussvc.membership.fencing import Fencing, declare_waiting_down
 from clussvc.membership.fitness import Abilities, Company, Fitness, LogContact
 from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.membership.interface_watch import InterfaceWatch
@@ -1347,7 +1347,7 @@ class NodeCore:
             now_ms=self._now_ms,
             wall_ms=self._wall_ms,
             plan_due=self._replanning.due(config, cannot, self._now_ms),
-            fenced=(*fenced, *given_up(config, hit)),
+            fenced=(*fenced, *declare_waiting_down(config, hit)),
             unfit=cannot,
             unbegun=self._beginnings.overdue(config, self._now_ms),
             probation=self._probation,

@@ -2,7 +2,7 @@
 
 One process loads it and does nothing else. For each start that forks a *waiter*, which enters the machine as nsenter(1)
 does, forks the program and tells how it ended. From its first line on the program runs as ever, in a process of its own
-that can be stopped and killed. The start from nothing is left to the tests of commands, releases, systemd and torture.
+that can be stopped and killed. The start from nothing is left to the tests of commands, systemd and torture.
 """
 
 from __future__ import annotations

@@ -254,7 +254,7 @@ class Fencing:
         return now_ms - quiet_from_ms >= lease_ms
 
 
-def given_up(config: Config, still_hit: Mapping[NodeId, str]) -> list[NodeDown]:
+def declare_waiting_down(config: Config, still_hit: Mapping[NodeId, str]) -> list[NodeDown]:
     """The end of the incarnations whose nodes ask to be admitted anew and have to wait for a device."""
     return [
         NodeDown(

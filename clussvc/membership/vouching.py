@@ -87,6 +87,7 @@ class Vouching:
         """When a silence will have lasted for as long as decides."""
         self._said: Word | None = None
         self._grants_until_ms = 0
+        """What the sender was told last of the hold of the quorum disk."""
         self._watching: tuple[tuple[NodeId, ...], int] = (), 0
         self._probed_ms = now_ms
         self._fresh_until_ms, self._fresh_rounds = now_ms, 0
