@@ -106,8 +106,9 @@ class LocalResource:
         self.state, self.detail = ResourceState.ONLINE_PENDING, ""
 
     def begin_offline(self, epoch: int) -> None:
-        """The monitor is being told to take it offline."""
+        """The monitor is being told to take it offline. That run ends without a failure, and so does a row of them."""
         assert self.state is ResourceState.ONLINE, self.state
+        self.streak.failures = 0
         self.epoch = epoch
         self.state, self.detail = ResourceState.OFFLINE_PENDING, ""
 
@@ -164,7 +165,7 @@ class LocalResource:
             if pause_ms:
                 self.start_at_ms = now_ms + pause_ms
             if pause_ms >= TOLD_PAUSE_MS:
-                because = f"{because} after a pause of {pause_ms / 1000:g} s"
+                because = f"{because} after a pause of {round(pause_ms / 1000, 1):g} s"
         else:
             self.stays_failed = True
             self.detail = f"{detail} ({because})" if detail else because

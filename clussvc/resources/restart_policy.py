@@ -7,9 +7,10 @@ RestartAction 0 never restarts; 1 restarts but leaves the group alone when the t
 What fails because something else is missing (a database that is being restarted, an address that somebody else still
 holds) fails again at once, and uses up every remedy in seconds if nobody waits. So the pauses grow with the failures in
 a row, on one node and in its memory alone. The first ones together cost less than starting a program does, so a group
-whose node is at fault leaves it as quickly as ever. A resource that has given up in place, and that no other node has
-taken, stays failed for RetryPeriodOnFailure, or for pauses that grow as well if that is not set; then it may be
-restarted as often as before.
+whose node is at fault leaves it as quickly as ever. A pause keeps attempts apart and is no penalty: the time for which
+the resource was online counts towards it, so clients of a server that ran for some seconds wait for nothing but its
+start. A resource that has given up in place, and that no other node has taken, stays failed for RetryPeriodOnFailure,
+or for pauses that grow as well if that is not set; then it may be restarted as often as before.
 """
 
 from __future__ import annotations
@@ -52,13 +53,15 @@ class Decision:
 
 @dataclass(slots=True)
 class Streak:
-    """Failures of one resource on one node in a row: it was never well for a while in between."""
+    """Failures of one resource on one node in a row: it was neither well for a while between, nor stopped in order."""
 
     failures: int = 0
     retries: int = 0
     """How often it had given up and was tried again."""
     last_ms: int = 0
     """When it failed last, on the node's clock."""
+    served_ms: int = 0
+    """How long it had been online then."""
 
     def fail(self, now_ms: int, *, online_ms: int | None) -> None:
         """One more failure; ``online_ms`` is how long the resource had been online, None if it was not."""
@@ -66,12 +69,13 @@ class Streak:
         if well or now_ms - self.last_ms >= FORGOTTEN_MS:
             self.failures = self.retries = 0
         self.failures += 1
-        self.last_ms = now_ms
+        self.last_ms, self.served_ms = now_ms, online_ms or 0
 
     @property
     def pause_ms(self) -> int:
         """How long the restart after the newest failure has to wait."""
-        return RESTART_PAUSES_MS[max(0, min(self.failures, len(RESTART_PAUSES_MS)) - 1)]
+        whole_ms = RESTART_PAUSES_MS[max(0, min(self.failures, len(RESTART_PAUSES_MS)) - 1)]
+        return max(0, whole_ms - self.served_ms)
 
     def retry_ms(self, action: int, period_ms: int | None) -> int | None:
         """How long a resource that has given up stays failed; None: until somebody does something about it.

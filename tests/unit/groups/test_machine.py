@@ -365,6 +365,23 @@ def test_restarts_wait_longer_and_longer() -> None:
     assert 210 == bench.now_ms - begin_ms
 
 
+def test_a_run_that_ends_in_order_ends_the_failures_in_a_row() -> None:
+    """A server that was killed now and then, and moved in between, does not come back to a pause of half a minute."""
+    bench = Bench(one("ip", restart_threshold=9))
+    bench.step()
+    streak = bench.machine.locals[ResourceId("ip")].streak
+    streak.failures, streak.last_ms = 7, bench.now_ms
+    bench.online("ip")
+    bench.move()
+    assert ["offline ip"] == bench.step()
+    bench.machine = GroupMachine(group=SQL, epoch=EPOCH, streaks={ResourceId("ip"): streak})
+    bench.group = replace(bench.group, move=None)
+    bench.step()
+    bench.fails("ip")
+
+    assert ["online ip"] == bench.offline("ip")
+
+
 def test_nobody_waits_for_a_pause_who_does_not_want_it() -> None:
     """Offline is offline at once; an administrator's online is a fresh start."""
     bench = Bench(one("ip"))

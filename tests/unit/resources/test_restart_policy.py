@@ -63,6 +63,19 @@ def test_pauses_grow_to_a_bound(failures: int, pause_ms: int) -> None:
 
 
 @pytest.mark.parametrize(
+    ("before", "online_ms", "pause_ms"), [(2, 5_000, 0), (2, 15, 25), (6, 4_000, 6_000), (7, WELL_MS - 1, 1)]
+)
+def test_the_time_online_counts_towards_the_pause(before: int, online_ms: int, pause_ms: int) -> None:
+    """Attempts stay as far apart, and the next failure, while it starts, gets a whole pause again."""
+    known = streak(before)
+    known.fail(1_000 + online_ms, online_ms=online_ms)
+    assert pause_ms == known.pause_ms
+
+    known.fail(1_000 + online_ms + pause_ms, online_ms=None)
+    assert streak(before + 2).pause_ms == known.pause_ms
+
+
+@pytest.mark.parametrize(
     ("online_ms", "later_ms", "failures"),
     [
         (None, 1_000, 7),
