@@ -26,6 +26,7 @@ RESOURCE_MARKER: Final = "CLUSSVC_RESOURCE"
 RUN_MARKER: Final = "CLUSSVC_RUN"
 KILL_ROUND_MS: Final = 50
 """How long one round of killing waits for the processes to be gone before it looks again."""
+_PF_KTHREAD: Final = 0x0020_0000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -39,6 +40,8 @@ class SeenProcess:
     """Clock ticks since boot; with the pid it names a process for ever."""
     dead: bool
     """A zombie: it runs no more and only waits to be reaped."""
+    has_environment: bool
+    """Neither dead nor a thread of the kernel, as most processes of a server are."""
 
 
 def look() -> dict[int, SeenProcess]:
@@ -54,20 +57,25 @@ def look() -> dict[int, SeenProcess]:
 
 def _look_at(pid: int) -> SeenProcess | None:
     try:
-        with open(f"/proc/{pid}/stat", "rb", buffering=0) as stat:
-            text = stat.read(4096)
+        stat = os.open(f"/proc/{pid}/stat", os.O_RDONLY | os.O_CLOEXEC)
+        try:
+            text = os.read(stat, 4096)
+        finally:
+            os.close(stat)
     except OSError:
         return None
     # The name of the program stands in parentheses and may hold anything, so fields are counted from the last one.
-    fields = text[text.rfind(b")") + 2 :].split()
+    fields = text[text.rfind(b")") + 2 :].split(maxsplit=20)
     if len(fields) < 20:
         return None
+    dead = fields[0] in (b"Z", b"X")
     return SeenProcess(
         pid=pid,
         parent=int(fields[1]),
         session=int(fields[3]),
         started=int(fields[19]),
-        dead=fields[0] in (b"Z", b"X"),
+        dead=dead,
+        has_environment=not dead and not int(fields[6]) & _PF_KTHREAD,
     )
 
 
@@ -157,7 +165,7 @@ def tree_of(roots: Callable[[], Iterable[int]], *markers: str, origin: Origin | 
         for pid, process in seen.items():
             if process.session in started:
                 chosen.add(pid)
-            elif not process.dead and pid not in chosen:
+            elif process.has_environment and pid not in chosen:
                 # Reading an environment takes far longer, so whoever has a mark is believed.
                 marked = origin.bears_mark(pid) if origin is not None and pid in below else None
                 if marked or (marked is None and wanted and has_markers(pid, wanted)):
@@ -178,7 +186,7 @@ def everything_of(
 
     def choose(seen: Mapping[int, SeenProcess]) -> set[int]:
         below = descendants(seen, {os.getpid(), *members()})
-        others = (pid for pid, process in seen.items() if not process.dead and pid not in below)
+        others = (pid for pid, process in seen.items() if process.has_environment and pid not in below)
         marked = {pid for pid in others if has_markers(pid, wanted)}
         spared = {os.getpid(), *descendants(seen, helpers())}
         return (below | descendants(seen, marked)) - spared

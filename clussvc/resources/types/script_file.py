@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import traceback
 from collections.abc import Callable
 from types import CodeType
@@ -11,6 +12,8 @@ from clussvc.model.errors import ClusterError
 from clussvc.resources.types.signatures import LATER_FUNCTIONS, takes
 
 SCRIPT_BYTES_MAX: Final = 1 << 20
+COMPILED_MAX: Final = 64
+"""Scripts that are kept compiled, by their text: a restart reads the file again, and clients wait meanwhile."""
 
 _FUNCTIONS: Final = ("open", "online", "offline", "terminate", "looks_alive", "is_alive", "close")
 
@@ -23,7 +26,7 @@ def load_functions(path: str) -> Functions:
     Raises ClusterError: ``script-unreadable``, ``script-too-long``, ``script-syntax``, ``script-failed``,
     ``script-incomplete``.
     """
-    code = _compile(path)
+    code = _compile(path, read_script(path))
     names: dict[str, Any] = {"__name__": "clussvc_script", "__file__": path}
     try:
         exec(code, names)  # noqa: S102 -- the administrator configured this program, like any other
@@ -57,8 +60,8 @@ def read_script(path: str) -> bytes:
     return text
 
 
-def _compile(path: str) -> CodeType:
-    text = read_script(path)
+@functools.lru_cache(maxsize=COMPILED_MAX)
+def _compile(path: str, text: bytes) -> CodeType:
     try:
         return compile(text, path, "exec", dont_inherit=True)
     except (SyntaxError, ValueError) as error:

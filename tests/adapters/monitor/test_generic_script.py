@@ -141,6 +141,16 @@ def online(resource):
     assert [("s 2", LogLevel.WARNING)] == [(r.text, r.level) for r in driver.seen if isinstance(r, ResourceLogged)]
 
 
+def test_a_script_that_was_edited_is_read_again(driver: Driver, tmp_path: Path) -> None:
+    """Also when it is as long as before and has the same date."""
+    for word in ("old", "new"):
+        path = script(tmp_path, f"def online(resource):\n    resource.log_warning('{word}')\n")
+        os.utime(path, (0, 0))
+        assert ResourceState.ONLINE is driver.online(spec(word, "Generic Script", ScriptFilepath=path)).state
+
+    assert ["old", "new"] == [each.text for each in driver.seen if isinstance(each, ResourceLogged)]
+
+
 def test_hang_in_online_disturbs_nobody(driver: Driver, tmp_path: Path) -> None:
     """A hung script fails after its pending timeout, is in hang mode, and another resource comes online meanwhile."""
     go = tmp_path / "go"
