@@ -120,9 +120,7 @@ class SqliteConfigStore:
         self._read_lock = threading.Lock()
         self._kept: dict[str, _Kept] | None = None
         """None: unknown, the next save writes everything."""
-        self._cluster_row: Row | None = None
-        self._later: Row | None = None
-        """What the cluster says in later fields."""
+        self._head: _Head | None = None
         self._engine = _engine(path)
         self._writer: Connection | None = None
         self._reader: Connection | None = None
@@ -158,11 +156,11 @@ class SqliteConfigStore:
                 if mark is None:
                     return None
                 config, kept, row = self._read_config(connection)
-                later = later_row(config)
+                head = _head_of(config, row)
             # A migration that changes what a configuration holds empties the digest; the next save writes a new one.
-            if mark["digest"] not in ("", _digest({**row, **later}, kept)):
+            if mark["digest"] not in ("", _digest(head, kept)):
                 raise self._damaged("the stored configuration does not agree with its digest")
-            self._kept, self._cluster_row, self._later, self._index = kept, row, later, mark["log_index"]
+            self._kept, self._head, self._index = kept, head, mark["log_index"]
             return self._index, config
 
     def save(self, index: int, config: Config, entries: Sequence[HistoryEntry]) -> None:
@@ -177,26 +175,27 @@ class SqliteConfigStore:
                 return
             changes = [_compare(section, config, self._kept) for section in SECTIONS]
             kept = {each.section.table.name: each.after for each in changes}
-            row, later = cluster_row(config), later_row(config)
+            before = self._head if self._kept is not None else None
+            head = _head_of(config, cluster_row(config), before)
             fresh = [event_row(entry) for entry in entries if entry.cursor > self._last_cursor]
             details = list(filter(None, (detail_row(entry) for entry in entries if entry.cursor > self._last_cursor)))
-            known, self._kept = self._kept is not None, None  # Unknown again, should the transaction fail.
+            self._kept = None  # Unknown again, should the transaction fail.
             with connection.begin():
-                if not known:
+                if before is None:
                     _clear(connection)
                 for each in changes:
                     _write(connection, each)
-                if not known or row != self._cluster_row:
+                if before is None or head.row != before.row:
                     connection.execute(delete(tables.cluster))
-                    connection.execute(insert(tables.cluster), row)
-                if not known or later != self._later:
-                    _write_later(connection, tables.cluster.name, {"": later})
-                mark = {"id": 1, "log_index": index, "digest": _digest({**row, **later}, kept)}
+                    connection.execute(insert(tables.cluster), head.row)
+                if before is None or head.later != before.later:
+                    _write_later(connection, tables.cluster.name, {"": head.later})
+                mark = {"id": 1, "log_index": index, "digest": _digest(head, kept)}
                 connection.execute(_REPLACE_MARK, mark)
                 inserting(tables.events, known=True).run(connection, fresh)
                 inserting(tables.event_details, known=True).run(connection, details)
                 dropped = self._drop_old_events(connection, len(fresh))
-            self._kept, self._cluster_row, self._later, self._index = kept, row, later, index
+            self._kept, self._head, self._index = kept, head, index
             self._event_count += len(fresh) - dropped
             self._last_cursor = max([self._last_cursor, *(each["cursor"] for each in fresh)])
 
@@ -445,9 +444,31 @@ def _is_empty(connection: Connection) -> bool:
 # --- sections --------------------------------------------------------------------------------------------------------
 
 
-def _digest(row: Row, kept: Mapping[str, _Kept]) -> str:
+@dataclass(frozen=True, slots=True)
+class _Head:
+    """What stands in a configuration beside its sections."""
+
+    row: Row
+    later: Row
+    """What the cluster says in later fields."""
+    made_from: Mapping[str, Any]
+    digest: bytes
+
+
+def _head_of(config: Config, row: Row, before: _Head | None = None) -> _Head:
+    """``before``, if it still holds: the declarations of all types are in it, and cost more than the rest of a save."""
+    values = later_values(config)
+    values.pop("checkpoints", None)
+    same = before is not None and before.row == row and before.made_from.keys() == values.keys()
+    if before is not None and same and all(value is before.made_from[name] for name, value in values.items()):
+        return before
+    later = later_row(config)
+    return _Head(row, later, values, codec.digest_of(sorted({**row, **later}.items())))
+
+
+def _digest(head: _Head, kept: Mapping[str, _Kept]) -> str:
     """The digest over everything that is stored of a configuration, in order."""
-    whole = hashlib.sha256(codec.digest_of(sorted(row.items())))
+    whole = hashlib.sha256(head.digest)
     for name, each in kept.items():
         if not each.objects and name == tables.checkpoints.name:
             continue  # Older releases know nothing of them.
@@ -515,6 +536,8 @@ def _place(objects: Mapping[Any, Any], before: Mapping[Any, int]) -> tuple[dict[
 
 def _write(connection: Connection, changes: _Changes) -> None:
     section, after = changes.section, changes.after
+    if not (changes.gone or changes.moved or changes.changed or changes.new):
+        return
     table, key = section.table, section.key
     where = table.c[key] == bindparam("wanted")
     if changes.gone:

@@ -66,6 +66,10 @@ not wait for them."""
 CATCH_UP_MS = 2_000
 """With a disk that takes longer the history is shown without its newest events."""
 
+GATHER_S = 0.3
+"""Pause before a save that nobody waits for. An entry often sets off the start of a server, for which clients wait; the
+copy would take the processor from it, with the priority of the service."""
+
 SAVE_GAP_S = 0.2
 """Pause between two saves. One in such a time is enough for a copy of the log; with a save for each entry, every report
 of states would have whole rows written of the same resources again and again."""
@@ -150,7 +154,8 @@ class HistoryWriter:
         self._pending: tuple[int, Config] | None = None
         self._entries: deque[HistoryEntry] = deque(maxlen=ENTRIES_WAITING_MAX)
         self._closing = False
-        self._calm_s = 0.0
+        self._calm_s = self._gathered_s = 0.0
+        self._readers = 0
         self._last_cursor = self._added_cursor = self._wanted_cursor = store.last_cursor()
         self._thread = threading.Thread(target=self._run, name="store", daemon=True)
         self._thread.start()
@@ -158,10 +163,12 @@ class HistoryWriter:
     def add(self, index: int, config: Config, entries: list[HistoryEntry]) -> None:
         """Have this written soon."""
         with self._changed:
+            if self._pending is None:
+                self._gathered_s = time.monotonic() + GATHER_S
+                self._changed.notify_all()
             self._pending = (index, config)
             self._entries.extend(entries)
             self._added_cursor = entries[-1].cursor if entries else self._added_cursor
-            self._changed.notify_all()
 
     def give_way(self) -> None:
         """The core needs the interpreter more: the lease depends on it."""
@@ -177,7 +184,10 @@ class HistoryWriter:
     def wait(self, *, after: int, wait_ms: int) -> None:
         """Wait until something newer than ``after`` was written, or the time is over."""
         with self._changed:
+            self._readers += 1
+            self._changed.notify_all()
             self._changed.wait_for(lambda: self._last_cursor > after or self._closing, wait_ms / 1000)
+            self._readers -= 1
 
     def close(self) -> None:
         """Write what is left and end."""
@@ -192,6 +202,7 @@ class HistoryWriter:
                 self._changed.wait_for(lambda: self._pending is not None or self._closing)
                 if self._pending is None:
                     return
+                self._changed.wait_for(lambda: self._readers or self._closing, self._gathered_s - time.monotonic())
                 self._wait_for_calm()
                 (index, config), entries = self._pending, list(self._entries)
                 self._pending = None
@@ -206,7 +217,6 @@ class HistoryWriter:
                 if entries:
                     self._last_cursor = max(self._last_cursor, entries[-1].cursor)
                 self._changed.notify_all()
-                # What comes first is written at once, what follows closely is gathered.
                 gap_s = min(max(SAVE_GAP_S, 4 * (time.thread_time() - begun_s)), SAVE_GAP_S_MAX)
                 self._changed.wait_for(lambda: self._closing, gap_s)
 

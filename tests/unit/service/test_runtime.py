@@ -110,6 +110,20 @@ def test_what_follows_closely_is_written_together() -> None:
     assert len(store.saved) <= 3 + took_s / runtime.SAVE_GAP_S
 
 
+def test_a_save_that_nobody_waits_for_leaves_a_start_the_processor(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The failure and the restart make one transaction; who follows the history is not kept waiting."""
+    monkeypatch.setattr(runtime, "GATHER_S", 600)
+    store = SlowStore()
+    writer = HistoryWriter(store, pytest.fail)
+    writer.add(1, CONFIG, [entry(1)])
+    time.sleep(0.05)  # Room for a save that must not come.
+    writer.add(2, CONFIG, [entry(2)])
+    writer.wait(after=0, wait_ms=10_000)
+
+    assert store.saved == [(2, [1, 2])]
+    writer.close()
+
+
 def test_the_writer_gives_way_to_a_slow_core_until_somebody_asks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(runtime, "GIVE_WAY_S", 600)
     monkeypatch.setattr(runtime, "GIVE_WAY_S_MAX", 600)
