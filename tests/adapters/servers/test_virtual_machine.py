@@ -45,10 +45,6 @@ def qemus(monitor):
     return found
 
 
-def warns(report):
-    return isinstance(report, ResourceLogged) and report.level is not LogLevel.INFORMATION
-
-
 class Move:
     """The guest runs in ``old``, and ``new`` waits for it."""
 
@@ -65,8 +61,13 @@ class Move:
     def tell(self, monitor, journey):
         monitor.send(OpenResource(spec=replace(self.vm, journey=journey)))
 
+    def warns(self, report):
+        """Of this guest: a poll of the one before may have met its end."""
+        logged = isinstance(report, ResourceLogged) and report.resource == self.vm.resource
+        return logged and report.level is not LogLevel.INFORMATION
+
     def store(self, monitor):
-        said = monitor.next(lambda each: isinstance(each, PropertyChanged) or warns(each))
+        said = monitor.next(lambda each: isinstance(each, PropertyChanged) or self.warns(each))
         assert isinstance(said, PropertyChanged), said
         self.vm = replace(self.vm, private={**self.vm.private, said.name: said.value})
 
@@ -105,9 +106,11 @@ def two(tmp_path_factory):
 
 @pytest.fixture
 def move(two, tmp_path, request):
-    yield Move(*two, tmp_path, **getattr(request, "param", {}))
-    for each in two:
-        end_all(each)
+    try:
+        yield Move(*two, tmp_path, **getattr(request, "param", {}))
+    finally:
+        for each in two:
+            end_all(each)
 
 
 def test_it_goes_on_where_it_stopped_and_not_before_it_is_owned(move):
@@ -143,7 +146,7 @@ def test_the_sender_dies_before_it_sends(move):
 def test_the_receiver_dies_before_it_gets_anything(move):
     end_all(move.new)
     move.send()
-    assert "Connection refused" in move.old.next(warns).text
+    assert "Connection refused" in move.old.next(move.warns).text
     move.released()
     assert move.assign() == COLD
 
@@ -152,7 +155,7 @@ def test_the_receiver_dies_before_it_gets_anything(move):
 def test_the_receiver_stands_still(move):
     os.kill(qemus(move.new)[0], signal.SIGSTOP)
     move.send()
-    assert "MigrationTimeout" in move.old.next(warns).text
+    assert "MigrationTimeout" in move.old.next(move.warns).text
     move.released()
     assert move.assign() == COLD
 
