@@ -26,11 +26,13 @@ from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.membership.regroup import all_use_present_voters, next_change
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.settings import PROFILES
 from clussvc.model.states import Ailment, NodePhase
 from clussvc.quorum.stand_in import Decision, dropped_by, dropped_stand_in, split, version_of, witness_stand_in
 
 FRESH_HEARTBEATS = 2
 """Whoever is to take part in the log was heard within so many intervals; who was lost has been silent for longer."""
+SLOWEST_INTERVAL_MS = max(each.heartbeat_interval_ms for each in PROFILES.values())
 
 VoteChange = SetVoter | RemoveNode | OpenWitness | CloseWitness | DropVote
 
@@ -83,7 +85,10 @@ def next_step(
         nodes=nodes,
         stand_in=stand_in,
         joiners=tuple(
-            member for member in config.nodes if member not in nodes and _lives(config, table, node, member, now_ms)
+            member
+            for member in config.nodes
+            if member not in nodes
+            and (_lives(config, table, node, member, now_ms) or _is_awaited(config, table, member, stand_in, now_ms))
         ),
         leavers=tuple(sorted(member for member in nodes if _leaves_the_log(config, table, node, member, now_ms))),
         change=next_change(config, table, node=node, now_ms=now_ms),
@@ -110,6 +115,17 @@ def _lives(config: Config, table: HeartbeatTable, me: NodeId, node: NodeId, now_
         if any(heard.node == node and heard.seq and heard.silent_ms <= fresh_ms for heard in heartbeat.heard):
             return True
     return False
+
+
+def _is_awaited(config: Config, table: HeartbeatTable, node: NodeId, stand_in: NodeId | None, now_ms: int) -> bool:
+    """Its stand-in is in the log, so it would not be needed at once, and it may speak by a slower profile: outside of
+    the log it has not read of the change, and seems lost between two of its heartbeats."""
+    heartbeat, silent_ms = table.last(node), table.silent_ms(node, now_ms)
+    if stand_in is None or dropped_by(stand_in) != node or heartbeat is None or silent_ms is None:
+        return False
+    asks = heartbeat.phase is NodePhase.ASKING and heartbeat.ailment is not Ailment.MUTE
+    slow = heartbeat.voters_version < config.timing_version
+    return asks and slow and silent_ms <= FRESH_HEARTBEATS * SLOWEST_INTERVAL_MS
 
 
 def _leaves_the_log(config: Config, table: HeartbeatTable, me: NodeId, member: NodeId, now_ms: int) -> bool:

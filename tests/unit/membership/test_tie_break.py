@@ -10,7 +10,7 @@ from clussvc.global_update.update import CloseWitness, DropVote, OpenWitness, Se
 from clussvc.membership.tie_break import VoteStep, next_step
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import ClusterId, NodeId
-from clussvc.model.settings import LAN
+from clussvc.model.settings import FAST, LAN
 from clussvc.model.states import NodePhase
 from clussvc.model.witness import Witness
 from clussvc.quorum.stand_in import Decision, dropped_stand_in, witness_stand_in
@@ -56,6 +56,7 @@ def step(
     heard: tuple[NodeId, ...] | None = None,
     says: int = 7,
     phase: NodePhase = NodePhase.MEMBER,
+    later_ms: int = 1,
 ) -> VoteStep:
     """What N1 does next; those that are up, or ``heard``, speak and hear everybody."""
     present = tuple(n for n in config.nodes if config.nodes[n].up) if heard is None else (N1, *heard)
@@ -67,7 +68,12 @@ def step(
                 if listener is not speaker:
                     listener.listen(beat, now_ms)
     return next_step(
-        config, stations[N1], node=N1, log_members=frozenset(log_members), decision=decision, now_ms=5 * BEAT_MS + 1
+        config,
+        stations[N1],
+        node=N1,
+        log_members=frozenset(log_members),
+        decision=decision,
+        now_ms=5 * BEAT_MS + later_ms,
     )
 
 
@@ -189,3 +195,14 @@ def test_a_node_on_its_way_back_stays_in_the_log_until_it_may_ask() -> None:
     assert step(config, N1, N2, D2, heard=(N2,), phase=NodePhase.ASKING) == VoteStep()
     assert step(config, N1, N2, D2, heard=(N2,), phase=NodePhase.STOPPING).remove_log_members == (N2,)
     assert step(config, N1, N2, D2).remove_log_members == (N2,)
+
+
+def test_a_node_that_has_missed_a_faster_profile_is_awaited_between_its_heartbeats() -> None:
+    """But only behind its stand-in, and not for ever."""
+    config = replace(config_of(N1, others=(N2,), down=(N2,), dynamic=True), timing=FAST, timing_version=7)
+    slow = {"heard": (N2,), "phase": NodePhase.ASKING, "says": 6}
+
+    assert step(config, N1, D2, **slow, later_ms=BEAT_MS - 1) == VoteStep(add_log_members=(N2,))
+    assert step(config, N1, **slow, later_ms=BEAT_MS - 1) == VoteStep()
+    assert step(config, N1, D2, **slow, later_ms=2_001) == VoteStep(remove_log_members=(D2,))
+    assert step(config, N1, D2, **slow | {"says": 7}, later_ms=BEAT_MS - 1) == VoteStep(remove_log_members=(D2,))
