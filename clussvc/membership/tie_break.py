@@ -19,7 +19,7 @@ next for both, so that they end with the same voters and, if these are an even n
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from clussvc.global_update.update import CloseWitness, DropVote, OpenWitness, RemoveNode, SetVoter
 from clussvc.membership.heartbeat import HeartbeatTable
@@ -85,23 +85,22 @@ def next_step(
         nodes=nodes,
         stand_in=stand_in,
         joiners=tuple(
-            member
-            for member in config.nodes
-            if member not in nodes
-            and (_lives(config, table, node, member, now_ms) or _is_awaited(config, table, member, stand_in, now_ms))
+            each for each in config.nodes if each not in nodes and _is_awaited(config, table, node, each, now_ms)
         ),
         leavers=tuple(sorted(member for member in nodes if _leaves_the_log(config, table, node, member, now_ms))),
         change=next_change(config, table, node=node, now_ms=now_ms),
         settled=all_use_present_voters(config, table, node=node, now_ms=now_ms),
     )
-    return _while_open(situation, decision) if config.witness_open else _while_closed(situation, decision)
+    step = _while_open(situation, decision) if config.witness_open else _while_closed(situation, decision)
+    unheard = [each for each in situation.joiners if not _lives(config, table, node, each, now_ms)]
+    return replace(step, add_log_members=tuple(each for each in step.add_log_members if each not in unheard))
 
 
-def _lives(config: Config, table: HeartbeatTable, me: NodeId, node: NodeId, now_ms: int) -> bool:
+def _lives(config: Config, table: HeartbeatTable, me: NodeId, node: NodeId, now_ms: int, interval_ms: int = 0) -> bool:
     """Whether the node hears this one and is heard, at this moment: a member that the log takes in is needed at once,
     and one that has just been lost must not be. Or others hear one that does not know of this node yet, since it was
     away for long: it learns of this node from the log alone."""
-    fresh_ms = FRESH_HEARTBEATS * config.timing.heartbeat_interval_ms
+    fresh_ms = FRESH_HEARTBEATS * (interval_ms or config.timing.heartbeat_interval_ms)
     heartbeat, silent_ms = table.last(node), table.silent_ms(node, now_ms)
     if heartbeat is not None and heartbeat.ailment is Ailment.MUTE:
         # Its silence would hold up the log.
@@ -117,15 +116,13 @@ def _lives(config: Config, table: HeartbeatTable, me: NodeId, node: NodeId, now_
     return False
 
 
-def _is_awaited(config: Config, table: HeartbeatTable, node: NodeId, stand_in: NodeId | None, now_ms: int) -> bool:
-    """Its stand-in is in the log, so it would not be needed at once, and it may speak by a slower profile: outside of
-    the log it has not read of the change, and seems lost between two of its heartbeats."""
-    heartbeat, silent_ms = table.last(node), table.silent_ms(node, now_ms)
-    if stand_in is None or dropped_by(stand_in) != node or heartbeat is None or silent_ms is None:
-        return False
-    asks = heartbeat.phase is NodePhase.ASKING and heartbeat.ailment is not Ailment.MUTE
-    slow = heartbeat.voters_version < config.timing_version
-    return asks and slow and silent_ms <= FRESH_HEARTBEATS * SLOWEST_INTERVAL_MS
+def _is_awaited(config: Config, table: HeartbeatTable, me: NodeId, node: NodeId, now_ms: int) -> bool:
+    """Whether it lives by the profile that it may be using. Outside of the log it has not read of a faster one, and
+    seems lost between two of its heartbeats: the steps that make room for it would be done and undone by turns."""
+    last = table.last(node)
+    if last is not None and last.phase is NodePhase.ASKING and last.voters_version < config.timing_version:
+        return _lives(config, table, me, node, now_ms, interval_ms=SLOWEST_INTERVAL_MS)
+    return _lives(config, table, me, node, now_ms)
 
 
 def _leaves_the_log(config: Config, table: HeartbeatTable, me: NodeId, member: NodeId, now_ms: int) -> bool:

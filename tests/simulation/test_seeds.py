@@ -41,8 +41,8 @@ TIE_BREAKER_LESSONS = (
     (1104, "witness-dynamic"),
     # A node that had given up was taken into the log and sent out of it by turns, and never asked.
     (20_050_019, "witness-dynamic"),
-    # A node outside of the log had missed a faster profile, and its stand-in came and went with its heartbeats.
-    (20_060_115, "dynamic"),
+    # A node outside of the log had missed a faster profile, and a stand-in came and went with its heartbeats.
+    (20_060_247, "dynamic"),
 )
 SIZED_LESSONS = (
     # A node began with a slower profile while nothing was promised, and the referee had not noted that.

@@ -198,11 +198,12 @@ def test_a_node_on_its_way_back_stays_in_the_log_until_it_may_ask() -> None:
 
 
 def test_a_node_that_has_missed_a_faster_profile_is_awaited_between_its_heartbeats() -> None:
-    """But only behind its stand-in, and not for ever."""
+    """Room is made for it and kept, though not for ever; it is taken in right after a heartbeat only."""
     config = replace(config_of(N1, others=(N2,), down=(N2,), dynamic=True), timing=FAST, timing_version=7)
     slow = {"heard": (N2,), "phase": NodePhase.ASKING, "says": 6}
 
-    assert step(config, N1, D2, **slow, later_ms=BEAT_MS - 1) == VoteStep(add_log_members=(N2,))
-    assert step(config, N1, **slow, later_ms=BEAT_MS - 1) == VoteStep()
+    assert step(config, N1, **slow, later_ms=BEAT_MS - 1) == VoteStep(add_log_members=(D2,))
+    assert step(config, N1, D2, **slow, later_ms=BEAT_MS - 1) == VoteStep()
     assert step(config, N1, D2, **slow, later_ms=2_001) == VoteStep(remove_log_members=(D2,))
     assert step(config, N1, D2, **slow | {"says": 7}, later_ms=BEAT_MS - 1) == VoteStep(remove_log_members=(D2,))
+    assert step(config, N1, D2, **slow) == VoteStep(add_log_members=(N2,))
