@@ -47,10 +47,10 @@ class ControlGroup:
         """The living processes in it and below it, by the numbers that they have for this process."""
         if not self.populated():
             return set()
-        found: set[int] = set()
-        for group in self._all():
-            found |= ControlGroup(group).direct_members()
-        return found
+        groups = [ControlGroup(path) for path in self._all()]
+        found = {pid for group in groups for pid in group.direct_members()}
+        # One whose threads have all begun to end may be listed no more, while the last still has its files and ports.
+        return found or {_process_of(thread) for group in groups for thread in group._listed("cgroup.threads")} - {0}
 
     def populated(self) -> bool:
         """Whether anybody lives in it or below it."""
@@ -73,8 +73,11 @@ class ControlGroup:
 
     def direct_members(self) -> set[int]:
         """The same without those below it."""
+        return self._listed("cgroup.procs")
+
+    def _listed(self, name: str) -> set[int]:
         try:
-            with open(self.path / "cgroup.procs", "rb", buffering=0) as listed:
+            with open(self.path / name, "rb", buffering=0) as listed:
                 lines = b"".join(iter(lambda: listed.read(65536), b"")).split()
         except OSError:
             return set()
@@ -112,6 +115,14 @@ class ControlGroup:
         """The group and those below it, each before its own."""
         for folder, _, _ in os.walk(self.path):
             yield Path(folder)
+
+
+def _process_of(thread: int) -> int:
+    """0: it is gone."""
+    with contextlib.suppress(OSError):
+        if found := re.search(rb"^Tgid:\s*(\d+)$", Path(f"/proc/{thread}/status").read_bytes(), re.MULTILINE):
+            return int(found[1])
+    return 0
 
 
 def own_group() -> ControlGroup:

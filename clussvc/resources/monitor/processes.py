@@ -39,9 +39,9 @@ class SeenProcess:
     started: int
     """Clock ticks since boot; with the pid it names a process for ever."""
     dead: bool
-    """A zombie: it runs no more and only waits to be reaped."""
-    has_environment: bool
-    """Neither dead nor a thread of the kernel, as most processes of a server are."""
+    """It only waits to be reaped. What /proc calls a zombie is not, while another of its threads runs or ends."""
+    environment_at: int
+    """Under which number /proc has its environment. 0: it is dead, or a thread of the kernel, as most are."""
 
 
 def look() -> dict[int, SeenProcess]:
@@ -68,15 +68,23 @@ def _look_at(pid: int) -> SeenProcess | None:
     fields = text[text.rfind(b")") + 2 :].split(maxsplit=20)
     if len(fields) < 20:
         return None
-    dead = fields[0] in (b"Z", b"X")
+    headless = fields[0] in (b"Z", b"X")
+    dead = headless and int(fields[17]) <= 1
+    has_environment = not dead and not int(fields[6]) & _PF_KTHREAD
     return SeenProcess(
         pid=pid,
         parent=int(fields[1]),
         session=int(fields[3]),
         started=int(fields[19]),
         dead=dead,
-        has_environment=not dead and not int(fields[6]) & _PF_KTHREAD,
+        environment_at=(_other_thread(pid) if headless else pid) if has_environment else 0,
     )
+
+
+def _other_thread(pid: int) -> int:
+    with contextlib.suppress(OSError):
+        return next((int(name) for name in os.listdir(f"/proc/{pid}/task") if int(name) != pid), pid)
+    return pid
 
 
 def started_at(pid: int) -> int | None:
@@ -165,10 +173,10 @@ def tree_of(roots: Callable[[], Iterable[int]], *markers: str, origin: Origin | 
         for pid, process in seen.items():
             if process.session in started:
                 chosen.add(pid)
-            elif process.has_environment and pid not in chosen:
+            elif process.environment_at and pid not in chosen:
                 # Reading an environment takes far longer, so whoever has a mark is believed.
                 marked = origin.bears_mark(pid) if origin is not None and pid in below else None
-                if marked or (marked is None and wanted and has_markers(pid, wanted)):
+                if marked or (marked is None and wanted and has_markers(process.environment_at, wanted)):
                     chosen.add(pid)
         return descendants(seen, chosen)
 
@@ -186,8 +194,8 @@ def everything_of(
 
     def choose(seen: Mapping[int, SeenProcess]) -> set[int]:
         below = descendants(seen, {os.getpid(), *members()})
-        others = (pid for pid, process in seen.items() if process.has_environment and pid not in below)
-        marked = {pid for pid in others if has_markers(pid, wanted)}
+        others = (process for pid, process in seen.items() if process.environment_at and pid not in below)
+        marked = {process.pid for process in others if has_markers(process.environment_at, wanted)}
         spared = {os.getpid(), *descendants(seen, helpers())}
         return (below | descendants(seen, marked)) - spared
 
@@ -224,15 +232,22 @@ def kill_all(choose: Chooser, limit_ms: int, at_once: Callable[[], None] = lambd
     ``at_once`` kills most of them in one step, before anybody has looked.
     """
     deadline_ms = monotonic_ms() + limit_ms
+    found: tuple[SeenProcess, ...] = ()
+
+    def with_dying(seen: Mapping[int, SeenProcess]) -> set[int]:
+        # Their environment goes before their files do.
+        dying = (each.pid for each in found if each.pid in seen and seen[each.pid].started == each.started)
+        return choose(seen).union(dying)
+
     while True:
         at_once()
-        found = living(choose)
+        found = living(with_dying)
         if not found:
             return ()
         pidfds = [pidfd for process in found if (pidfd := send_signal(process, signal.SIGKILL)) is not None]
         _wait_for_all(pidfds, KILL_ROUND_MS)
         if monotonic_ms() >= deadline_ms:
-            return tuple(process.pid for process in living(choose))
+            return tuple(process.pid for process in living(with_dying))
 
 
 def _wait_for_all(pidfds: list[int], limit_ms: int) -> None:

@@ -14,6 +14,7 @@ from clussvc.linux.cgroups import ControlGroup, own_group
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import MonitorDied, TakeOffline, TerminateResource
 from clussvc.model.states import ResourceState
+from clussvc.resources.types.needs import missing
 from tests.adapters.monitor.conftest import COMMAND, Driver, alive, read_pid, spec, wait_until
 
 
@@ -26,6 +27,7 @@ def groups_work() -> bool:
 
 
 needs_groups = pytest.mark.skipif(not groups_work(), reason="needs root and a file system of type cgroup2")
+WITHOUT_GROUPS = ("unshare", "--mount", "sh", "-c", 'umount -a -t cgroup2 && exec "$0" "$@"')
 
 HIDE = """
 import os, sys
@@ -195,8 +197,7 @@ def test_each_resource_has_a_group_of_its_own(driver: Driver, tmp_path: Path) ->
 @needs_groups
 def test_without_groups_the_marks_do(tmp_path: Path) -> None:
     """Where no file system of type cgroup2 is mounted, what a resource has started is still found."""
-    hidden = ("unshare", "--mount", "sh", "-c", 'umount -a -t cgroup2 && exec "$0" "$@"')
-    driver = Driver(tmp_path / "run", command=(*hidden, *COMMAND)).start()
+    driver = Driver(tmp_path / "run", command=(*WITHOUT_GROUPS, *COMMAND)).start()
     try:
         names = hidden_by_script(tmp_path)
         script = spec("s", "Generic Script", ScriptFilepath=str(tmp_path / "script.py"))
@@ -219,3 +220,44 @@ def test_what_cannot_be_used_is_told() -> None:
     words = ("setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups", sys.executable, "-c", program)
     done = subprocess.run(words, capture_output=True, text=True)
     assert "control groups cannot be used" in done.stderr and "may not make groups" in done.stderr
+
+
+HEADLESS = """
+import ctypes, os, socket, sys, threading, time
+def serve():
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        ballast = b"x" * (int(sys.argv[2]) << 20)  # The kernel frees memory first, and closes files afterwards.
+        while open(f"/proc/{os.getpid()}/stat").read().split()[2] != "Z":
+            time.sleep(0.01)
+        with open(sys.argv[1], "w") as told:
+            told.write(str(server.getsockname()[1]))
+        time.sleep(60)
+threading.Thread(target=serve).start()
+ctypes.CDLL(None).pthread_exit(None)
+"""
+"""A server whose first thread has ended, as that of every server with threads does first when it is killed."""
+
+
+@needs_groups
+@pytest.mark.parametrize("monitor_dies", [False, True])
+@pytest.mark.parametrize("groups", [True, False])
+def test_a_process_lives_until_its_last_thread_has_ended(tmp_path: Path, groups: bool, monitor_dies: bool) -> None:
+    """It looks like a zombie and is missing in the list of its group, and still has its port."""
+    (tmp_path / "headless.py").write_text(HEADLESS)
+    line = f"sh -c 'setsid {sys.executable} {tmp_path}/headless.py {tmp_path}/port 800 & exec sleep 1000'"
+    app = spec("app", "Generic Application", CommandLine=line)
+    driver = Driver(tmp_path / "run", command=COMMAND if groups else (*WITHOUT_GROUPS, *COMMAND)).start()
+    try:
+        driver.online(app)
+        port = read_pid(tmp_path / "port")
+        if monitor_dies:
+            os.kill(driver.host.pid, signal.SIGKILL)
+            driver.wait(MonitorDied)
+            driver.start()
+        else:
+            driver.send(TerminateResource(resource=app.resource, epoch=1))
+            driver.wait_state(app, ResourceState.OFFLINE)
+
+        assert () == missing(ports=[port], address="127.0.0.1")
+    finally:
+        driver.finish()
