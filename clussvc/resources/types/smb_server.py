@@ -17,6 +17,7 @@ import contextlib
 import fcntl
 import os
 import re
+import secrets
 import shutil
 import signal
 import socket
@@ -77,6 +78,7 @@ class SmbServer:
     def start(self, resource: Resource) -> None:
         """Start it for a resource, and return when it answers."""
         where = addresses(resource)
+        self.folder.mkdir(mode=0o755, exist_ok=True)
         if not self._is_claimed():
             raise ClusterError(
                 "port-taken",
@@ -116,27 +118,32 @@ class SmbServer:
 
     def remove(self) -> None:
         """Forget it, when its processes are gone; unless it belongs to another resource by now."""
-        if self.folder.exists() and self._is_claimed():
-            # In one step for the shares, which may be taking themselves out.
-            aside = self.folder.with_name(f".{self.folder.name}-{os.getpid()}-{self._claim}")
+        if not self._is_claimed():
+            return
+        # In one step for the shares, which may be taking themselves out.
+        aside = self.folder.with_name(f".{self.folder.name}-{secrets.token_hex(4)}")
+        try:
             with contextlib.suppress(FileNotFoundError):
                 self.folder.rename(aside)
-            # Some disks take long for it, and a group may be waiting.
-            threading.Thread(target=shutil.rmtree, args=(aside, True), daemon=True).start()
-            os.close(self._claim)
-            self._claim = -1
+        finally:
+            claim, self._claim = self._claim, -1
+            os.close(claim)
+        # Some disks take long for it, and a group may be waiting.
+        threading.Thread(target=shutil.rmtree, args=(aside, True), daemon=True).start()
 
     def _is_claimed(self) -> bool:
-        if self._claim < 0:
-            self.folder.mkdir(mode=0o755, exist_ok=True)
+        """False: another has the folder, or there is none. All shares of a dead monitor come for it at once."""
+        if self._claim >= 0:
+            return True
+        with contextlib.suppress(BlockingIOError, FileNotFoundError), contextlib.ExitStack() as unless_ours:
             opened = os.open(self.folder, os.O_RDONLY | os.O_DIRECTORY)
-            try:
-                fcntl.flock(opened, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            except BlockingIOError:
-                os.close(opened)
-                return False
-            self._claim = opened
-        return True
+            unless_ours.callback(os.close, opened)
+            fcntl.flock(opened, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            # Who had it before may have put it aside meanwhile.
+            if os.path.samestat(os.fstat(opened), self.folder.stat()):
+                unless_ours.pop_all()
+                self._claim = opened
+        return self._claim >= 0
 
     def _make_folders(self, state: Path) -> None:
         why = problem_with_path(str(state))

@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -26,6 +27,7 @@ from clussvc.model.states import ResourceState
 from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.file_share import FileShare
 from clussvc.resources.types.questions import ask_check, ask_ready
+from clussvc.resources.types.smb_server import SmbServer
 from tests.adapters.monitor.conftest import COMMAND, Driver, alive, spec, wait_until
 
 pytestmark = [
@@ -351,3 +353,14 @@ def test_another_node_says_whether_it_could() -> None:
     """The users of the access list belong to what it needs."""
     values = {"ShareName": "docs", "Path": "/srv", "Security": ("no-such-user", "grant", "R")}
     assert any("no-such-user" in problem for problem in ask_ready(FileShare, values).problems)
+
+
+def test_all_shares_of_a_dead_monitor_may_forget_their_server_at_once(tmp_path: Path) -> None:
+    """Its folder is gone afterwards, and none of them keeps the next server from starting."""
+    folder = tmp_path / "smb-192.0.2.10"
+    with ThreadPoolExecutor(4) as pool:
+        for _ in range(300):
+            (folder / "shares").mkdir(parents=True)
+            list(pool.map(SmbServer.remove, [SmbServer(folder) for _ in range(4)]))
+            assert not folder.exists()
+    wait_until(lambda: not os.listdir(tmp_path), "what was put aside is removed")
