@@ -46,7 +46,7 @@ class Checkpoints:
         self._seen: dict[str, tuple[object, ...]] = {}
         self._said: dict[str, str] = {}
         """The digest of what was told last, by checkpoint."""
-        self._looking = threading.Lock()
+        self._looking = threading.RLock()
 
     def restore(self, slot: Slot) -> None:
         """Before the resource comes online. Raises ClusterError(``checkpoint-not-restored``)."""
@@ -83,13 +83,17 @@ class Checkpoints:
     def save_last(self, slot: Slot) -> None:
         """It has gone offline in order."""
         if slot.spec.checkpoints and slot.spec.resource in self._online:
-            if self._looking.acquire(timeout=LAST_LOOK_S):
-                try:
+            try:
+                if self._looking.acquire(timeout=LAST_LOOK_S):
                     self._save(slot)
-                finally:
+                else:
+                    slot.handle.log_warning("its files were not looked at once more, since that takes too long")
+            finally:
+                # An abort strikes as the wait ends, before the answer is known; the lock knows whose it is.
+                try:  # noqa: SIM105 -- nor may it strike before the release
                     self._looking.release()
-            else:
-                slot.handle.log_warning("its files were not looked at once more, since that takes too long")
+                except RuntimeError:
+                    pass
         self.leave(slot.spec.resource)
 
     def look(self, slots: Iterable[Slot]) -> None:

@@ -33,9 +33,9 @@ class MainLoop:
         self._inbox.put(note)
         # One call of the bell is enough for all that comes before it is heard.
         if not self._rung:
+            # No call between these two, where an abort could strike and silence the bell for good.
             self._rung = True
-            with contextlib.suppress(BlockingIOError):
-                os.eventfd_write(self._wake, 1)
+            os.eventfd_write(self._wake, 1)
 
     def turn(self, until_ms: int) -> None:
         """Wait until something happens, at most until that moment, and work it off."""

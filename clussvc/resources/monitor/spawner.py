@@ -19,9 +19,8 @@ import signal
 import subprocess
 import threading
 from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import Future
 from dataclasses import dataclass, field
-from typing import IO, Any
+from typing import IO, Any, TypeAlias
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
@@ -94,6 +93,9 @@ class SpawnRequest:
     run_as: RunAs = field(default_factory=RunAs)
 
 
+_Answer: TypeAlias = queue.SimpleQueue[ManagedProcess | ClusterError]
+
+
 class Spawner:
     """The thread that forks; see the module's docstring."""
 
@@ -102,7 +104,7 @@ class Spawner:
         self._gate_lock = gate_lock
         self._marks = marks
         self._started = started
-        self._requests: queue.SimpleQueue[tuple[SpawnRequest, Future[ManagedProcess]]] = queue.SimpleQueue()
+        self._requests: queue.SimpleQueue[tuple[SpawnRequest, _Answer]] = queue.SimpleQueue()
         setpriv = shutil.which("setpriv")
         self._setpriv = setpriv
         self._thread = threading.Thread(target=self._work, name="spawner", daemon=True)
@@ -117,19 +119,22 @@ class Spawner:
 
     def spawn(self, request: SpawnRequest) -> ManagedProcess:
         """Start a process. Raises ClusterError: ``not-permitted``, ``program-not-found``, ``start-failed``."""
-        answer: Future[ManagedProcess] = Future()
+        answer: _Answer = queue.SimpleQueue()
         self._requests.put((request, answer))
-        return answer.result()
+        outcome = answer.get()
+        if isinstance(outcome, ClusterError):
+            raise outcome
+        return outcome
 
     def _work(self) -> None:
         while True:
             request, answer = self._requests.get()
             try:
-                answer.set_result(self._spawn(request))
+                answer.put(self._spawn(request))
             except ClusterError as error:
-                answer.set_exception(error)
+                answer.put(error)
             except (OSError, ValueError) as error:
-                answer.set_exception(ClusterError("start-failed", f"cannot start {request.words[0]!r}: {error}"))
+                answer.put(ClusterError("start-failed", f"cannot start {request.words[0]!r}: {error}"))
 
     def _spawn(self, request: SpawnRequest) -> ManagedProcess:
         program = shutil.which(request.words[0], path=request.environment.get("PATH"))

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import selectors
-import threading
 from collections.abc import Callable
 from dataclasses import dataclass
 
 from clussvc.model.ids import ResourceId
 from clussvc.resources.monitor.loop import MainLoop
+from clussvc.resources.monitor.workers import Done
 
 
 @dataclass(slots=True)
@@ -30,7 +30,7 @@ class Watches:
 
     def set(self, resource: ResourceId, fd: int, handler: Callable[[], None] | None) -> None:
         """Call ``handler`` when ``fd`` is readable; None ends that."""
-        done = threading.Event()
+        done = Done()
 
         def note() -> None:
             self._set(resource, fd, handler)

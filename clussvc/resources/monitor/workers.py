@@ -5,6 +5,9 @@ that start something or look at it take turns (:mod:`clussvc.resources.monitor.t
 hinder each other. A call that is no longer wanted is *aborted*: an exception is raised in its thread before its next
 step of Python code, so it can do nothing more even if the system call it sits in returns much later. Calls that are
 under way stand on the board (:mod:`clussvc.resources.monitor.board`).
+
+An abort may strike between any two calls of functions, and then leaves an Event, a Condition or a Future locked. So
+what calls share with the threads of the monitor is a plain lock in a ``with``, or a SimpleQueue.
 """
 
 from __future__ import annotations
@@ -31,6 +34,9 @@ STARTS_YOUNG_MS: Final = 200
 POLLS_AT_ONCE: Final = 2
 """Few: most polls take less than waking another thread."""
 POLLS_YOUNG_MS: Final = 20
+
+_here = threading.local()
+_start_thread = threading.Thread.start
 
 
 @unique
@@ -99,12 +105,13 @@ class Call:
         self.adopt: Callable[[set[int]], None] | None = None
         """Told, before the outcome is, which processes the call forked by itself and left running."""
         self._before: set[int] = set()
-        self._lock = threading.Lock()
+        self.steady = threading.RLock()
+        """Whoever would abort the call waits while its thread holds this."""
         self._ident: int | None = None
 
     def abort(self) -> None:
         """The result is not wanted any more, and no further step is to be taken."""
-        with self._lock:
+        with self.steady:
             if not self.aborted:
                 self.aborted = True
                 if self._ident is not None:
@@ -118,7 +125,7 @@ class Call:
 
     def run(self) -> Outcome:
         """Called once, by its worker thread."""
-        with self._lock:
+        with self.steady:
             if self.aborted:
                 return CallAborted()
             self.begun = True
@@ -134,7 +141,7 @@ class Call:
         except SystemExit as error:
             return RuntimeError(f"it asked the monitor to exit ({error})")
         finally:
-            with self._lock:
+            with self.steady:
                 self._ident = None
 
     def forked(self) -> set[int]:
@@ -166,7 +173,7 @@ class CallPool:
         self._queue: queue.SimpleQueue[Call] = queue.SimpleQueue()
         self._lock = threading.Lock()
         self._idle = 0
-        self._local = threading.local()
+        _steady_thread_starts()
 
     def submit_in_turn(self, call: Call) -> Call:
         """Run ``call`` when its turn has come."""
@@ -217,7 +224,7 @@ class CallPool:
 
     def current(self) -> Call | None:
         """The call that the calling thread runs."""
-        return getattr(self._local, "call", None)
+        return getattr(_here, "call", None)
 
     def _work(self, first: Call) -> None:
         call: Call | None = first
@@ -229,7 +236,7 @@ class CallPool:
         """Run a call and tell its outcome, though an abort may strike at any step on the way out."""
         outcome: Outcome = CallAborted()
         try:
-            self._local.call = call
+            _here.call = call
             slot = self._board.write(call.resource)
             self._wear(call.resource)
             try:
@@ -241,7 +248,7 @@ class CallPool:
             pass
         while True:
             try:
-                self._local.call = None
+                _here.call = None
                 _free_imports()
                 call.hand_over()
                 self._done(call, outcome)
@@ -270,6 +277,21 @@ class CallPool:
                     return None
             # Somebody has counted on this thread just now.
             return self._queue.get()
+
+
+def _steady_thread_starts() -> None:
+    """From now on no call is aborted while it starts a thread, be it in a script or a library.
+
+    Until a new thread runs, Python 3.11 knows it under the number of its maker. It would get the exception and die, and
+    the call would wait for ever to hear that it has started.
+    """
+
+    def start(thread: threading.Thread) -> None:
+        call: Call | None = getattr(_here, "call", None)
+        with call.steady if call is not None else contextlib.nullcontext():
+            _start_thread(thread)
+
+    threading.Thread.start = start  # type: ignore[method-assign, assignment]
 
 
 def _free_imports() -> None:
