@@ -7,7 +7,8 @@ step of Python code, so it can do nothing more even if the system call it sits i
 under way stand on the board (:mod:`clussvc.resources.monitor.board`).
 
 An abort may strike between any two calls of functions, and then leaves an Event, a Condition or a Future locked. So
-what calls share with the threads of the monitor is a plain lock in a ``with``, or a SimpleQueue.
+what calls share with the threads of the monitor is a plain lock in a ``with``, or a SimpleQueue. A finalizer that
+happens to run swallows the exception; the call is then still refused every start, and ends at its next pause.
 """
 
 from __future__ import annotations
@@ -105,18 +106,31 @@ class Call:
         self.adopt: Callable[[set[int]], None] | None = None
         """Told, before the outcome is, which processes the call forked by itself and left running."""
         self._before: set[int] = set()
-        self.steady = threading.RLock()
-        """Whoever would abort the call waits while its thread holds this."""
+        self._lock = threading.Lock()
+        self._steady = False
+        """An abort is left for the call itself to find."""
         self._ident: int | None = None
 
     def abort(self) -> None:
         """The result is not wanted any more, and no further step is to be taken."""
-        with self.steady:
+        with self._lock:
             if not self.aborted:
                 self.aborted = True
-                if self._ident is not None:
+                if self._ident is not None and not self._steady:
                     raise_in_thread(self._ident, CallAborted)
                 self._unwanted.set()
+
+    def steadily(self, step: Callable[[], None]) -> None:
+        """Take a short step, in the thread of the call; an abort that comes meanwhile strikes after it."""
+        with self._lock:
+            self._steady, before = True, self.aborted
+        try:
+            step()
+        finally:
+            with self._lock:
+                self._steady, after = False, self.aborted
+            if after and not before:
+                raise CallAborted
 
     def pause(self, pause_ms: int) -> None:
         """Let time pass, in the thread of the call. Ends at once when it is aborted, by CallAborted."""
@@ -125,7 +139,7 @@ class Call:
 
     def run(self) -> Outcome:
         """Called once, by its worker thread."""
-        with self.steady:
+        with self._lock:
             if self.aborted:
                 return CallAborted()
             self.begun = True
@@ -141,7 +155,7 @@ class Call:
         except SystemExit as error:
             return RuntimeError(f"it asked the monitor to exit ({error})")
         finally:
-            with self.steady:
+            with self._lock:
                 self._ident = None
 
     def forked(self) -> set[int]:
@@ -288,8 +302,10 @@ def _steady_thread_starts() -> None:
 
     def start(thread: threading.Thread) -> None:
         call: Call | None = getattr(_here, "call", None)
-        with call.steady if call is not None else contextlib.nullcontext():
+        if call is None:
             _start_thread(thread)
+        else:
+            call.steadily(lambda: _start_thread(thread))
 
     threading.Thread.start = start  # type: ignore[method-assign, assignment]
 

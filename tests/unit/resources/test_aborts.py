@@ -52,6 +52,7 @@ def ends(work):
     return not thread.is_alive()
 
 
+@pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")
 def test_a_call_that_starts_a_thread_returns(tmp_path):
     """As one does for an address with every question to the network."""
     pool = CallPool(lambda *_: None, CallBoard(tmp_path / "calls"))
@@ -60,6 +61,7 @@ def test_a_call_that_starts_a_thread_returns(tmp_path):
         while True:
             now.put(None)
             threading.Thread(target=int, daemon=True).start()
+            pool.current().pause(0)  # A finalizer may have swallowed the exception.
 
     for _ in range(300):
         now = queue.SimpleQueue()
@@ -67,6 +69,19 @@ def test_a_call_that_starts_a_thread_returns(tmp_path):
         now.get()
         call.abort()
         assert call.finished.wait(WAIT_S)
+
+
+def test_an_abort_does_not_wait_for_a_steady_step_and_strikes_after_it():
+    taken = []
+
+    def step():
+        assert ends(call.abort)
+        taken.append("step")
+
+    call = Call(CallKind.ONLINE, None, lambda: (call.steadily(step), taken.append("next")), 1_000)
+
+    assert isinstance(call.run(), CallAborted)
+    assert ["step"] == taken
 
 
 def test_the_main_loop_is_woken_afterwards():
