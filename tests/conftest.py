@@ -15,6 +15,7 @@ from laboratory.lab import Node
 from tests import preloaded
 
 Node.starter = preloaded.Started
+gc.set_threshold(20_000, 10, 10)
 
 # How long an example takes says something of the machine and nothing of the product.
 # Fifty examples a law, in every run anew, show what is wrong as well as hundreds.
@@ -30,7 +31,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_collection_finish() -> None:
     """Thousands of collected tests are no garbage; searching them again and again would slow every simulation down."""
     gc.freeze()
-    gc.set_threshold(20_000, 10, 10)
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -4,6 +4,7 @@ That is a quarter of a start, and ``script/test`` starts hundreds of processes o
 by its whole text, so what runs is the same. Run as a program, this file fills the store; benchmarks do not use it.
 """
 
+import gc
 import marshal
 import os
 import sys
@@ -34,6 +35,7 @@ if __name__ == "__main__":
         marshal.dump(found, file)
     os.replace(file.name, STORE)
 elif os.path.exists(STORE) and any(word.startswith(("clussvc.", "tests.preloaded")) for word in sys.orig_argv[:3]):
+    gc.set_threshold(100_000)  # What is loaded is no garbage, and searching it is a tenth of a start.
     with open(STORE, "rb") as file:
         use(marshal.loads(file.read()))
     # Only benchmarks need it and no installation has it, but structlog loads it wherever it is.
