@@ -51,6 +51,8 @@ SIZED_LESSONS = (
     (20_051_495, 1),
     # An instance was left over for a node that was admitted and never came.
     (20_051_445, 3),
+    # A service died while the successor of a monitor started, and the simulated one then never looked for remains.
+    (20_070_767, 3),
 )
 FENCED_SEEDS = range(FENCED_FROM + 1, FENCED_FROM + 2)
 PARALLEL_SEEDS = range(PARALLEL_FROM + 1, PARALLEL_FROM + 2)

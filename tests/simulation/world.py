@@ -993,9 +993,13 @@ class World:
         machine.occupied.add(name)
 
         def ready() -> None:
-            if machine.power == power and machine.generation == generation and not fresh.dead:
+            if machine.power != power or fresh.dead:
+                return
+            if machine.generation == generation:
                 self.post(machine, MonitorSaid(monitor=name, report=MonitorStarted(pid=1)))
                 fresh.begin()
+            else:
+                fresh.end_with_service()  # The first thing that it finds is the closed connection.
 
         self.scheduler.later(self.monitor_start_ms, ready)
 

@@ -145,8 +145,9 @@ def test_terminate_everything_answers_its_ticket(driver: Driver, tmp_path: Path)
     assert ResourceState.ONLINE is driver.online(app).state
 
 
-def test_a_new_monitor_ends_by_itself_what_one_before_it_left(driver: Driver, tmp_path: Path) -> None:
-    """Without being asked: the service may stand still at that moment, and nobody's lease is behind what runs."""
+@pytest.mark.parametrize("alone", [False, True])
+def test_a_new_monitor_ends_by_itself_what_one_before_it_left(driver: Driver, tmp_path: Path, alone: bool) -> None:
+    """Without being asked: the service may stand still or be gone, and nobody's lease is behind what runs."""
     # A child dies with the monitor; what the child has started does not.
     line = f"sh -c 'sleep 1000 & echo $! > {tmp_path}/app; wait'"
     driver.online(spec("app", "Generic Application", CommandLine=line))
@@ -157,6 +158,8 @@ def test_a_new_monitor_ends_by_itself_what_one_before_it_left(driver: Driver, tm
     assert alive(pid)
 
     driver.host.start()
+    if alone:
+        assert driver.host.stop(20_000)  # The connection is closed long before its interpreter has started.
     wait_until(lambda: not alive(pid), "the new monitor has not ended what the dead one had left")
 
 
