@@ -401,6 +401,10 @@ class Referee:
             if running and self.strict and not machine.excused:
                 self._check_lease(machine, running)
 
+    def has_read(self, machine: Watched) -> None:
+        """A timing that holds between two looks only counts a lease as well."""
+        self._timings_of(machine, self._truth.setdefault(machine.id, _Truth()))
+
     def _check_lease(self, machine: Watched, running: dict[ResourceId, int]) -> None:
         config = machine.config
         truth = self._truth.setdefault(machine.id, _Truth())

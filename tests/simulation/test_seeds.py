@@ -89,6 +89,10 @@ def test_an_owner_whose_hold_is_shorter_than_a_heartbeat_grants_leases() -> None
     expect_well(tell(draw_plot(20_050_173, nodes=2, log="disk-leases")))
 
 
+def test_a_long_hold_that_was_set_for_a_millisecond_ends_well() -> None:
+    expect_well(tell(draw_plot(20_070_178, log="disk-leases")))
+
+
 def test_a_late_write_of_who_owned_the_disk_twice_meets_no_log() -> None:
     expect_well(tell(draw_plot(71542, log="disk-leases")))
 

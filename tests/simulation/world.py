@@ -699,6 +699,7 @@ class World:
         actions = core.handle(event, now_ms=machine.clock.now_ms, wall_ms=machine.clock.wall_ms)
         if isinstance(event, Committed | ConfigInstalled | QuorumNews) and core.index > before:
             machine.stored = [*machine.stored[-5:], (event.index, event.config)]
+            self.referee.has_read(machine)
             if event.config.timing is not self.timing:
                 self.timing = event.config.timing
         for action in actions:
