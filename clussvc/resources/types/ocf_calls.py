@@ -54,13 +54,13 @@ class AgentCalls:
         return {"agent": str(self.agent), "environment": self._environment, "started": started}
 
     def act(self, action: str) -> Finished:
-        """Start or stop: it has the time that its metadata ask for, or the pending timeout if that is longer."""
+        """Start or stop: it has the time that its metadata ask for, or the pending timeout if that is longer.
+
+        It has all of that, however long the questions before it took.
+        """
         advised_ms = self.metadata.timeouts_ms.get(action, 0)
-        own_ms = int(self._resource.pending_timeout_ms * SPARE)
-        if advised_ms <= own_ms:
-            return self.call(action, own_ms)
         with _progress(self._resource):
-            return self.call(action, advised_ms)
+            return self.call(action, max(advised_ms, int(self._resource.pending_timeout_ms * SPARE)))
 
     def look(self, depth: int) -> None:
         """Have it look at its service. Raises ClusterError(``not-alive``)."""

@@ -197,7 +197,8 @@ def test_a_failed_start_says_why(driven: Driver, agent, pieces, words: str) -> N
 
 
 def test_a_start_that_hangs_ends_and_leaves_nothing(driven: Driver, agent, tmp_path) -> None:
-    values = agent(metadata("1s"), start=f"sleep 1000 & echo $! >{tmp_path}/pid; wait")
+    """The report says what hung, also when the question before the start was slow."""
+    values = agent(metadata("1s"), monitor="sleep 0.4; exit 7", start=f"sleep 1000 & echo $! >{tmp_path}/pid; wait")
 
     report = driven.online(spec("a", "OCF Agent", pending_timeout_ms=3000, **values))
 
