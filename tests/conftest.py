@@ -18,8 +18,9 @@ Node.starter = preloaded.Started
 gc.set_threshold(20_000, 10, 10)
 
 # How long an example takes says something of the machine and nothing of the product.
-# Fifty examples a law, in every run anew, show what is wrong as well as hundreds.
-settings.register_profile("house", deadline=None, max_examples=50, suppress_health_check=[HealthCheck.too_slow])
+# Every run draws the same examples, so that a commit passes or fails by itself; --hypothesis-profile=anew draws others.
+settings.register_profile("anew", deadline=None, max_examples=50, suppress_health_check=[HealthCheck.too_slow])
+settings.register_profile("house", settings.get_profile("anew"), derandomize=True)
 settings.load_profile("house")
 
 

@@ -183,12 +183,16 @@ def test_a_group_waits_only_if_nobody_can_take_it(config: Config) -> None:
 @given(clusters())
 def test_repelling_groups_meet_only_when_they_must(config: Config) -> None:
     """A target that was chosen freely hosts a repelling group only if every other candidate does."""
-    hosting = Hosting.of(config)
-    for update in plan(config, now_ms=NOW_MS).updates:
+    hosting, planned = Hosting.of(config), plan(config, now_ms=NOW_MS)
+    for update in planned.updates:
         if isinstance(update, DenyFailover | OnlineResource):
             continue
         assert update.to is not None
         moved = config.groups[update.group]
+        for blocked in planned.blocked:
+            if blocked.group < moved.id or not moved.released:
+                # It has had its turn, and is known not to get where it was sent.
+                hosting.remove(config.groups[blocked.group])
         freely = moved.move is None and update.to != moved.owner
         if freely and hosting.repelled_by(moved, update.to) is not None:
             others = [each for each in config.nodes if each not in (update.to, moved.owner)]
