@@ -44,7 +44,7 @@ class Jury:
         return silence_ms
 
     def not_before_ms(self, node: NodeId, *, silence_ms: int, lease_ms: int) -> int:
-        """When a node that is silent can have let go at the earliest. ``silence_ms``: lease and release budget."""
+        """When a node that is silent can have let go at the earliest. ``silence_ms``: what rule R3 waits for."""
         let_go_ms = 0 if self.left_over_ms is None else self.left_over_ms + silence_ms
         if self.over_ms is None:
             return let_go_ms

@@ -14,6 +14,7 @@ from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.quorum import slowest_silence_ms
+from clussvc.model.settings import SELF_FENCE_MS
 from clussvc.model.states import Ailment, NodePhase
 from clussvc.quorum.majority import is_majority
 
@@ -52,7 +53,7 @@ def _why_down(config: Config, table: HeartbeatTable, member: Node, jury: Jury, n
         return f"the service of {member.name} ended, and its resource monitors have terminated everything"
     if let_go_heard(table, member):
         return "it has let go of everything"
-    needed_ms = silence_needed_ms(config, table, member)
+    needed_ms = silence_needed_ms(config, table, member) + SELF_FENCE_MS
     silence_ms = proven_silence_ms(config, table, member, jury, now_ms)
     let_go_ms = jury.not_before_ms(member.id, silence_ms=needed_ms, lease_ms=config.timing.lease_ms)
     proven = silence_ms >= needed_ms and now_ms >= let_go_ms
@@ -156,7 +157,7 @@ def why_no_level(config: Config, table: HeartbeatTable, level: int, *, node: Nod
 
 
 def silence_needed_ms(config: Config, table: HeartbeatTable, member: Node) -> int:
-    """How long a majority must have heard nothing of the node (rule R3).
+    """How long a majority must have heard nothing of the node until it has let go, or fences itself (rule R3).
 
     That is known when the node has said that it acts by the present timing. A service says so only when its leases of a
     slower kind have run out, so it is enough to have heard it once. It speaks for itself alone: the next one may begin

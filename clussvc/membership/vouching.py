@@ -183,7 +183,7 @@ class Vouching:
         double, until the regular heartbeats take over.
         """
         self.next_probe_ms = None
-        limit_ms = timing.silence_ms() + PROBE_AFTER_MS
+        limit_ms = timing.down_after_ms() + PROBE_AFTER_MS
         due = False
         for node in watched:
             quiet_ms = table.quiet_from_ms(node)

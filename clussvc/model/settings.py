@@ -2,8 +2,9 @@
 
 The relations matter more than the numbers. A node loses its *lease* ``lease_ms`` after the last heartbeat of its own
 that a majority is known to have heard; it then has ``release_budget_ms`` to terminate everything; the others declare it
-down only when a majority has heard nothing from it for the sum of both. All of it is measured on each node's own
-clock, so clocks need not agree; they must only run at nearly the same rate, and ``drift_ppm`` is what we allow for.
+down only when a majority has heard nothing from it for the sum of both and a moment more, in which a node that has not
+made it fences itself. All of it is measured on each node's own clock, so clocks need not agree; they must only run at
+nearly the same rate, and ``drift_ppm`` is what we allow for.
 """
 
 from __future__ import annotations
@@ -11,6 +12,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from clussvc.model.errors import ClusterError
+
+SELF_FENCE_MS = 10
+"""How long a machine may take to stop that fences itself when its release budget is over (rule R4)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -32,9 +36,16 @@ class Timing:
     """Largest difference in rate between two clocks, in parts per million; quartz is below 100."""
 
     def silence_ms(self) -> int:
-        """The common silence after which a majority may declare a node down (rule R3), drift allowed for."""
+        """After so long a silence a node has let go, or begins to fence itself; drift is allowed for.
+
+        The log's state stores it, so every release must compute the same.
+        """
         sum_ms = self.lease_ms + self.release_budget_ms
         return sum_ms + 1 + sum_ms * self.drift_ppm // 1_000_000
+
+    def down_after_ms(self) -> int:
+        """The common silence after which a majority may declare a node down (rule R3)."""
+        return self.silence_ms() + SELF_FENCE_MS
 
     def quicker_than(self, other: Timing) -> bool:
         """Whether a lease, or the silence that is waited for, is shorter than by the other timing."""

@@ -747,7 +747,7 @@ class Node(Runtime):
 
     def _silence_of(self, node: NodeId) -> tuple[int | None, int]:
         peer = self.view().peers.get(node)
-        return peer.silent_ms if peer is not None else None, self._timing.silence_ms()
+        return peer.silent_ms if peer is not None else None, self._timing.down_after_ms()
 
     def make_join_token(self, *, node_name: str, valid_s: int) -> str | Report:
         """See ports.ClusterAccess."""

@@ -84,12 +84,12 @@ class Fences:
                 "its driver stops it when the service dies (it knows no magic close), so it guards only against a"
                 " service that hangs; use another watchdog, such as that of softdog"
             )
-        beyond_ms = timing.lease_ms + watchdog.timeout_s * 1_000 - timing.silence_ms()
+        beyond_ms = timing.lease_ms + watchdog.timeout_s * 1_000 - timing.down_after_ms()
         if beyond_ms <= 0:
             return ""
         return (
             f"it goes off {watchdog.timeout_s} s after the service and its monitors stood still, and the others take"
-            f" over after {timing.silence_ms()} ms of silence, so resources may run twice for up to {beyond_ms} ms;"
+            f" over after {timing.down_after_ms()} ms of silence, so resources may run twice for up to {beyond_ms} ms;"
             " give the watchdog a shorter time-out, choose a slower timing profile, or use fence devices with"
             " FencingRequired=1"
         )

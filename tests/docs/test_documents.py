@@ -277,7 +277,7 @@ def test_profiles_are_those_of_the_program() -> None:
         if header[0] == "profile":
             shown = {row[0].strip("`"): [int(cell.removesuffix(" ms")) for cell in row[1:5]] for row in rows}
     assert shown == {
-        name: [one.heartbeat_interval_ms, one.lease_ms, one.release_budget_ms, one.silence_ms()]
+        name: [one.heartbeat_interval_ms, one.lease_ms, one.release_budget_ms, one.down_after_ms()]
         for name, one in PROFILES.items()
     }
 

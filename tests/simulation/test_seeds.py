@@ -124,6 +124,11 @@ def test_a_large_cluster_loses_a_node_and_goes_on() -> None:
         world.run_until(lambda: world.online_on(group) not in (None, owner))
 
 
+def test_a_node_that_fences_itself_has_stopped_before_it_is_declared_down() -> None:
+    """Its monitor stands still, and the owner of the disk judges at the first possible moment."""
+    expect_well(tell(draw_plot(20_070_551, log="disk-leases")))
+
+
 def test_nine_nodes_have_the_real_log() -> None:
     plot = draw_plot(109, nodes=9, log="raft")
     expect_well(tell(replace(plot, steps=plot.steps[:5], groups=(2,))))

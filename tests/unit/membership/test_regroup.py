@@ -13,7 +13,7 @@ from clussvc.membership.regroup import RESTART_GRACE_MS, admit, declare_down, wh
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import ClusterId, NodeId, RequestId
 from clussvc.model.quorum import Quorum, slowest_silence_ms
-from clussvc.model.settings import LAN
+from clussvc.model.settings import LAN, SELF_FENCE_MS
 from clussvc.model.states import NodePhase
 from tests.unit.membership.station import Station
 
@@ -217,8 +217,9 @@ def test_a_node_that_may_act_by_a_slower_profile_is_waited_for(
             )
         )
 
-    assert not down(limit_ms - 1)
-    assert down(limit_ms)
+    assert not down(limit_ms), "a node that has not let go by then only begins to fence itself"
+    assert not down(limit_ms + SELF_FENCE_MS - 1)
+    assert down(limit_ms + SELF_FENCE_MS)
 
 
 def test_the_level_waits_for_every_node_and_its_release(hearing: Hearing) -> None:

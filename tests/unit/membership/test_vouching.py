@@ -90,7 +90,7 @@ def test_every_heartbeat_counts_while_the_lease_is_short(vouching):
 
 def test_a_silence_that_decides_asks_the_others(vouching):
     """Once it has lasted for the limit and the way of a heartbeat; and again a little later."""
-    limit_ms = LAN.silence_ms() + PROBE_AFTER_MS
+    limit_ms = LAN.down_after_ms() + PROBE_AFTER_MS
 
     assert not say(vouching, limit_ms - 1, watched=(N2,)).probe
     assert vouching.next_probe_ms == limit_ms
