@@ -68,8 +68,7 @@ class Commands:
         slot.spec = spec
         slot.want_close = False
         slot.want_reload = slot.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING)
-        slot.handle.properties.hear(spec.private)
-        slot.handle.journey = spec.journey
+        slot.handle.hear(spec)
         if slot.expected != spec.journey:
             self._expect(slot)
         if slot.state is ResourceState.ONLINE:

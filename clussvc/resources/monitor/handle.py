@@ -142,6 +142,7 @@ class ResourceHandle:
         self._lock = threading.Lock()
         self.reason = StateChangeReason.UNKNOWN
         self.journey = spec.journey
+        self._pending_timeout_ms = spec.pending_timeout_ms
         self.properties = self._bag(spec)
 
     # --- for the monitor ------------------------------------------------------------------------------------------
@@ -171,6 +172,12 @@ class ResourceHandle:
         self.reason = StateChangeReason.UNKNOWN
         self.spec = spec
         self.properties = self._bag(spec)
+
+    def hear(self, spec: ResourceSpec) -> None:
+        """Take over what counts at once, also while it runs: the monitor limits the next call by the new timeout."""
+        self.properties.hear(spec.private)
+        self.journey = spec.journey
+        self._pending_timeout_ms = spec.pending_timeout_ms
 
     def changed_in(self, spec: ResourceSpec) -> tuple[str, ...]:
         """The names of properties that others have changed since this run began."""
@@ -262,7 +269,7 @@ class ResourceHandle:
     @property
     def pending_timeout_ms(self) -> int:
         """See the interface."""
-        return self.spec.pending_timeout_ms
+        return self._pending_timeout_ms
 
     def log_information(self, text: str) -> None:
         """See the interface."""

@@ -85,10 +85,10 @@ def test_waiting_outlives_the_pending_timeout(driver: Driver, tmp_path: Path) ->
         import time
         def online(resource):
             begun = time.monotonic()
-            answer = resource.wait_until(lambda: time.monotonic() - begun > 2.5 and "served", limit_ms=20_000)
+            answer = resource.wait_until(lambda: time.monotonic() - begun > 4.5 and "served", limit_ms=20_000)
             resource.log_information(answer)
         """,
-        pending_timeout_ms=800,
+        pending_timeout_ms=2_000,
     )
 
     report = driver.online(patient)
@@ -322,14 +322,25 @@ def test_a_reload_that_hangs_is_a_failure(driver: Driver, tmp_path: Path) -> Non
             time.sleep(60)
         """,
         Port=0,
-        pending_timeout_ms=300,
     )
     assert ResourceState.ONLINE is driver.online(store).state
-    driver.send(OpenResource(spec=replace(store, private={**store.private, "Port": 1})))
+    driver.send(OpenResource(spec=replace(store, private={**store.private, "Port": 1}, pending_timeout_ms=300)))
     assert "reload did not return within its limit" in driver.wait_state(store, ResourceState.FAILED).detail
 
 
 # --- before it goes offline -----------------------------------------------------------------------------------------
+
+
+def test_a_timeout_that_was_changed_while_it_ran_counts_for_its_stop(driver: Driver, tmp_path: Path) -> None:
+    """Administrators raise it before they stop something slow."""
+    store = script(tmp_path, "def offline(resource):\n    resource.log_information(str(resource.pending_timeout_ms))")
+    assert ResourceState.ONLINE is driver.online(store).state
+
+    driver.send(OpenResource(spec=replace(store, pending_timeout_ms=777_000)))
+    driver.send(TakeOffline(resource=store.resource, epoch=1))
+
+    driver.wait_state(store, ResourceState.OFFLINE)
+    assert ["777000"] == [each.text for each in driver.seen if isinstance(each, ResourceLogged)]
 
 
 def test_a_service_can_prepare_while_it_still_serves(driver: Driver, tmp_path: Path) -> None:
@@ -340,13 +351,13 @@ def test_a_service_can_prepare_while_it_still_serves(driver: Driver, tmp_path: P
         import time
         def prepare_offline(resource):
             resource.log_information("prepares")
-            time.sleep(0.7)
+            time.sleep(1.6)
             raise OSError("no checkpoint")
         def offline(resource):
-            time.sleep(0.7)
+            time.sleep(1.6)
             resource.log_information("goes offline")
         """,
-        pending_timeout_ms=1_000,
+        pending_timeout_ms=3_000,
     )
     assert ResourceState.ONLINE is driver.online(store).state
     driver.send(TakeOffline(resource=store.resource, epoch=1))
