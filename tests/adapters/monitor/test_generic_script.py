@@ -222,7 +222,7 @@ def online(resource):
 def test_progress_restarts_the_timeout(driver: Driver) -> None:
     """Online takes longer than the pending timeout, but is never silent for so long."""
     res = spec(
-        "t", "Generic Script", ScriptFilepath=str(SCRIPTS / "template.py"), DelayMs=3000, pending_timeout_ms=1500
+        "t", "Generic Script", ScriptFilepath=str(SCRIPTS / "template.py"), DelayMs=4000, pending_timeout_ms=2500
     )
     assert ResourceState.ONLINE is driver.online(res).state
 
@@ -234,7 +234,7 @@ def test_hung_poll_is_a_failure(driver: Driver) -> None:
         "Generic Script",
         ScriptFilepath=str(SCRIPTS / "template.py"),
         StallOn="looks_alive",
-        pending_timeout_ms=500,
+        pending_timeout_ms=2_000,
     )
     assert ResourceState.ONLINE is driver.online(res).state
     assert "1232" in driver.wait_state(res, ResourceState.FAILED).detail

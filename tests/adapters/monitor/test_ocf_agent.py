@@ -209,9 +209,9 @@ def test_a_start_that_hangs_ends_and_leaves_nothing(driven: Driver, agent, tmp_p
 
 def test_an_agent_gets_the_time_that_it_advises(driven: Driver, agent) -> None:
     """Also when that is longer than the pending timeout."""
-    values = agent(metadata("8s"), start='sleep 1.5; touch "$OCF_RESKEY_state"')
+    values = agent(metadata("30s"), start='sleep 3; touch "$OCF_RESKEY_state"')
 
-    assert ResourceState.ONLINE is driven.online(spec("a", "OCF Agent", pending_timeout_ms=800, **values)).state
+    assert ResourceState.ONLINE is driven.online(spec("a", "OCF Agent", pending_timeout_ms=2500, **values)).state
 
 
 def test_an_agent_is_told_of_time_enough_to_try(driven: Driver, agent) -> None:
@@ -279,7 +279,8 @@ def test_a_killed_service_counts_as_gone_by_the_word_of_stop(driven: Driver, age
     ],
 )
 def test_metadata_that_lie_are_refused(driven: Driver, agent, monkeypatch, told, pieces, words: str) -> None:
-    monkeypatch.setattr(ocf_program, "ASK_LIMIT_MS", 500)
+    if words == "did not end within":
+        monkeypatch.setattr(ocf_program, "ASK_LIMIT_MS", 500)
     values = agent(told, **pieces)
 
     assert words in "; ".join(ask_check(TYPE, values))

@@ -114,7 +114,7 @@ def test_a_disk_that_another_node_has_is_not_mounted(machine: Machine) -> None:
     """Two monitors with one file: the second one waits, and gives up."""
     disk = machine.disk()
     assert ResourceState.ONLINE is machine.driver.online(machine.spec(disk)).state
-    other = machine.spec(disk, "other", MountPoint=str(machine.folder / "elsewhere"), pending_timeout_ms=1_000)
+    other = machine.spec(disk, "other", MountPoint=str(machine.folder / "elsewhere"), pending_timeout_ms=2_500)
 
     failed = machine.driver.online(other)
 

@@ -197,8 +197,8 @@ def checker(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 @pytest.mark.parametrize(("work", "state"), [("dd if=$2 of=/dev/null count=1 iflag=direct", "Online"), (":", "Failed")])
 def test_a_check_may_take_long_while_the_disk_works(checker: Path, machine: Machine, work: str, state: str) -> None:
     """Longer than the pending timeout; one that hangs on a dead disk may not."""
-    checker.write_text(f"#!/bin/sh\nfor each in 1 2 3 4 5 6 7 8 9 10; do {work}; sleep 0.3; done\n")
+    checker.write_text(f"#!/bin/sh\nfor each in $(seq 15); do {work}; sleep 0.3; done\n")
     checker.chmod(0o755)
-    resource = machine.spec(machine.disk(), pending_timeout_ms=1_500)
+    resource = machine.spec(machine.disk(), pending_timeout_ms=3_000)
 
     assert state == machine.driver.online(resource).state.value

@@ -228,8 +228,10 @@ def test_a_killed_server_comes_back_with_all_that_was_committed(driver: Driver, 
 @pytest.mark.parametrize("mode", ["fast", "smart", "immediate"])
 def test_it_stops_as_it_is_told(driver: Driver, folder: Path, mode: str) -> None:
     """A client that stays is disconnected; only the immediate stop leaves something to recover."""
-    wanted = database(folder, StopMode=mode, pending_timeout_ms=4_000)
+    wanted = database(folder, StopMode=mode)
     assert ResourceState.ONLINE is driver.online(wanted).state, told(driver)
+    if mode == "smart":
+        driver.send(OpenResource(spec=replace(wanted, pending_timeout_ms=8_000)))
     words = [
         f"{PROGRAMS}/psql",
         "-h",

@@ -61,9 +61,11 @@ def test_a_failed_start_is_told_with_its_cause(tmp_path) -> None:
     assert "looking" in outcome.said
 
 
-def test_what_dies_by_itself_and_what_ends_slowly(tmp_path) -> None:
+def test_what_dies_by_itself_and_what_ends_slowly(tmp_path, monkeypatch) -> None:
     """The death is seen between the polls; a slow end is compared with what a node has for it."""
-    dies = tried(tmp_path, BLIND + "def online(resource):\n    resource.start_process(['sleep', '0.3'])\n")
+    with monkeypatch.context() as patch:
+        patch.setattr(trial, "POLLS_S", 30)
+        dies = tried(tmp_path, BLIND + "def online(resource):\n    resource.start_process(['sleep', '1.5'])\n")
     assert "ended" in troubles(dies)["polls"]
 
     slow = tried(tmp_path, BLIND + "import time\ndef terminate(resource):\n    time.sleep(0.5)\n")

@@ -6,6 +6,7 @@ import threading
 from collections.abc import Iterator
 
 import pytest
+import structlog
 from structlog.testing import capture_logs
 
 from clussvc.model.errors import ClusterError
@@ -135,5 +136,6 @@ def test_a_machine_without_control_groups_is_told_of_once(
     with capture_logs() as lines:
         hosts.start("")
         hosts.start("other")
+    structlog.reset_defaults()  # It stays configured otherwise, and later tests find lines of the log on their screens.
     told = [line for line in lines if line["event"] == "monitors.without-groups"]
     assert ["control groups cannot be used: it is mounted read-only"] == [line["because"] for line in told]
