@@ -29,7 +29,7 @@ TRIED = {
     "two instances on a node": 1,
     "failures without pauses": 1,
     "half a hold is waited for": 2,
-    "a stand-in that is never asked": 3,
+    "a stand-in that is never asked": 11,
     "heard is fit": 1,
     "assigned though owned": 1,
     "given up, still in step": 1,
