@@ -248,7 +248,18 @@ class Node:
         self._assert_up()
         self._lab.switch_ip(*(f"link set {port} up" for port in self._on(network)))
         for port in self._on(network):
-            self._lab.on_switch("bridge", "link", "set", "dev", port, "state", "3")
+            self._forward(port)
+
+    def _forward(self, port: str) -> None:
+        """A bridge refuses that until the kernel has noticed the carrier, which it may do a second later."""
+        give_up_s = time.monotonic() + START_LIMIT_S
+        while True:
+            try:
+                return self._lab.on_switch("bridge", "link", "set", "dev", port, "state", "3")
+            except subprocess.CalledProcessError:
+                if time.monotonic() >= give_up_s:
+                    raise
+                time.sleep(0.05)
 
     def enter(self, *words: str) -> list[str]:
         """The words that run a command on the machine."""
