@@ -12,7 +12,7 @@ from tests.simulation.story import tell
 
 TRIED = {
     "lease from reception": 1,
-    "lease that comes back": 2,
+    "lease that comes back": 1,
     "no deadman": 2,
     "no fence": 1,
     "will before the end": 1,
@@ -28,7 +28,7 @@ TRIED = {
     "snapshot moves the commit": 1,
     "two instances on a node": 1,
     "failures without pauses": 1,
-    "half a hold is waited for": 2,
+    "half a hold is waited for": 3,
     "a stand-in that is never asked": 11,
     "heard is fit": 1,
     "assigned though owned": 1,
