@@ -1,3 +1,3 @@
 """clussvc: a failover cluster service for Linux."""
 
-__version__ = "0.1.0"
+__version__ = "0.3.0.dev0"
