@@ -89,6 +89,8 @@ def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = Non
         where = "" if problem.object == "cluster" else f" {problem.object}"
         hint = f"'cluster{where} /?' shows the syntax."
         return _show(Report(code="bad-syntax", status=BAD_SYNTAX, message=f"{problem.message}\n{hint}"), written)
+    for warning in invocation.warnings:
+        streams.complain(f"Warning: {warning}")
     sessions = [Session(target=each, socket_path=socket_path, json=json) for each in _clusters(invocation)]
     try:
         if invocation.wants_help:

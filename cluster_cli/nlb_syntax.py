@@ -303,11 +303,30 @@ def parse(words: Sequence[str]) -> NlbInvocation:
         case Shape.WORDS:
             _check_count(spec, rest, spec.least, spec.most)
             own = tuple(rest)
-    if "local" in options and (scope.cluster is None or scope.host is not None):
-        scope = Scope(cluster=scope.cluster)
+    _check_effects(spec, own, options)
+    if "local" in options and scope.cluster is None:
+        scope = Scope()
     return NlbInvocation(
         command=spec.name, scope=scope, ports=ports, words=own, options=options, repeated=repeated, notes=notes
     )
+
+
+def _check_effects(spec: CommandSpec, own: Sequence[str], options: Mapping[str, str]) -> None:
+    """Refuse options that the command would otherwise ignore."""
+    if (
+        "local" in options
+        and spec.shape is Shape.WORDS
+        and spec.name not in ("explain", "hostlist")
+        and (own[1:] or spec.name == "create")
+    ):
+        raise SyntaxProblem(f"'nlb {spec.name}' changes the cluster for all hosts; leave /local out.", "nlb")
+    for name, value in options.items():
+        if name == "local" and value:
+            raise SyntaxProblem(f"/local takes no argument, but {value!r} was given.", "nlb")
+        if not value.strip() and name in ("cluster", *spec.options) and name not in ("resource", "probe"):
+            raise SyntaxProblem(f"/{name} has an empty value; give one, or leave /{name} out.", "nlb")
+        if name in ("resource", "probe") and [word.casefold() for word in own[1:2]] not in (["add"], ["set"]):
+            raise SyntaxProblem(f"/{name} belongs to 'nlb rule CLUSTER add' and 'set'; leave it out here.", "nlb")
 
 
 def _split(
@@ -375,7 +394,14 @@ def _local(spec: CommandSpec, rest: Sequence[str]) -> Scope:
     _check_count(spec, rest, 0, 1)
     if not rest or rest[0].casefold() == "all":
         return Scope()
-    return Scope(cluster=split_colon(rest[0])[0])
+    cluster, host = split_colon(rest[0])
+    if host:
+        raise SyntaxProblem(
+            f"'nlb {spec.name}' reports on the node that is asked, and cannot select the host {host!r}."
+            f" Run 'nlb {spec.name} {cluster}' on that node.",
+            "nlb",
+        )
+    return Scope(cluster=cluster)
 
 
 def parse_port_scope(word: str) -> RuleScope:

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from enum import Enum, unique
-from typing import Final, NamedTuple
+from types import MappingProxyType
+from typing import Any, Final, NamedTuple
 
 
 @unique
@@ -39,6 +40,32 @@ class OptionSpec(NamedTuple):
     help: str = ""
     idle: bool = False
     """It meant something on Windows alone; ``help`` says what takes its place."""
+    reads: bool = False
+    """Of an action: it changes nothing in the cluster."""
+    may_be_empty: bool = False
+    """``/option:`` with nothing after the colon is meaningful. Otherwise it is taken for an unset shell variable."""
+    actions: tuple[str, ...] = ()
+    """Of a modifier: the actions it belongs to. Its own name among them makes it an action when no other is given."""
+    harmless: bool = False
+    """With other actions it causes a warning instead of an error, because ignoring it cannot widen the action."""
+    harmless_with: tuple[str, ...] = ()
+    """The same, for these actions only."""
+    only_lists: tuple[str, ...] = ()
+    """Those of its actions to which it belongs only while they list values."""
+    needs: Mapping[str, str] = MappingProxyType({})
+    """For some of its actions, another option that must be given too."""
+    excludes: tuple[str, ...] = ()
+    """Options with which it cannot be combined."""
+
+    def of(self, *actions: str, **rules: Any) -> OptionSpec:
+        """This modifier for these actions, with further fields set."""
+        return self._replace(actions=actions, **rules)
+
+
+ANY_ACTION: Final = ("*",)
+ANY_CHANGE: Final = ("*change",)
+"""Values of ``OptionSpec.actions``: every action of the object, and every action that changes the cluster."""
+_LISTINGS: Final = ("properties", "privproperties")
 
 
 class ObjectSpec(NamedTuple):
@@ -66,6 +93,7 @@ _WAIT = OptionSpec(
     modifier=True,
     shown="[:SECONDS]",
     help="Wait for the outcome; without a number, for as long as it takes.",
+    harmless=True,
 )
 _PROPERTIES = OptionSpec(
     name="properties",
@@ -81,8 +109,10 @@ _PRIVATE = OptionSpec(
     shown=" [NAME=VALUE[,VALUE...][:FORMAT] ...]",
     help="Show or set the private properties.",
 )
-_USE_DEFAULT = OptionSpec(name="usedefault", modifier=True, help="With /prop or /priv: reset the named properties.")
-_HELP = OptionSpec(name="help", aliases=("?",), modifier=True, help="Show this.")
+_USE_DEFAULT = OptionSpec(name="usedefault", modifier=True, help="With /prop or /priv: reset the named properties.").of(
+    *_LISTINGS, harmless=True
+)
+_HELP = OptionSpec(name="help", aliases=("?",), modifier=True, help="Show this.", actions=ANY_ACTION)
 _RENAME = OptionSpec(
     name="rename",
     aliases=("ren",),
@@ -97,15 +127,22 @@ _REASON = OptionSpec(
     modifier=True,
     shown=':"TEXT"',
     help="With every change: why it is made; the event history keeps it, with your name.",
+    may_be_empty=True,
+    actions=ANY_CHANGE,
+    harmless=True,
 )
 _WHAT_IF = OptionSpec(
-    name="whatif", modifier=True, help="With every change: show what would change and follow, and change nothing."
+    name="whatif",
+    modifier=True,
+    help="With every change: show what would change and follow, and change nothing.",
+    actions=ANY_CHANGE,
+    harmless=True,
 )
 _COMMON = (_PROPERTIES, _PRIVATE, _USE_DEFAULT, _REASON, _WHAT_IF, _HELP)
 
 
 def _status(help_: str) -> OptionSpec:
-    return OptionSpec(name="status", aliases=("stat", "state"), help=help_)
+    return OptionSpec(name="status", aliases=("stat", "state"), help=help_, reads=True)
 
 
 def _with(name: str, shown: str, help_: str) -> OptionSpec:
@@ -120,7 +157,7 @@ def _does(name: str, shown: str, help_: str, *aliases: str, needs_name: bool = F
 
 def _idle(names: str, shown: str, help_: str, *, modifier: bool = True) -> OptionSpec:
     name, *aliases = names.split()
-    return _with(name, shown, help_)._replace(modifier=modifier, aliases=tuple(aliases), idle=True)
+    return _with(name, shown, help_)._replace(modifier=modifier, aliases=tuple(aliases), idle=True, may_be_empty=True)
 
 
 _NO_ACCOUNT = "The service has no account and no password; nodes know each other by certificates."
@@ -145,6 +182,7 @@ _ON_NODE = OptionSpec(
     modifier=True,
     shown=":NODE",
     help="Only what this node owns; of a parallel group, the instance that it has.",
+    only_lists=_LISTINGS,
 )
 
 
@@ -155,7 +193,9 @@ def _checkpoints(what: str, whose: str, kind: str) -> tuple[OptionSpec, ...]:
         aliases = tuple(f"{verb}{kind}{short}" for short in ("chk", "check", "chkpoints"))
         argument = Argument.REQUIRED if shown else Argument.NONE
         name = f"{verb}{kind}checkpoints"
-        return OptionSpec(name=name, aliases=aliases, argument=argument, needs_name=True, shown=shown, help=help_)
+        return OptionSpec(
+            name=name, aliases=aliases, argument=argument, needs_name=True, shown=shown, help=help_, reads=not verb
+        )
 
     return (
         option("add", ":PATH[,PATH...]", f"Have {what} follow it to the next node{whose}."),
@@ -187,24 +227,24 @@ CLUSTER = ObjectSpec(
             modifier=True,
             shown=":IP[,IP...]",
             help="With /create and /join: the addresses of this machine for the other nodes, one for each network.",
-        ),
+        ).of("create", "join"),
         OptionSpec(
             name="node",
             argument=Argument.REQUIRED,
             modifier=True,
             shown=":NODE",
             help="With /create and /join: the name of this node; the host name otherwise.",
-        ),
+        ).of("create", "join", "addnodes"),
         OptionSpec(
             name="port", argument=Argument.REQUIRED, modifier=True, shown=":PORT", help="With /create and /join."
-        ),
+        ).of("create", "join", "addnodes", needs={"addnodes": "nodes"}),
         OptionSpec(
             name="profile",
             argument=Argument.REQUIRED,
             modifier=True,
             shown=":PROFILE",
             help="With /create: the timing profile (lan, fast, wan, loopback).",
-        ),
+        ).of("create", "addnodes", needs={"addnodes": "nodes"}),
         OptionSpec(
             name="join",
             argument=Argument.REQUIRED,
@@ -224,7 +264,7 @@ CLUSTER = ObjectSpec(
             modifier=True,
             shown=":SECONDS",
             help="With /addnodes: how long the tokens can be used; an hour by default.",
-        ),
+        ).of("addnodes", excludes=("nodes",)),
         OptionSpec(
             name="rename",
             aliases=("ren",),
@@ -232,21 +272,27 @@ CLUSTER = ObjectSpec(
             shown=":NEWNAME",
             help="Give the cluster another name.",
         ),
-        OptionSpec(name="version", aliases=("ver",), help="Show the versions."),
+        OptionSpec(name="version", aliases=("ver",), help="Show the versions.", reads=True),
         OptionSpec(
             name="upgrade",
             help="Let the nodes use what this release brings, once each of them runs it; there is no way back.",
         ),
         OptionSpec(name="console", help="Show a link that lets you into the web console of the node, once."),
-        _does("list", "[:DOMAIN]", "List the clusters that this account can reach, whatever the domain."),
-        _does("update", "", "Show the releases of the nodes, and the next step of an update."),
+        _does("list", "[:DOMAIN]", "List the clusters that this account can reach, whatever the domain.")._replace(
+            reads=True
+        ),
+        _does("update", "", "Show the releases of the nodes, and the next step of an update.")._replace(reads=True),
         _does("rotatekeys", "", "Exchange the authority and all keys of the nodes, while everything runs."),
-        _does("changepassword", "[:NEW[,OLD]]", "The same: the service has keys, and no password.", "changepass"),
+        _does(
+            "changepassword", "[:NEW[,OLD]]", "The same: the service has keys, and no password.", "changepass"
+        )._replace(may_be_empty=True),
         _does("backup", ":FILE", "Write the configuration with all secrets and keys into one file."),
         _does("recover", ":FILE", "On an empty machine, when all nodes are lost: begin again with a backup."),
-        _does("outcome", ":REQUEST", "Say what came of a change whose answer was lost."),
-        _NODES,
-        OptionSpec(name="minimum", aliases=("min",), modifier=True, help="With /create: look for no quorum disk."),
+        _does("outcome", ":REQUEST", "Say what came of a change whose answer was lost.")._replace(reads=True),
+        _NODES.of("create", "addnodes"),
+        OptionSpec(name="minimum", aliases=("min",), modifier=True, help="With /create: look for no quorum disk.").of(
+            "create", harmless=True, excludes=("nodes", "quorumresource")
+        ),
         OptionSpec(
             name="quorumresource",
             aliases=("quorum",),
@@ -260,42 +306,43 @@ CLUSTER = ObjectSpec(
             modifier=True,
             shown=":PLACE",
             help="With /quorum: where the quorum disk is: a device, a file on a share, iscsi://HOST/TARGET/LUN.",
-        ),
+        ).of("quorumresource"),
         OptionSpec(
             name="maxlogsize",
             argument=Argument.REQUIRED,
             modifier=True,
             shown=":KB",
             help="With /quorum: how long the log on a quorum disk may grow.",
-        ),
+        ).of("quorumresource", "create"),
         OptionSpec(
             name="renewlog",
             modifier=True,
             help="With /quorum: begin the log of a majority anew, for a node that has lost its part of it.",
-        ),
+        ).of("quorumresource"),
         OptionSpec(
             name="hold",
             argument=Argument.OPTIONAL,
             modifier=True,
             shown=_HOLD.shown,
             help=f"{_HOLD.help} With /quorum: the ms for which a write keeps the owner of the disk in office, or auto.",
-        ),
+        ).of("hold", "quorumresource"),
         OptionSpec(
             name="witness",
             argument=Argument.REQUIRED,
             modifier=True,
             shown=":PATH",
             help="With /quorum: a folder on a share that breaks ties of a majority node set, or 'none'.",
-        ),
+        ).of("quorumresource"),
         OptionSpec(
             name="force",
             modifier=True,
             help="With /quorum: overwrite what lies on the disk. With /witness: whoever serves the share.",
-        ),
+        ).of("quorumresource", "create", harmless=True),
         OptionSpec(
             name="listnetpriority",
             aliases=("listnetpri",),
             help="Show the internal networks in the order of their use.",
+            reads=True,
         ),
         OptionSpec(
             name="setnetpriority",
@@ -309,6 +356,7 @@ CLUSTER = ObjectSpec(
             argument=Argument.OPTIONAL,
             shown="[:FILE]",
             help="Write the whole configuration, without secrets, as YAML.",
+            reads=True,
         ),
         OptionSpec(
             name="apply",
@@ -322,8 +370,12 @@ CLUSTER = ObjectSpec(
             shown=":CURSOR",
             help="Go back to what the configuration was at that event, at a time (see events /since), or in a backup.",
         ),
-        OptionSpec(name="prune", modifier=True, help="With /apply: delete what the file does not name."),
-        OptionSpec(name="yes", modifier=True, help="With /apply and /restore: make the change without a question."),
+        OptionSpec(name="prune", modifier=True, help="With /apply: delete what the file does not name.").of(
+            "apply", "restore", harmless=True
+        ),
+        OptionSpec(name="yes", modifier=True, help="With /apply and /restore: make the change without a question.").of(
+            "apply", "restore", harmless=True
+        ),
         *(each._replace(aliases=("test",)) if each is _WHAT_IF else each for each in _COMMON),
         *_OF_WINDOWS,
     ),
@@ -335,7 +387,9 @@ _NODE = ObjectSpec(
     options=(
         _status("Show the state of the node or of all nodes (the default)."),
         OptionSpec(name="pause", help="The node keeps its groups and takes no more."),
-        OptionSpec(name="drain", modifier=True, help="With /pause: move its groups to other nodes."),
+        OptionSpec(name="drain", modifier=True, help="With /pause: move its groups to other nodes.").of(
+            "drain", "pause", harmless_with=("stop", "resume")
+        ),
         OptionSpec(name="resume", help="End a pause; what was moved away with /drain comes back."),
         _HOLD,
         OptionSpec(name="start", help="Start the cluster service of this machine."),
@@ -354,8 +408,10 @@ _NODE = ObjectSpec(
         ),
         OptionSpec(name="fence", needs_name=True, help="Have its fence devices switch the machine off now."),
         OptionSpec(name="clearquarantine", needs_name=True, help="Let a node in again that was lost too often."),
-        OptionSpec(name="listinterfaces", aliases=("listint", "listinterface"), help="Show the node's addresses."),
-        _WAIT,
+        OptionSpec(
+            name="listinterfaces", aliases=("listint", "listinterface"), help="Show the node's addresses.", reads=True
+        ),
+        _WAIT.of("drain", "pause", "resume", "start", "stop", "forcecleanup"),
         *_COMMON,
     ),
 )
@@ -366,7 +422,7 @@ _GROUP = ObjectSpec(
     help="The groups of resources.",
     options=(
         _status("Show the state of the group or of all groups (the default)."),
-        _ON_NODE,
+        _ON_NODE.of("status", "create", "online", "offline", *_LISTINGS),
         OptionSpec(name="create", needs_name=True, help="Create a group, empty or by a template."),
         OptionSpec(
             name="template",
@@ -374,8 +430,8 @@ _GROUP = ObjectSpec(
             modifier=True,
             shown=":TEMPLATE [NAME=VALUE ...]",
             help="With /create: with the resources of a whole service, offline.",
-        ),
-        OptionSpec(name="templates", help="Show the templates and the values that they take."),
+        ).of("create"),
+        OptionSpec(name="templates", help="Show the templates and the values that they take.", reads=True),
         OptionSpec(name="delete", aliases=("del",), needs_name=True, help="Delete the empty group."),
         _RENAME,
         OptionSpec(
@@ -392,7 +448,7 @@ _GROUP = ObjectSpec(
             modifier=True,
             shown=":NODE",
             help="With /moveto: which instance of a parallel group, by the node that has it.",
-        ),
+        ).of("moveto"),
         OptionSpec(
             name="online",
             aliases=("on",),
@@ -402,18 +458,19 @@ _GROUP = ObjectSpec(
             help="Bring all its resources online, there if a node is given.",
         ),
         OptionSpec(name="offline", aliases=("off",), needs_name=True, help="Take all its resources offline."),
-        OptionSpec(name="listowners", needs_name=True, help="Show the preferred owners."),
+        OptionSpec(name="listowners", needs_name=True, help="Show the preferred owners.", reads=True),
         OptionSpec(
             name="setowners",
             argument=Argument.OPTIONAL,
             needs_name=True,
             shown=":NODE[,NODE...]",
             help="Set the preferred owners, best first; nothing clears them.",
+            may_be_empty=True,
         ),
-        OptionSpec(name="explain", needs_name=True, help="Say why the group is where it is."),
+        OptionSpec(name="explain", needs_name=True, help="Say why the group is where it is.", reads=True),
         _HOLD._replace(needs_name=True),
         OptionSpec(name="clearfailures", needs_name=True, help="Forget its failures, and try again what has given up."),
-        _WAIT,
+        _WAIT.of("moveto", "online", "offline"),
         *_COMMON,
     ),
 )
@@ -424,19 +481,25 @@ _RESOURCE = ObjectSpec(
     help="The resources.",
     options=(
         _status("Show the state of the resource or of all resources (the default)."),
-        _ON_NODE,
+        _ON_NODE.of("status", "online", "offline", "fail", *_LISTINGS),
         OptionSpec(name="create", needs_name=True, help="Create a resource, with /group and /type."),
         OptionSpec(
             name="group",
             argument=Argument.REQUIRED,
             modifier=True,
             shown=":GROUP",
-            help="With /create: the group it belongs to.",
-        ),
+            help="With /create: the group it belongs to. With other actions: only resources of this group.",
+        ).of(*ANY_ACTION),
         OptionSpec(
-            name="type", argument=Argument.REQUIRED, modifier=True, shown=":TYPE", help="With /create: its type."
+            name="type",
+            argument=Argument.REQUIRED,
+            modifier=True,
+            shown=":TYPE",
+            help="With /create: its type. Otherwise: only resources of this type.",
+        ).of(*ANY_ACTION),
+        OptionSpec(name="separate", modifier=True, help="With /create: a resource monitor of its own.").of(
+            "create", harmless=True
         ),
-        OptionSpec(name="separate", modifier=True, help="With /create: a resource monitor of its own."),
         OptionSpec(name="delete", aliases=("del",), needs_name=True, help="Delete the resource."),
         _RENAME,
         OptionSpec(
@@ -465,9 +528,15 @@ _RESOURCE = ObjectSpec(
             shown=":NODE",
             help="Nobody in step is left: let the copy on that node lead, which may lack commits.",
         ),
-        OptionSpec(name="yes", modifier=True, help="With /forceleader: what is missing there may be lost."),
+        OptionSpec(name="yes", modifier=True, help="With /forceleader: what is missing there may be lost.").of(
+            "forceleader", harmless=True
+        ),
         OptionSpec(
-            name="listdependencies", aliases=("listdep",), needs_name=True, help="Show what it depends on directly."
+            name="listdependencies",
+            aliases=("listdep",),
+            needs_name=True,
+            help="Show what it depends on directly.",
+            reads=True,
         ),
         OptionSpec(
             name="adddependency",
@@ -485,7 +554,7 @@ _RESOURCE = ObjectSpec(
             shown=":RESOURCE",
             help="The inverse of /adddep.",
         ),
-        OptionSpec(name="listowners", needs_name=True, help="Show the possible owners."),
+        OptionSpec(name="listowners", needs_name=True, help="Show the possible owners.", reads=True),
         OptionSpec(
             name="addowner",
             argument=Argument.REQUIRED,
@@ -501,10 +570,12 @@ _RESOURCE = ObjectSpec(
             shown=":NODE",
             help="Forbid it on a node.",
         ),
-        _does("setdependency", '[:"[A] and ([B] or [C])"]', "It needs these and no others.", "setdep", needs_name=True),
+        _does(
+            "setdependency", '[:"[A] and ([B] or [C])"]', "It needs these and no others.", "setdep", needs_name=True
+        )._replace(may_be_empty=True),
         _idle("registerdns", "", "A name is published when it comes online or is changed, and daily.", modifier=False),
         *_CHECKPOINTS,
-        _WAIT,
+        _WAIT.of("online", "offline"),
         *_COMMON,
     ),
 )
@@ -521,17 +592,19 @@ _FENCE = ObjectSpec(
             argument=Argument.REQUIRED,
             modifier=True,
             shown=":NODE",
-            help="With /create: the node that it switches off.",
-        ),
+            help="With /create: the node that it switches off. With /status: only the devices of this node.",
+        ).of("create", "status"),
         OptionSpec(
             name="agent",
             argument=Argument.REQUIRED,
             modifier=True,
             shown=":AGENT",
-            help="With /create: the fence agent, such as fence_ipmilan.",
-        ),
+            help="With /create: the fence agent, such as fence_ipmilan. With /status: only devices with this agent.",
+        ).of("create", "status"),
         OptionSpec(name="delete", aliases=("del",), needs_name=True, help="Delete the device."),
-        OptionSpec(name="test", needs_name=True, help="See whether the device answers; nothing is switched."),
+        OptionSpec(
+            name="test", needs_name=True, help="See whether the device answers; nothing is switched.", reads=True
+        ),
         *_COMMON,
     ),
 )
@@ -542,8 +615,8 @@ _RESOURCE_TYPE = ObjectSpec(
     default="list",
     help="The types of resources.",
     options=(
-        OptionSpec(name="list", help="List the types (the default)."),
-        OptionSpec(name="listowners", needs_name=True, help="Show the nodes on which it is installed."),
+        OptionSpec(name="list", help="List the types (the default).", reads=True),
+        OptionSpec(name="listowners", needs_name=True, help="Show the nodes on which it is installed.", reads=True),
         OptionSpec(name="create", needs_name=True, help="Let the cluster know a type that an installed package has."),
         OptionSpec(
             name="dllname",
@@ -552,28 +625,28 @@ _RESOURCE_TYPE = ObjectSpec(
             modifier=True,
             shown=":FILE",
             help="With /create: understood and not needed; a type is found by its name.",
-        ),
+        ).of("create", harmless=True),
         OptionSpec(
             name="type",
             argument=Argument.OPTIONAL,
             modifier=True,
             shown="[:NAME]",
             help="With /create: its name in the package, which is NAME.",
-        ),
+        ).of("create", may_be_empty=True),
         OptionSpec(
             name="isalive",
             argument=Argument.REQUIRED,
             modifier=True,
             shown=":MS",
             help="With /create: milliseconds between thorough health checks.",
-        ),
+        ).of("create"),
         OptionSpec(
             name="looksalive",
             argument=Argument.REQUIRED,
             modifier=True,
             shown=":MS",
             help="With /create: milliseconds between cheap health checks.",
-        ),
+        ).of("create"),
         OptionSpec(name="delete", aliases=("del",), needs_name=True, help="Forget a type that no resource uses."),
         OptionSpec(
             name="check",
@@ -594,7 +667,10 @@ _NETWORK = ObjectSpec(
         _status("Show the state of the network or of all networks (the default)."),
         _RENAME,
         OptionSpec(
-            name="listinterfaces", aliases=("listint", "listinterface"), help="Show the interfaces of the nodes on it."
+            name="listinterfaces",
+            aliases=("listint", "listinterface"),
+            help="Show the interfaces of the nodes on it.",
+            reads=True,
         ),
         *_COMMON,
     ),
@@ -610,7 +686,7 @@ _NET_INTERFACE = ObjectSpec(
         _status("Show the interfaces (the default)."),
         OptionSpec(
             name="node", argument=Argument.REQUIRED, modifier=True, shown=":NODE", help="Only those of this node."
-        ),
+        ).of(*ANY_ACTION),
         OptionSpec(
             name="network",
             aliases=("net",),
@@ -618,7 +694,7 @@ _NET_INTERFACE = ObjectSpec(
             modifier=True,
             shown=":NETWORK",
             help="Only those on this network.",
-        ),
+        ).of(*ANY_ACTION),
         *_COMMON,
     ),
 )
@@ -630,7 +706,7 @@ _SIMULATE = ObjectSpec(
     words_max=4,
     default="simulate",
     help="Say what the cluster would do; nothing is changed.",
-    options=(OptionSpec(name="simulate", modifier=True, help="(The default.)"), _HELP),
+    options=(OptionSpec(name="simulate", modifier=True, help="(The default.)").of("simulate"), _HELP),
 )
 
 _EXPLAIN = ObjectSpec(
@@ -640,12 +716,14 @@ _EXPLAIN = ObjectSpec(
     default="explain",
     help="Say why something is as it is, or was; without a name, whether all is well.",
     options=(
-        OptionSpec(name="explain", modifier=True, help="(The default.)"),
-        _with("at", ":TIME", "How it stood then, and why: 03:12, or as with events /since."),
-        _with("last", "", "Its last outage: the cause, each step, what clients missed, what was changed before."),
-        _with("node", ":NODE", "Why it is not on that node."),
-        _with("changes", "", "Who has changed what of it."),
-        _with("refusals", "", "Which changes were refused in a day, and why."),
+        OptionSpec(name="explain", modifier=True, help="(The default.)").of("explain"),
+        _with("at", ":TIME", "How it stood then, and why: 03:12, or as with events /since.").of("explain"),
+        _with("last", "", "Its last outage: the cause, each step, what clients missed, what was changed before.").of(
+            "explain"
+        ),
+        _with("node", ":NODE", "Why it is not on that node.").of("explain"),
+        _with("changes", "", "Who has changed what of it.").of("explain"),
+        _with("refusals", "", "Which changes were refused in a day, and why.").of("explain"),
         _HELP,
     ),
 )
@@ -656,27 +734,39 @@ _VALIDATE = ObjectSpec(
     name="validate",
     words="[GROUP ...]",
     words_max=1_000,
+    default="validate",
     help="Look for what is wrong or weak, without harm; of groups, whether every possible owner could run them.",
-    options=(_NODES, _with("port", ":PORT", "With /nodes: the port that they are to use."), _REPORT, _HELP),
+    options=(
+        _NODES.of("validate"),
+        _with("port", ":PORT", "With /nodes: the port that they are to use.").of(
+            "validate", needs={"validate": "nodes"}, harmless=True
+        ),
+        _REPORT.of("validate"),
+        _HELP,
+    ),
 )
 
 _DIAGNOSE = ObjectSpec(
     name="diagnose",
     words="",
     words_max=0,
+    default="diagnose",
     help="Look for known patterns in the history and in the logs of all nodes.",
-    options=(_with("since", ":TIME", "A week by default."), _REPORT, _HELP),
+    options=(_with("since", ":TIME", "A week by default.").of("diagnose"), _REPORT.of("diagnose"), _HELP),
 )
 
 _STRESS = ObjectSpec(
     name="stress",
     words="GROUP ...",
     words_max=1_000,
+    default="stress",
     help="Fail, restart and move groups again and again, and say how they bore it.",
     options=(
-        _with("minutes", ":MINUTES", "For so long, and to the end of the round; 1 by default."),
-        _with("seconds", ":SECONDS", "The same."),
-        _with("yes", "", "Their clients may be interrupted."),
+        _with("minutes", ":MINUTES", "For so long, and to the end of the round; 1 by default.").of(
+            "stress", excludes=("seconds",)
+        ),
+        _with("seconds", ":SECONDS", "The same.").of("stress"),
+        _with("yes", "", "Their clients may be interrupted.").of("stress"),
         _REASON,
         _HELP,
     ),
@@ -689,21 +779,30 @@ _LOG = ObjectSpec(
     default="list",
     help="The logs of all nodes, by one clock.",
     options=(
-        OptionSpec(name="list", help="Show the last ten minutes (the default)."),
-        OptionSpec(name="generate", aliases=("gen", "g"), help="Write a file for each node, and one of all."),
+        OptionSpec(name="list", help="Show the last ten minutes (the default).", reads=True),
+        OptionSpec(
+            name="generate", aliases=("gen", "g"), help="Write a file for each node, and one of all.", reads=True
+        ),
         OptionSpec(
             name="support",
             argument=Argument.OPTIONAL,
             shown="[:FILE]",
             help="Write an archive with logs, events, configuration and findings, without secrets.",
+            reads=True,
         ),
-        _with("copy", "[:FOLDER]", "With /gen: where to; the present folder by default."),
-        _with("span", ":MINUTES", "Only the last minutes."),
-        _with("node", ":NODE", "Only of this node."),
-        _with("localtime", "", "In the time zone of this machine instead of UTC."),
-        _with("level", ":0..5", "Have all nodes log errors (1), warnings (2), the usual (3) or everything."),
-        _with("size", ":MB", "Of each of the two files of a node's log."),
-        _with("trace", ":PART[,PART...]", "Have all nodes log each step of these parts of the service, or 'off'."),
+        _with("copy", "[:FOLDER]", "With /gen: where to; the present folder by default.").of("generate", harmless=True),
+        _with("span", ":MINUTES", "Only the last minutes.").of("list", "generate", "support", harmless=True),
+        _with("node", ":NODE", "Only of this node.").of("list", "generate", "support"),
+        _with("localtime", "", "In the time zone of this machine instead of UTC.").of(
+            "list", "generate", "support", harmless=True
+        ),
+        _with("level", ":0..5", "Have all nodes log errors (1), warnings (2), the usual (3) or everything.").of(
+            "level", "size", "trace"
+        ),
+        _with("size", ":MB", "Of each of the two files of a node's log.").of("level", "size", "trace"),
+        _with("trace", ":PART[,PART...]", "Have all nodes log each step of these parts of the service, or 'off'.").of(
+            "level", "size", "trace"
+        ),
         _REASON,
         _HELP,
     ),
@@ -715,8 +814,10 @@ _IMPORT = ObjectSpec(
     default="list",
     help="A configuration of Pacemaker (CIB XML) as groups and resources of this cluster.",
     options=(
-        OptionSpec(name="list", modifier=True, help="Show what would be made, and what not (the default)."),
-        OptionSpec(name="yes", modifier=True, help="Make it, offline."),
+        OptionSpec(name="list", modifier=True, help="Show what would be made, and what not (the default).").of(
+            "list", excludes=("yes",)
+        ),
+        OptionSpec(name="yes", modifier=True, help="Make it, offline.").of("list"),
         _HELP,
     ),
 )
@@ -728,7 +829,7 @@ _MONITOR = ObjectSpec(
     default="monitor",
     help="Who runs what, and what happens, live in the terminal.",
     options=(
-        OptionSpec(name="once", modifier=True, help="Show it once, as where there is no terminal."),
+        OptionSpec(name="once", modifier=True, help="Show it once, as where there is no terminal.").of("monitor"),
         _HELP,
     ),
 )
@@ -740,52 +841,54 @@ _EVENTS = ObjectSpec(
     default="list",
     help="The event history.",
     options=(
-        OptionSpec(name="list", modifier=True, help="Show the newest events (the default)."),
+        OptionSpec(name="list", modifier=True, help="Show the newest events (the default).").of("list"),
         OptionSpec(
             name="after",
             argument=Argument.REQUIRED,
             modifier=True,
             shown=":CURSOR",
             help="Only what happened after that event.",
-        ),
+        ).of("list"),
         OptionSpec(
             name="limit",
             argument=Argument.REQUIRED,
             modifier=True,
             shown=":COUNT",
             help="At most so many; 50 by default.",
-        ),
+        ).of("list"),
         OptionSpec(
             name="since",
             argument=Argument.REQUIRED,
             modifier=True,
             shown=":TIME",
             help="Only from then on: 2026-12-31, '2026-12-31 23:59' (UTC), or 90m, 12h, 7d ago.",
+        ).of("list"),
+        OptionSpec(name="until", argument=Argument.REQUIRED, modifier=True, shown=":TIME", help="Only until then.").of(
+            "list"
         ),
-        OptionSpec(name="until", argument=Argument.REQUIRED, modifier=True, shown=":TIME", help="Only until then."),
         OptionSpec(
             name="object",
             argument=Argument.REQUIRED,
             modifier=True,
             shown=":NAME",
             help="Only about this group, resource, node, ...",
-        ),
+        ).of("list"),
         OptionSpec(
             name="by",
             argument=Argument.REQUIRED,
             modifier=True,
             shown=":PERSON",
             help="Only what this administrator has changed.",
-        ),
+        ).of("list"),
         OptionSpec(
             name="kind",
             argument=Argument.REQUIRED,
             modifier=True,
             shown=":KIND",
             help="Only about groups, say (group), or of one word (group.moved), as --output json shows both.",
-        ),
-        _with("csv", "", "As a table for a spreadsheet."),
-        OptionSpec(name="follow", modifier=True, help="Go on and show what happens, until interrupted."),
+        ).of("list"),
+        _with("csv", "", "As a table for a spreadsheet.").of("list", excludes=("follow",), harmless=True),
+        OptionSpec(name="follow", modifier=True, help="Go on and show what happens, until interrupted.").of("list"),
         _HELP,
     ),
 )
@@ -797,14 +900,14 @@ _VALIDATE_TIMING = ObjectSpec(
     default="measure",
     help="Measure how late heartbeats are and recommend a timing profile.",
     options=(
-        OptionSpec(name="measure", modifier=True, help="(The default.)"),
+        OptionSpec(name="measure", modifier=True, help="(The default.)").of("measure"),
         OptionSpec(
             name="seconds",
             argument=Argument.REQUIRED,
             modifier=True,
             shown=":SECONDS",
             help="For so long; 10 by default. The longer, and the busier the machine, the more it says.",
-        ),
+        ).of("measure"),
         _HELP,
     ),
 )
@@ -816,9 +919,9 @@ _ADMIN_CERTIFICATE = ObjectSpec(
     help="A certificate for remote administration, written into a folder.",
     options=(
         OptionSpec(name="create", help="Make the certificate (the default)."),
-        _does("list", "", "Show those that were given out."),
+        _does("list", "", "Show those that were given out.")._replace(reads=True),
         _does("revoke", "[:KEY]", "That one of this name, or all of them, open nothing any more.", needs_name=True),
-        _WAIT._replace(help="First wait until the node takes part."),
+        _WAIT.of("create", help="First wait until the node takes part."),
         _REASON,
         OptionSpec(
             name="role",
@@ -826,14 +929,14 @@ _ADMIN_CERTIFICATE = ObjectSpec(
             modifier=True,
             shown=":ROLE",
             help="read-only, operator or administrator; read-only by default.",
-        ),
+        ).of("create"),
         OptionSpec(
             name="folder",
             argument=Argument.REQUIRED,
             modifier=True,
             shown=":FOLDER",
             help="Where to write it; ~/.config/clussvc/CLUSTER by default, - shows it.",
-        ),
+        ).of("create", harmless=True),
         _HELP,
     ),
 )

@@ -14,10 +14,11 @@ from __future__ import annotations
 import itertools
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from clussvc.model.text import DASHES, as_name, without_quotes
+from cluster_cli import modifiers
 from cluster_cli.objects import CLUSTER, LATER_OBJECTS, OBJECT_WORDS, OBJECTS, Argument, ObjectSpec, OptionSpec
 
 
@@ -65,6 +66,8 @@ class Invocation:
     """The positional words after the object: usually its name alone."""
     options: tuple[Option, ...]
     wants_help: bool = False
+    warnings: tuple[str, ...] = ()
+    """Harmless parts of the command that have no effect."""
 
     @property
     def name(self) -> str | None:
@@ -147,16 +150,7 @@ def parse(words: Sequence[str]) -> Invocation:
         raise SyntaxProblem(
             f"{positional[spec.words_max]!r} is one word too many; names with blanks need quotes.", spec.name
         )
-    options = []
-    while rest:
-        if not is_option(rest[0]):
-            raise SyntaxProblem(f"{rest[0]!r} is neither an option nor the argument of one.", spec.name)
-        option, taken = _read_option(spec, rest)
-        if cluster_option := option if option.name == "cluster" else None:
-            cluster = cluster_option.argument
-        else:
-            options.append(option)
-        del rest[:taken]
+    cluster, options = _read_options(spec, rest, cluster)
     invocation = Invocation(
         cluster=cluster if cluster not in ("", ".") else None,
         object=spec.name,
@@ -164,9 +158,27 @@ def parse(words: Sequence[str]) -> Invocation:
         options=tuple(option for option in options if option.name != "help"),
         wants_help=any(option.name == "help" for option in options) or not words,
     )
-    if not invocation.wants_help:
-        _check(spec, invocation)
-    return invocation
+    if invocation.wants_help:
+        return invocation
+    _check(spec, invocation)
+    return replace(invocation, warnings=_check_effects(spec, invocation))
+
+
+def _read_options(spec: ObjectSpec, rest: list[str], cluster: str | None) -> tuple[str | None, list[Option]]:
+    """The cluster, which may also be named among the options, and the other options."""
+    options = []
+    while rest:
+        if not is_option(rest[0]):
+            raise SyntaxProblem(f"{rest[0]!r} is neither an option nor the argument of one.", spec.name)
+        option, taken = _read_option(spec, rest)
+        if option.name != "cluster":
+            options.append(option)
+        elif cluster and cluster.casefold() != (option.argument or "").casefold():
+            raise SyntaxProblem(f"Two clusters were named, {cluster!r} and {option.argument!r}; name one.", spec.name)
+        else:
+            cluster = option.argument
+        del rest[:taken]
+    return cluster, options
 
 
 def nearest(word: str, known: Iterable[str], sign: str = "") -> str:
@@ -262,9 +274,9 @@ def _read_option(spec: ObjectSpec, rest: Sequence[str]) -> tuple[Option, int]:
                 argument, taken = rest[1], 2
             while argument and argument.endswith(",") and rest[taken:] and not is_option(rest[taken]):
                 argument, taken = argument + rest[taken], taken + 1
-            if found.argument is not Argument.OPTIONAL and not argument:
-                raise SyntaxProblem(f"/{found.name} needs an argument: /{found.name}{found.shown}.", spec.name)
             said = None if argument is None else without_quotes(argument).strip()
+            if found.argument is not Argument.OPTIONAL and not (argument if found.may_be_empty else said):
+                raise SyntaxProblem(f"/{found.name} needs an argument: /{found.name}{found.shown}.", spec.name)
             values = _read_values(spec, rest[taken:]) if found.argument is Argument.FILLED else ()
             return Option(name=found.name, argument=said, assignments=values), taken + len(values)
 
@@ -385,6 +397,41 @@ def _check(spec: ObjectSpec, invocation: Invocation) -> None:
             raise SyntaxProblem(f"Setting properties needs the name of one {spec.name}.", spec.name)
 
 
+def _check_effects(spec: ObjectSpec, invocation: Invocation) -> tuple[str, ...]:
+    """Refuse a command of which a part would be ignored. Returns warnings about the parts that are harmless."""
+    given = {each.name: bool(each.argument or each.assignments or each.names) for each in invocation.options}
+    errors, warnings = map(list, modifiers.check(spec, given))
+    action = invocation.action.name
+    for option in invocation.options:
+        declared = _spec_of(spec, option)
+        if option.argument == "" and not declared.may_be_empty:
+            empty = f"/{option.name}: has an empty value, perhaps from an unset variable."
+            if declared.harmless:
+                warnings.append(f"{empty} It was read as /{option.name}.")
+            else:
+                errors.append(f"{empty} Nothing was done; give a value, or leave the colon out.")
+        if option.name != action and not declared.modifier and (spec.name, option.name) not in _WITH_CREATE:
+            errors.append(f"/create of a {spec.name} does not take /{option.name}; use a second command for it.")
+        values: dict[str, Assignment] = {}
+        for each in option.assignments:
+            if values.setdefault(each.name.casefold(), each).text != each.text:
+                errors.append(f"{each.name} was given twice with different values; give it once.")
+    if invocation.words and action == "templates":
+        warnings.append(f"/templates lists all templates; {invocation.name!r} was ignored.")
+    if invocation.words and invocation.has("nodes"):
+        errors.append("/nodes validates machines that are not nodes yet, and takes no names of groups.")
+    if errors:
+        raise SyntaxProblem(errors[0], spec.name)
+    return tuple(warnings)
+
+
+_WITH_CREATE: Final = {
+    ("cluster", "quorumresource"),
+    *itertools.product(("group", "resource", "fence"), ("properties", "privproperties")),
+}
+"""The actions that /create of an object takes along."""
+
+
 def usage(object_: str | None, only: Sequence[str] = ()) -> str:
     """The help of one object, or of the whole program for None; ``only``: of these options and what goes with them."""
     if object_ is None:
@@ -416,9 +463,9 @@ def usage(object_: str | None, only: Sequence[str] = ()) -> str:
         "",
         "Options:",
     ]
-    words = [word for each in spec.options if each.name in only for word in (each.name, *each.aliases)]
+    actions = [each for each in spec.options if each.name in only]
     for option in spec.options:
-        goes_with = option.modifier and not {*words}.isdisjoint(re.findall(r"/(\w+)", option.help))
+        goes_with = any(modifiers.belongs_to(option, action) for action in actions)
         if option.name not in only and (option.idle or (only and not goes_with)):
             continue
         short = f" (/{', /'.join(option.aliases)})" if option.aliases else ""

@@ -284,7 +284,8 @@ def _add_nodes(invocation: Invocation, session: Session) -> Screen:
         from cluster_cli.commands import founding
 
         return founding.add(invocation, session)
-    names = [name for name in split_list(invocation.action.argument or "") if name] or [""]
+    named = (*split_list(invocation.action.argument or ""), *split_list(invocation.argument("node") or ""))
+    names = [name for name in dict.fromkeys(named) if name] or [""]
     if len(names) > TOKENS_MAX:
         raise Failed(87, f"{len(names)} nodes were named; {TOKENS_MAX} can be added at once.", "bad-argument")
     valid = invocation.argument("validfor") or str(TOKEN_VALID_S)

@@ -60,8 +60,10 @@ def sent(assignments: Iterable[Assignment]) -> list[dict[str, Any]]:
     return [{"name": one.name, "text": one.text, "parts": list(one.parts), "format": one.format} for one in assignments]
 
 
-def properties(invocation: Invocation, session: Session, kind: str) -> Screen:
-    """Show or change common or private properties (the action says which)."""
+def properties(
+    invocation: Invocation, session: Session, kind: str, *, only: Iterable[Mapping[str, Any]] | None = None
+) -> Screen:
+    """Show or change common or private properties. ``only`` limits a listing to the objects of these status rows."""
     option = invocation.action
     private = option.name == "privproperties"
     served = OBJECT_OF_KIND[kind]
@@ -69,6 +71,9 @@ def properties(invocation: Invocation, session: Session, kind: str) -> Screen:
     if option.assignments or option.names:
         return change(option, session, served, name, private=private)
     lines = session.call(served, "private" if private else "properties", *name)
+    if only is not None:
+        selected = {row["name"] for row in only}
+        lines = [line for line in lines if line["object"] in selected]
     title_name = str(session.call("Cluster", "version")["cluster"]) if kind == "cluster" else invocation.name or ""
     word = "private properties" if private else "properties"
     whom = f"'{title_name}'" if title_name else f"all {render.KIND_WORDS[kind]}s"

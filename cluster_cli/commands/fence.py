@@ -15,8 +15,8 @@ def run(invocation: Invocation, session: Session) -> Screen:
     action = invocation.action
     match action.name:
         case "status":
-            screen = _table(session, invocation.name)
-            whom = f"fence device '{screen.data[0]['name']}'" if name else "all fence devices"
+            screen = _table(session, invocation.name, invocation.argument("node"), invocation.argument("agent"))
+            whom = f"fence device '{screen.data[0]['name']}'" if name and screen.data else "all fence devices"
             return Screen(text=render.titled(f"Listing {whom}:", [screen.text]), data=screen.data)
         case "properties" | "privproperties":
             return common.properties(invocation, session, "fence")
@@ -70,8 +70,13 @@ def _test(session: Session, name: str) -> Screen:
     return Screen(text=f"Fence device '{found['name']}' answers to node '{found['from']}'.", data=found)
 
 
-def _table(session: Session, name: str | None) -> Screen:
-    devices = session.call("Fence", "status", name)
+def _table(session: Session, name: str | None, node: str | None = None, agent: str | None = None) -> Screen:
+    node = node and common.single(session.call("Node", "status", node))["name"]
+    devices = [
+        one
+        for one in session.call("Fence", "status", name)
+        if node in (None, one["node"]) and agent in (None, one["agent"])
+    ]
     lines = render.FENCES.lines(
         (one["name"], one["node"], one["agent"], one["action"], one["order"]) for one in devices
     )

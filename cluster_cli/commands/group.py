@@ -31,7 +31,9 @@ def run(invocation: Invocation, session: Session) -> Screen:
         case "status":
             return status(session, invocation.name, invocation.argument("node"))
         case "properties" | "privproperties":
-            return common.properties(invocation, session, "group")
+            node = invocation.argument("node")
+            only = session.call("Group", "status", invocation.name, node) if node else None
+            return common.properties(invocation, session, "group", only=only)
         case "templates":
             return _templates()
         case "create":
@@ -161,9 +163,13 @@ def _transition(invocation: Invocation, session: Session, name: str) -> Screen:
 
 
 def _all(invocation: Invocation, session: Session) -> Screen:
-    """Every group with resources, in as few steps of the log as they fit into."""
-    method = invocation.action.name
-    wanted = [group["name"] for group in session.call("Group", "status") if group["resources"]]
+    """Every group with resources, or with /node every group and instance on that node, in as few steps as possible."""
+    method, node = invocation.action.name, invocation.argument("node")
+    groups = [group for group in session.call("Group", "status", None, node) if group["resources"]]
+    wanted = [
+        session.call("Group", "instance", group["name"], node) if node and group["instances"] else group["name"]
+        for group in groups
+    ]
     limit_s = common.limit_of(invocation, ONLINE_WAIT_S)
     verb = "Bringing" if method == "online" else "Taking"
     many = "" if len(wanted) == 1 else "s"
@@ -171,8 +177,8 @@ def _all(invocation: Invocation, session: Session) -> Screen:
     session.change_many([("Group", method, name) for name in wanted])
 
     if not wanted:
-        return status(session, None, None)
-    return common.settled(session, f"group {method}", wanted, lambda: status(session, None, None), limit_s)
+        return status(session, None, node)
+    return common.settled(session, f"group {method}", wanted, lambda: status(session, None, node), limit_s)
 
 
 def _table(session: Session, name: str) -> Screen:

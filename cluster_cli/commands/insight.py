@@ -77,6 +77,8 @@ def _simulate(invocation: Invocation, session: Session) -> Screen:
     kind = {"res": "resource", "net": "network", "resourcegroup": "group", "resgroup": "group"}.get(
         words[0].lower(), words[0].lower()
     )
+    if words[3:] and words[2].lower() not in ("move", "moveto"):
+        raise Failed(87, f"{words[3]!r} is one word too many; only 'moveto' takes a node.", "bad-argument")
     if (kind, words[2].lower()) == ("any", "down"):
         return _any(session, words[1].lower())
     event = {"move": "moveto"}.get(words[2].lower(), words[2].lower())

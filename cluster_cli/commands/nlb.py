@@ -118,8 +118,13 @@ def _done_line(command: str, answer: Mapping[str, Any]) -> str:
 def _host(invocation: NlbInvocation, cluster: Mapping[str, Any]) -> str:
     """The host that a command is for; empty: all of the cluster."""
     scope = invocation.scope
-    if scope.host is not None:
+    if scope.host is not None and "local" not in invocation.options:
         return scope.host
+    if scope.host is not None:
+        own = [host for host in cluster["hosts"] if host["node"] == cluster["here"]]
+        if not any(_is_host(host, scope.host, {"default_host": None}) for host in own):
+            problem = f"/local means {cluster['here']}, but the command names the host {scope.host!r}"
+            raise Failed(87, f"{problem}. Nothing was done; leave one of the two out.", "bad-argument")
     if "local" in invocation.options or (scope.cluster is None and not scope.everywhere):
         return str(cluster["here"])
     return ""

@@ -22,14 +22,15 @@ def run(invocation: Invocation, session: Session) -> Screen:
     name = invocation.name or ""
     action = invocation.action
     node = invocation.argument("node")
+    selected = None if action.name == "create" else _selected(invocation, session)
     if node and action.name in ("online", "offline", "fail"):
         name = session.call("Resource", "instance", name, node)
     argument = action.argument or ""
     match action.name:
         case "status":
-            return status(session, invocation.name, invocation.argument("node"))
+            return status(session, invocation.name, node, selected)
         case "properties" | "privproperties":
-            return common.properties(invocation, session, "resource")
+            return common.properties(invocation, session, "resource", only=selected)
         case "create":
             return _create(invocation, session, name)
         case "delete":
@@ -78,6 +79,24 @@ def run(invocation: Invocation, session: Session) -> Screen:
     raise Failed(87, f"/{action.name} is not done by 'cluster resource'.", "bad-argument")
 
 
+def _selected(invocation: Invocation, session: Session) -> list[Mapping[str, Any]] | None:
+    """The status rows that /group, /type and /node select; None without these. A named resource must match."""
+    group, type_, node = map(invocation.argument, ("group", "type", "node"))
+    if not (group or type_ or (node and invocation.action.name.endswith("properties"))):
+        return None
+    wanted = {
+        "group": group and common.single(session.call("Group", "status", group))["name"],
+        "type": type_ and common.single(session.call("ResourceType", "types", type_))["name"],
+    }
+    rows: list[Mapping[str, Any]] = session.call("Resource", "status", invocation.name, node)
+    for key, value in wanted.items():
+        if value and invocation.name and rows and rows[0][key] != value:
+            problem = f"Resource '{rows[0]['name']}' has the {key} '{rows[0][key]}', not '{value}'"
+            raise Failed(87, f"{problem}. Nothing was done; correct /{key} or leave it out.", "bad-argument")
+        rows = [row for row in rows if not value or row[key] == value]
+    return rows
+
+
 def _change_checkpoints(session: Session, name: str, doing: str, paths: str) -> Screen:
     secret = "crypto" in doing
     if doing.startswith(("add", "remove")):
@@ -86,9 +105,13 @@ def _change_checkpoints(session: Session, name: str, doing: str, paths: str) -> 
     return _checkpoints(session, name, secret=secret)
 
 
-def status(session: Session, name: str | None, node: str | None) -> Screen:
-    """The status table."""
-    screen = _table(session, name, node)
+def status(
+    session: Session, name: str | None, node: str | None, selected: list[Mapping[str, Any]] | None = None
+) -> Screen:
+    """The status table, of the rows ``selected`` if they are given."""
+    screen = (
+        _table(session, name, node) if selected is None else Screen(text="\n".join(_lines(selected)), data=selected)
+    )
     for one in (row for shown in screen.data for row in shown["instances"] or (shown,)):
         if one["state"] == "Failed" and one["detail"]:
             session.remark(f"Resource '{one['name']}' failed on {one['node']}: {one['detail']}.")
