@@ -2,7 +2,7 @@
 
 The form is MessagePack behind one byte that names the version of the form. A dataclass is a map from field names to
 values, an enum is the word of its value, an identifier is its plain text or number. Where one of several classes may
-stand, the name of the class stands before it: ``[name, fields]``. Nothing is ever unpickled and no class is looked up
+stand, the tag of the class stands before it: ``[tag, fields]``. Nothing is ever unpickled and no class is looked up
 by a name that the bytes bring along, only in tables made here.
 
 Invariants: ``decode(encode(x)) == x`` with the order of every mapping kept (the order is part of ``Config.recent``);
@@ -34,6 +34,7 @@ from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.levels import FORM_OF_LEVEL
 from clussvc.model.records import NOBODY, Author, HistoryEntry
 from clussvc.model.reports import Report
+from clussvc.model.tags import find_tag, tag_of
 
 FORM_VERSION: Final = 1
 """The first byte of everything that is encoded here, but for proposals that use a newer field."""
@@ -55,7 +56,7 @@ _INT_MAX: Final = 2**63 - 1
 
 T = TypeVar("T")
 
-_UPDATES: Final[Mapping[str, type[Any]]] = {cls.__name__: cls for cls in get_args(Update)}
+_UPDATES: Final[Mapping[str, type[Any]]] = {tag_of(cls): cls for cls in get_args(Update)}
 # ``raw`` keeps the inner bytes as they are, until the tag has said which class they are.
 _TAGGED: Final = msgspec.msgpack.Decoder(tuple[str, msgspec.Raw])
 _PROPOSAL: Final = msgspec.msgpack.Decoder(tuple[RequestId, NodeId, int, str, msgspec.Raw])
@@ -120,7 +121,7 @@ def _update_parts(update: Update, depth: int) -> tuple[str, object]:
         if depth >= BATCH_DEPTH_MAX:
             raise ClusterError("not-encodable", f"batches of updates are nested deeper than {BATCH_DEPTH_MAX}")
         return "WholeBatch" if update.whole else "Batch", [_update_parts(each, depth + 1) for each in update.updates]
-    tag = type(update).__name__
+    tag = tag_of(type(update))
     unused = {name for of, name in NEW_FIELDS if of == tag and not getattr(update, name)}
     if not unused:
         return tag, update
@@ -184,20 +185,20 @@ def _shaped(value: object) -> object:
         return {key: _shaped(each) for key, each in value.items()}
     if not _grows(value):
         return value
-    unused = {*LATER_FIELDS.get(type(value).__name__, ())} - later_values(value).keys()
+    unused = {*LATER_FIELDS.get(find_tag(type(value)), ())} - later_values(value).keys()
     named = ((field.name, getattr(value, field.name)) for field in fields(value))  # type: ignore[arg-type]
     return {name: _shaped(each) for name, each in named if name not in unused}
 
 
 def _grows(value: object) -> bool:
-    return type(value) is Config or type(value).__name__ in LATER_FIELDS
+    return type(value) is Config or find_tag(type(value)) in LATER_FIELDS
 
 
 # --- any value -------------------------------------------------------------------------------------------------------
 
 
 def encode_value(value: object, *, max_bytes: int = VALUE_BYTES_MAX) -> bytes:
-    """The bytes of a dataclass, with the name of its class, at most ``max_bytes``.
+    """The bytes of a dataclass, with the tag of its class, at most ``max_bytes``.
 
     Its fields may be of all types that the configuration uses: numbers, texts, enums, tuples, frozensets, mappings,
     optional values and other dataclasses, but not a choice of several dataclasses.
@@ -205,7 +206,7 @@ def encode_value(value: object, *, max_bytes: int = VALUE_BYTES_MAX) -> bytes:
     """
     assert is_dataclass(value), f"{value!r} is not a dataclass"
     assert not isinstance(value, (Proposal, Batch)), "proposals have a form of their own: encode_proposal"
-    name = type(value).__name__
+    name = tag_of(type(value))
     return _encoded([name, value], f"a {name}", max_bytes)
 
 
@@ -233,7 +234,7 @@ def decode_one_of(union: Any, data: bytes, max_bytes: int = VALUE_BYTES_MAX) -> 
 @cache
 def _by_name(union: Any) -> Mapping[str, type[Any]]:
     classes = get_args(union) if get_origin(union) in (Union, UnionType) else (union,)
-    return {cls.__name__: cls for cls in classes}
+    return {tag_of(cls): cls for cls in classes}
 
 
 def _decoder(cls: type[Any]) -> msgspec.msgpack.Decoder[Any]:

@@ -31,6 +31,7 @@ from clussvc.model.quorum import Quorum
 from clussvc.model.records import NOBODY, Author, HistoryEntry, Record, ValueChange
 from clussvc.model.reports import Report
 from clussvc.model.settings import Timing
+from clussvc.model.tags import find_tag
 from clussvc.model.witness import Witness
 
 Row = dict[str, Any]
@@ -69,7 +70,7 @@ class Section:
     @property
     def has_later_fields(self) -> bool:
         """Whether its objects may say something that older releases have no columns for."""
-        return self.kind.__name__ in LATER_FIELDS
+        return find_tag(self.kind) in LATER_FIELDS
 
 
 def _plain_fields(table: Table, cls: type[Any]) -> tuple[str, ...]:

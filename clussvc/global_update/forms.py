@@ -20,6 +20,7 @@ from clussvc.model.config import Config
 from clussvc.model.levels import FORM_OF_LEVEL
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.states import MoveCause
+from clussvc.model.tags import find_tag, is_tag, tag_of
 
 FIRST_FORM: Final = 1
 AUTHOR_FORM: Final = 13
@@ -96,8 +97,9 @@ LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
     "Group": ("failback_delay_s", "network_failovers"),
     "Resource": ("maintenance", "in_step", "term", "standings", "alternatives"),
 }
-"""What each class of the configuration has gained since fab5760, by the name of the class. Such a field has a default
+"""What each class of the configuration has gained since fab5760, by the tag of the class. Such a field has a default
 that means "as before", and keeps it below the level that brought it."""
+assert all(map(is_tag, LATER_FIELDS)), "each class in LATER_FIELDS needs @tagged (clussvc.model.tags)"
 
 
 def form_of(update: Update) -> int:
@@ -107,7 +109,7 @@ def form_of(update: Update) -> int:
     if isinstance(update, SetLevel):
         # Only who knows the new level may go on.
         return FORM_OF_LEVEL[update.level] if 0 <= update.level < len(FORM_OF_LEVEL) else FORM_OF_LEVEL[-1]
-    tag = type(update).__name__
+    tag = tag_of(type(update))
     used = [form for (of, name), form in NEW_FIELDS.items() if of == tag and getattr(update, name)]
     used += [form for (of, name, word), form in _NEW_WORDS.items() if of == tag and getattr(update, name) == word]
     return max(used, default=_NEW_UPDATES.get(tag, FIRST_FORM))
@@ -143,7 +145,7 @@ def later_values(thing: object) -> dict[str, Any]:
 
 @cache
 def _later_fields(cls: type[Any]) -> tuple[Field[Any], ...]:
-    names = LATER_FIELDS.get(cls.__name__, ())
+    names = LATER_FIELDS.get(find_tag(cls), ())
     return tuple(field for field in fields(cls) if field.name in names) if names else ()
 
 

@@ -21,10 +21,12 @@ from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.resource_type import TypeDeclaration
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.model.tags import tagged
 
 # --- what administrators ask for -------------------------------------------------------------------------------------
 
 
+@tagged("CreateGroup")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CreateGroup:
     """A new empty group. The coordinator gives it an owner; ``on`` is preferred if it may own groups now."""
@@ -34,6 +36,7 @@ class CreateGroup:
     on: NodeId | None = None
 
 
+@tagged("DeleteGroup")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeleteGroup:
     """Refused while the group holds resources."""
@@ -41,6 +44,7 @@ class DeleteGroup:
     group: GroupId
 
 
+@tagged("SetGroupProperties")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetGroupProperties:
     """Change common properties (by the names of ``model.properties``) and private ones; None removes or resets.
@@ -58,6 +62,7 @@ class SetGroupProperties:
     """GroupType and MaxInstances may be set. Entries of earlier releases lack this, and those releases refused them."""
 
 
+@tagged("SetPreferredOwners")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetPreferredOwners:
     """The ordered list; empty clears it."""
@@ -66,6 +71,7 @@ class SetPreferredOwners:
     nodes: tuple[NodeId, ...]
 
 
+@tagged("OnlineGroup")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OnlineGroup:
     """Want all resources of the group online, on ``to`` if given."""
@@ -74,6 +80,7 @@ class OnlineGroup:
     to: NodeId | None = None
 
 
+@tagged("OfflineGroup")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OfflineGroup:
     """Want all resources of the group offline."""
@@ -81,6 +88,7 @@ class OfflineGroup:
     group: GroupId
 
 
+@tagged("ClearFailures")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClearFailures:
     """Forget how often the group and its resources have failed, and try again what has given up."""
@@ -88,6 +96,7 @@ class ClearFailures:
     group: GroupId
 
 
+@tagged("MoveGroup")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MoveGroup:
     """Change the owner. ``epoch`` None: whatever it is (an administrator); otherwise a precondition (the coordinator).
@@ -104,6 +113,7 @@ class MoveGroup:
     """Wall clock; counted as a failover when the cause is RESOURCE_FAILURE or NETWORK_FAILURE."""
 
 
+@tagged("CreateResource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CreateResource:
     """A new resource, offline."""
@@ -117,6 +127,7 @@ class CreateResource:
     private: Mapping[str, PropertyValue | None] = field(default_factory=dict)
 
 
+@tagged("DeleteResource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeleteResource:
     """Refused while others depend on it; the owner terminates it if it runs."""
@@ -124,6 +135,7 @@ class DeleteResource:
     resource: ResourceId
 
 
+@tagged("SetResourceProperties")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetResourceProperties:
     """Change common and private properties; None removes or resets. Private ones take effect at the next online."""
@@ -138,6 +150,7 @@ class SetResourceProperties:
     the update comes in the log."""
 
 
+@tagged("AddDependency")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AddDependency:
     """``resource`` needs ``provider`` online first. Same group, no circles."""
@@ -146,6 +159,7 @@ class AddDependency:
     provider: ResourceId
 
 
+@tagged("SetAlternatives")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetAlternatives:
     """One of these sets of its providers is enough; with none it needs all."""
@@ -154,6 +168,7 @@ class SetAlternatives:
     sets: tuple[tuple[ResourceId, ...], ...]
 
 
+@tagged("RemoveDependency")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RemoveDependency:
     """The inverse of AddDependency."""
@@ -162,6 +177,7 @@ class RemoveDependency:
     provider: ResourceId
 
 
+@tagged("AddPossibleOwner")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AddPossibleOwner:
     """Allow the resource on one more node."""
@@ -170,6 +186,7 @@ class AddPossibleOwner:
     node: NodeId
 
 
+@tagged("RemovePossibleOwner")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RemovePossibleOwner:
     """Forbid the resource on a node."""
@@ -178,6 +195,7 @@ class RemovePossibleOwner:
     node: NodeId
 
 
+@tagged("MoveResource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MoveResource:
     """Put a resource, with everything that is tied to it by dependencies, into another group of the same owner."""
@@ -186,6 +204,7 @@ class MoveResource:
     group: GroupId
 
 
+@tagged("OnlineResource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OnlineResource:
     """Want the resource and its providers online."""
@@ -193,6 +212,7 @@ class OnlineResource:
     resource: ResourceId
 
 
+@tagged("OfflineResource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OfflineResource:
     """Want the resource and its dependents offline."""
@@ -200,6 +220,7 @@ class OfflineResource:
     resource: ResourceId
 
 
+@tagged("FailResource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailResource:
     """Treat the online resource as failed, to try its restart policy."""
@@ -207,6 +228,7 @@ class FailResource:
     resource: ResourceId
 
 
+@tagged("SetNetworkProperties")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetNetworkProperties:
     """Change common and private properties; None removes or resets. Refused if nodes could not hear each other then."""
@@ -216,6 +238,7 @@ class SetNetworkProperties:
     private: Mapping[str, PropertyValue | None] = field(default_factory=dict)
 
 
+@tagged("SetNetworkPriorities")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetNetworkPriorities:
     """The order of the internal networks, all of which must be named."""
@@ -223,6 +246,7 @@ class SetNetworkPriorities:
     networks: tuple[NetworkId, ...]
 
 
+@tagged("Rename")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rename:
     """Give an object another name. ``kind`` is cluster, node, group, resource or network; ``id`` empty for the
@@ -233,6 +257,7 @@ class Rename:
     name: str
 
 
+@tagged("PauseNode")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PauseNode:
     """The node keeps its groups and receives none."""
@@ -242,6 +267,7 @@ class PauseNode:
     """What is moved away from it, to be brought back when the pause ends."""
 
 
+@tagged("ResumeNode")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResumeNode:
     """End of a pause."""
@@ -249,6 +275,7 @@ class ResumeNode:
     node: NodeId
 
 
+@tagged("StopNode")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StopNode:
     """Hand the node's groups over, then stop its service."""
@@ -256,6 +283,7 @@ class StopNode:
     node: NodeId
 
 
+@tagged("ConfirmNodeDown")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ConfirmNodeDown:
     """An administrator has made sure that the node does not run (power off); nobody waits any longer."""
@@ -263,6 +291,7 @@ class ConfirmNodeDown:
     node: NodeId
 
 
+@tagged("ClearQuarantine")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClearQuarantine:
     """The node may be admitted again, and its earlier losses are forgotten."""
@@ -270,6 +299,7 @@ class ClearQuarantine:
     node: NodeId
 
 
+@tagged("CreateFenceDevice")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CreateFenceDevice:
     """A new way to switch a node off."""
@@ -282,6 +312,7 @@ class CreateFenceDevice:
     private: Mapping[str, PropertyValue | None] = field(default_factory=dict)
 
 
+@tagged("DeleteFenceDevice")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeleteFenceDevice:
     """The node can no longer be switched off by it."""
@@ -289,6 +320,7 @@ class DeleteFenceDevice:
     device: FenceDeviceId
 
 
+@tagged("SetFenceDeviceProperties")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetFenceDeviceProperties:
     """Change common properties and the agent's parameters; None removes or resets."""
@@ -298,6 +330,7 @@ class SetFenceDeviceProperties:
     private: Mapping[str, PropertyValue | None] = field(default_factory=dict)
 
 
+@tagged("SetNodeProperties")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetNodeProperties:
     """Change common and private properties of a node."""
@@ -307,6 +340,7 @@ class SetNodeProperties:
     private: Mapping[str, PropertyValue | None] = field(default_factory=dict)
 
 
+@tagged("SetClusterProperties")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetClusterProperties:
     """Change common and private properties of the cluster."""
@@ -317,6 +351,7 @@ class SetClusterProperties:
     """A faster timing profile may be set. Entries of earlier releases lack this, and those releases refused it."""
 
 
+@tagged("SetHold")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetHold:
     """Begin or prolong a hold, or with 0 end it; with ``expired_ms`` only if that still is its time."""
@@ -326,6 +361,7 @@ class SetHold:
     expired_ms: int = 0
 
 
+@tagged("NoteCertificate")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NoteCertificate:
     """An administrator was given one."""
@@ -335,6 +371,7 @@ class NoteCertificate:
     role: str
 
 
+@tagged("ExchangeKeys")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ExchangeKeys:
     """The exchange of that number begins; the keys themselves are never in the log."""
@@ -342,6 +379,7 @@ class ExchangeKeys:
     number: int
 
 
+@tagged("RevokeCertificate")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RevokeCertificate:
     """One of that name, or without a key all."""
@@ -350,6 +388,7 @@ class RevokeCertificate:
     key: str = ""
 
 
+@tagged("SetLevel")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetLevel:
     """Raise the functional level. The proposer has heard from every node that its release knows that level."""
@@ -359,6 +398,7 @@ class SetLevel:
     """The resource types that come with the proposer's release, for a cluster that has none in its configuration."""
 
 
+@tagged("RegisterType")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RegisterType:
     """Let the cluster know a resource type, or a newer declaration of one that it knows."""
@@ -366,6 +406,7 @@ class RegisterType:
     declaration: TypeDeclaration
 
 
+@tagged("DeleteType")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeleteType:
     """Forget a resource type that no resource uses. What is installed on the nodes stays."""
@@ -373,6 +414,7 @@ class DeleteType:
     type: str
 
 
+@tagged("SetTypeProperties")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetTypeProperties:
     """Change properties of a resource type; None resets a common one to what is declared, and removes a private one."""
@@ -382,6 +424,7 @@ class SetTypeProperties:
     private: Mapping[str, PropertyValue | None] = field(default_factory=dict)
 
 
+@tagged("ReportLacking")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportLacking:
     """A node tells which resource types of the cluster are not installed there; it replaces what it told before."""
@@ -390,6 +433,7 @@ class ReportLacking:
     types: tuple[str, ...]
 
 
+@tagged("SetCopies")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetCopies:
     """The owner of what leads copies says which nodes are in step with it; see ``apply_copies``."""
@@ -402,6 +446,7 @@ class SetCopies:
     """None: it begins a new term, and the nodes stay as they are."""
 
 
+@tagged("ReportStandings")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportStandings:
     """The owner of a copy, or of what leads copies, says how they stand; those that it does not name stay."""
@@ -411,6 +456,7 @@ class ReportStandings:
     standings: tuple[Standing, ...]
 
 
+@tagged("ForceLeader")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ForceLeader:
     """Let a node lead although it may lack commits, which are lost then."""
@@ -419,6 +465,7 @@ class ForceLeader:
     node: NodeId
 
 
+@tagged("ReportUnready")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportUnready:
     """A node tells which resources of others it could not run now, and why; it replaces what it told before."""
@@ -427,6 +474,7 @@ class ReportUnready:
     resources: Mapping[ResourceId, str]
 
 
+@tagged("SetCheckpoints")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetCheckpoints:
     """Have files or folders follow a resource, or no more; ``secret``: those that are added are stored encrypted."""
@@ -437,6 +485,7 @@ class SetCheckpoints:
     secret: bool = False
 
 
+@tagged("SaveCheckpoint")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SaveCheckpoint:
     """The owner of the resource tells what a file or folder that follows it has become."""
@@ -446,6 +495,7 @@ class SaveCheckpoint:
     content: str
 
 
+@tagged("SetQuorum")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetQuorum:
     """Choose another quorum, or change the settings of this one. What is not given stays as it is."""
@@ -463,6 +513,7 @@ class SetQuorum:
     """With ``quorum``: it may be the present one, whose log begins anew, as a node has lost its part of it."""
 
 
+@tagged("SetWitness")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetWitness:
     """Choose a file share witness, whose folder was prepared; an empty path: none."""
@@ -471,6 +522,7 @@ class SetWitness:
     token: str
 
 
+@tagged("AddJoinToken")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AddJoinToken:
     """Permit one node to join until ``expires_ms`` (wall clock)."""
@@ -485,6 +537,7 @@ class AddJoinToken:
 # --- what the service itself proposes --------------------------------------------------------------------------------
 
 
+@tagged("FoundCluster")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FoundCluster:
     """The first update of every log: the cluster and its first node, which is a voter."""
@@ -506,6 +559,7 @@ class FoundCluster:
     """The resource types that come with the founder's release."""
 
 
+@tagged("AdmitNode")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AdmitNode:
     """Use a join token: the node becomes a member, not yet up and not yet a voter. Its number is next_node_id."""
@@ -519,6 +573,7 @@ class AdmitNode:
     at_ms: int
 
 
+@tagged("SetNodeAddresses")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetNodeAddresses:
     """A member says where it listens now, as its node file has been changed."""
@@ -529,6 +584,7 @@ class SetNodeAddresses:
     admin_port: int
 
 
+@tagged("SetVoter")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetVoter:
     """Count, or no longer count, a node among the voters. One at a time (``voters_version`` is the precondition).
@@ -542,6 +598,7 @@ class SetVoter:
     voters_version: int
 
 
+@tagged("OpenWitness")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OpenWitness:
     """From now on the witness may drop the vote of one of these voters, once."""
@@ -549,6 +606,7 @@ class OpenWitness:
     voters_version: int
 
 
+@tagged("CloseWitness")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CloseWitness:
     """It may no more, and what it has decided counts no more; the voters stay as they are."""
@@ -556,6 +614,7 @@ class CloseWitness:
     voters_version: int
 
 
+@tagged("DropVote")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DropVote:
     """The witness has dropped the vote of this node for this version of the voters; make it so in the log."""
@@ -564,6 +623,7 @@ class DropVote:
     voters_version: int
 
 
+@tagged("EvictNode")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EvictNode:
     """Have a node that is down evicted: the coordinator takes its vote, then removes it."""
@@ -571,6 +631,7 @@ class EvictNode:
     node: NodeId
 
 
+@tagged("RemoveNode")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RemoveNode:
     """Remove a node that is to be evicted, is down, and has no vote any more."""
@@ -578,6 +639,7 @@ class RemoveNode:
     node: NodeId
 
 
+@tagged("NodeUp")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeUp:
     """Admit a node's new incarnation. Everything that the old one held is released by this (rule R2)."""
@@ -590,6 +652,7 @@ class NodeUp:
     because: str = ""
 
 
+@tagged("NodeDown")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeDown:
     """Declare a node down: a majority of the voters has heard nothing from it for long enough (rule R3).
@@ -604,6 +667,7 @@ class NodeDown:
     stopped: bool = False
 
 
+@tagged("NodeSettled")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeSettled:
     """The node has said that it acts by the quorum disk alone, and that no lease of a majority runs any more."""
@@ -614,6 +678,7 @@ class NodeSettled:
     """Of which change this is about."""
 
 
+@tagged("NodeFenced")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeFenced:
     """A fence device has switched the node off since this incarnation was seen up; nobody waits for its silence."""
@@ -623,6 +688,7 @@ class NodeFenced:
     because: str
 
 
+@tagged("FencingFailed")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FencingFailed:
     """No fence device of the node could switch it off; for the history and for those who ask."""
@@ -632,6 +698,7 @@ class FencingFailed:
     because: str
 
 
+@tagged("TellTrouble")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TellTrouble:
     """What keeps a node from acting, or from being heard, as the coordinator sees it; for the history alone."""
@@ -640,6 +707,7 @@ class TellTrouble:
     because: str
 
 
+@tagged("AssignGroup")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AssignGroup:
     """Make ``to`` the owner under ``epoch`` + 1; accepted only when the group is released (rule R1)."""
@@ -652,6 +720,7 @@ class AssignGroup:
     counts_as_failover: bool = False
 
 
+@tagged("GroupReleased")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GroupReleased:
     """The owner's word that nothing of the group runs under ``epoch`` any more and nothing will be started."""
@@ -662,6 +731,7 @@ class GroupReleased:
     because: str
 
 
+@tagged("RequestFailover")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RequestFailover:
     """The owner's restart policy for a resource is exhausted; the coordinator decides what follows."""
@@ -673,6 +743,7 @@ class RequestFailover:
     at_ms: int
 
 
+@tagged("DenyFailover")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DenyFailover:
     """The group stays where it is, for the time being. ``halt``: it is kept offline altogether, as coordinators of
@@ -707,6 +778,7 @@ class ResourceFailure:
     """How long before the proposal the newest of them happened."""
 
 
+@tagged("ReportStates")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportStates:
     """The owner's observations, in batches. Lines about groups that the node no longer owns are ignored.
@@ -720,6 +792,7 @@ class ReportStates:
     failures: tuple[ResourceFailure, ...] = ()
 
 
+@tagged("ReportInterfaces")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportInterfaces:
     """A node's own view of all its addresses, told when it has changed."""
@@ -729,6 +802,7 @@ class ReportInterfaces:
     interfaces: tuple[Interface, ...]
 
 
+@tagged("Batch")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Batch:
     """Several updates in one entry, applied in order; each is accepted or refused by itself."""

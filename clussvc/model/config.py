@@ -19,6 +19,7 @@ from clussvc.model.reports import Report
 from clussvc.model.resource_type import RegisteredType
 from clussvc.model.settings import LAN, Timing
 from clussvc.model.states import MoveCause, NodeState, ResourceState
+from clussvc.model.tags import tagged
 from clussvc.model.witness import Witness
 
 FAILOVER_TYPE = "failover"
@@ -49,6 +50,7 @@ class Interface:
     """The nodes that are up but whose heartbeats have not come here for a while, in the order of their numbers."""
 
 
+@tagged("Network")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Network:
     """Something that connects nodes: all addresses at one place of the nodes' lists."""
@@ -103,6 +105,7 @@ def default_network(position: int) -> Network:
     )
 
 
+@tagged("Node")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Node:
     """A member of the cluster, up or not."""
@@ -181,6 +184,7 @@ class FailoverRequest:
     """Wall clock of the owner, milliseconds since 1970."""
 
 
+@tagged("Group")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Group:
     """A unit of failover: resources that always run together on one node.
@@ -245,6 +249,7 @@ class Group:
         return self.group_type == PARALLEL_TYPE
 
 
+@tagged("Resource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Resource:
     """Something that can be online on one node: an address, a process, a script."""
@@ -308,6 +313,7 @@ class Checkpoint:
     """What only monitors read (:mod:`clussvc.linux.archives`)."""
 
 
+@tagged("FenceDevice")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FenceDevice:
     """Something that can switch a node off: an agent of the fence-agents collection with its parameters."""
@@ -354,6 +360,7 @@ class Certificate:
     revoked: bool = False
 
 
+@tagged("Config")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Config:
     """The whole replicated state. Never changed in place."""

@@ -7,13 +7,14 @@ from typing import Final
 from clussvc.model.config import Config, Group, Node
 from clussvc.model.ids import GroupId
 from clussvc.model.log_lines import when
+from clussvc.model.tags import tag_of
 
 HOLD_S_MAX: Final = 7 * 86_400
 
 
 def key_of(thing: Config | Node | Group) -> str:
     """Its key in ``Config.holds``."""
-    return "cluster" if isinstance(thing, Config) else f"{type(thing).__name__.lower()}/{thing.id}"
+    return "cluster" if isinstance(thing, Config) else f"{tag_of(type(thing)).lower()}/{thing.id}"
 
 
 def thing_of(config: Config, key: str) -> Config | Node | Group | None:

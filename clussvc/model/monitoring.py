@@ -18,6 +18,7 @@ from enum import Enum, unique
 from clussvc.model.copies import Leader, Standing
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.states import ResourceState, StateChangeReason
+from clussvc.model.tags import tagged
 
 PropertyValue = int | str | tuple[str, ...]
 """A property: a DWORD or ULONG (int), a string, or a multi-string."""
@@ -110,6 +111,7 @@ class ResourceSpec:
 # --- commands: service to monitor ---------------------------------------------------------------------------------
 
 
+@tagged("OpenResource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OpenResource:
     """Load the resource, or take over changed properties of one that is loaded. Starts nothing that serves."""
@@ -117,6 +119,7 @@ class OpenResource:
     spec: ResourceSpec
 
 
+@tagged("CloseResource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CloseResource:
     """Forget the resource; it is terminated first if it runs."""
@@ -124,6 +127,7 @@ class CloseResource:
     resource: ResourceId
 
 
+@tagged("BringOnline")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BringOnline:
     """Start the resource under ``epoch``; answered by ONLINE_PENDING reports and ONLINE or FAILED."""
@@ -133,6 +137,7 @@ class BringOnline:
     reason: StateChangeReason = StateChangeReason.UNKNOWN
 
 
+@tagged("TakeOffline")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TakeOffline:
     """Stop the resource gracefully; Terminate follows by itself when that fails. Answered by OFFLINE."""
@@ -142,6 +147,7 @@ class TakeOffline:
     reason: StateChangeReason = StateChangeReason.UNKNOWN
 
 
+@tagged("TerminateResource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TerminateResource:
     """Stop the resource at once, aborting whatever is under way. Answered by OFFLINE."""
@@ -151,6 +157,7 @@ class TerminateResource:
     reason: StateChangeReason = StateChangeReason.UNKNOWN
 
 
+@tagged("LeaseExtended")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LeaseExtended:
     """Feed the deadman: everything may run until ``until_ms`` (CLOCK_BOOTTIME)."""
@@ -160,6 +167,7 @@ class LeaseExtended:
     """How long ending everything may take after that, by the present timings; 0: as it was."""
 
 
+@tagged("TerminateEverything")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TerminateEverything:
     """Terminate every resource, and what an earlier monitor left behind. Answered by EverythingTerminated.
@@ -173,12 +181,14 @@ class TerminateEverything:
     """Answer as soon as all that is missing is the undoing of what a dead monitor has left; RemainsUndone follows."""
 
 
+@tagged("NetworkHealed")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NetworkHealed:
     """A node that could not be heard is heard again: hosts on its side of the network may know old whereabouts of what
     is online here, so it is announced once more. Not answered."""
 
 
+@tagged("LoadTypes")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LoadTypes:
     """The cluster has resources of these types, and no failover is to wait until they are loaded. Not answered."""
@@ -186,6 +196,7 @@ class LoadTypes:
     names: tuple[str, ...]
 
 
+@tagged("CopiesAnswered")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CopiesAnswered:
     """The log has taken or refused what CopiesTold has said."""
@@ -217,6 +228,7 @@ MonitorCommand = (
 # --- reports: monitor to service ----------------------------------------------------------------------------------
 
 
+@tagged("MonitorStarted")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MonitorStarted:
     """A monitor process is ready for commands; it knows no resource yet."""
@@ -224,6 +236,7 @@ class MonitorStarted:
     pid: int
 
 
+@tagged("ResourceReported")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourceReported:
     """A resource's state changed, or a pending resource made progress.
@@ -240,6 +253,7 @@ class ResourceReported:
     terminated: bool = False
 
 
+@tagged("CommandRefused")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CommandRefused:
     """A command carried an epoch older than the newest seen, named a resource that is not open, or came too late.
@@ -253,6 +267,7 @@ class CommandRefused:
     ending: bool = False
 
 
+@tagged("EverythingTerminated")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EverythingTerminated:
     """The answer to TerminateEverything; ``left`` names resources that could not be stopped (normally empty)."""
@@ -263,6 +278,7 @@ class EverythingTerminated:
     """What a dead monitor has left of these is still being undone; only after ``piecemeal``."""
 
 
+@tagged("RemainsUndone")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RemainsUndone:
     """What a dead monitor had left of this resource is gone. With a ``trouble`` it is not, and is tried again."""
@@ -271,6 +287,7 @@ class RemainsUndone:
     trouble: str = ""
 
 
+@tagged("DeadmanFired")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeadmanFired:
     """The lease ran out without being extended; the monitor has terminated everything on its own.
@@ -283,6 +300,7 @@ class DeadmanFired:
     left: tuple[ResourceId, ...] = ()
 
 
+@tagged("PropertyChanged")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PropertyChanged:
     """A script added, set or (``value`` None) removed a private property. Or a file that follows the resource has
@@ -293,6 +311,7 @@ class PropertyChanged:
     value: PropertyValue | None
 
 
+@tagged("CopiesTold")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CopiesTold:
     """What leads copies wants the log to know which nodes are in step with it. Answered by CopiesAnswered."""
@@ -305,6 +324,7 @@ class CopiesTold:
     """None: it begins to lead, and asks which they are."""
 
 
+@tagged("StandingsTold")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StandingsTold:
     """A copy says how it stands, or what leads copies says it of them. Not answered, and so said again and again."""
@@ -313,6 +333,7 @@ class StandingsTold:
     standings: tuple[Standing, ...]
 
 
+@tagged("ResourceLogged")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourceLogged:
     """Text for the cluster log, written by a resource type or script."""
@@ -322,6 +343,7 @@ class ResourceLogged:
     text: str
 
 
+@tagged("MonitorDied")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MonitorDied:
     """The monitor process ended without being asked to; all its resources count as failed.

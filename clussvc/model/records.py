@@ -12,6 +12,7 @@ from typing import Final
 
 from clussvc.model.monitoring import PropertyValue
 from clussvc.model.reports import Severity
+from clussvc.model.tags import tagged
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -69,6 +70,7 @@ class Record:
     """``Config.changes`` after it, if it has changes."""
 
 
+@tagged("HistoryEntry")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HistoryEntry:
     """A record with its place. ``cursor`` grows strictly and is comparable between nodes."""

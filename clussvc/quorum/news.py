@@ -11,12 +11,14 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from clussvc.model.ids import NodeId
+from clussvc.model.tags import tagged
 
 PIECE_BYTES = 1024 * 1024
 PIECES_MAX = 257
 """An image of the configuration is at most 256 MiB long."""
 
 
+@tagged("Notice")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Notice:
     """In the log of which generation the sender takes part."""
@@ -24,6 +26,7 @@ class Notice:
     generation: int
 
 
+@tagged("NewsPiece")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NewsPiece:
     """A part of what a node needs that takes part in an earlier log; ``total`` parts make it whole."""

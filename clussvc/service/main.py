@@ -393,9 +393,9 @@ def _recover(options: argparse.Namespace) -> int:
 
 def _handover(options: argparse.Namespace) -> int:
     import clussvc.service.assembly  # noqa: F401 -- what cannot be loaded fails now, and the rest is in the cache then
-    from clussvc.service.succession import FORM
+    from clussvc.service.succession import PROTOCOL_VERSION
 
-    print(FORM)
+    print(PROTOCOL_VERSION)
     return 0
 
 

@@ -6,7 +6,6 @@ See docs/decisions/restart-in-place.md.
 from __future__ import annotations
 
 import contextlib
-import hashlib
 import os
 import subprocess
 import sys
@@ -21,6 +20,7 @@ from clussvc.fencing.means import parse_means
 from clussvc.groups.estate import Estate, why_never
 from clussvc.model.errors import ClusterError
 from clussvc.model.states import NodePhase
+from clussvc.model.tags import tagged
 from clussvc.ports import Clock, ClusterAccess
 from clussvc.resources.monitor.host import Tie
 from clussvc.setup.node_file import NodeFile
@@ -34,17 +34,13 @@ TRIAL_S: Final = 20
 TRIAL_HOLDS_MS: Final = 30_000
 WATCHDOG_S_MIN: Final = 15
 
-SHARED: Final = (
-    "service/succession groups/estate resources/machine resources/monitors resources/restart_policy balancer/facts"
-    " model/monitoring model/copies model/states resources/monitor/protocol resources/monitor/lease_word"
-    " resources/monitor/host codec"
-)
-"""What two releases must have alike, letter for letter, for one to command the monitors of the other."""
-FORM: Final = hashlib.sha256(
-    b"".join((Path(__file__).parent.parent / f"{each}.py").read_bytes() for each in SHARED.split())
-).hexdigest()
+PROTOCOL_VERSION: Final = "1"
+"""The version of everything that survives a restart in place: ``Handover``, the monitor protocol, the lease in shared
+memory, and the facts given to NLB hosts. A release can take over the monitors of another only if both have the same
+version. Raise it when any of these changes in layout or meaning; tests/unit/formats detects changes of layout."""
 
 
+@tagged("Handover")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Handover:
     """All that the next process is told."""
@@ -105,7 +101,7 @@ class Succession:
                 said = subprocess.run([*_program(), "handover"], capture_output=True, timeout=TRIAL_S, check=True)
             except (OSError, subprocess.SubprocessError) as error:
                 return f"the installed program does not start ({error})"
-            if said.stdout.decode().strip() != FORM:
+            if said.stdout.decode().strip() != PROTOCOL_VERSION:
                 return "the installed release speaks to resource monitors in another way"
             self._tried_until_ms = self._clock.now_ms() + TRIAL_HOLDS_MS
         return ""
@@ -124,15 +120,15 @@ def hand_over(handover: Handover) -> NoReturn:
         stream.write(codec.encode_value(handover, max_bytes=BYTES_MAX))
     _let_inherit(handover, may=True)
     words = [*_program(), *sys.argv[1:]]
-    os.execve(words[0], words, {**os.environ, VARIABLE: f"{memory} {FORM}"})  # noqa: S606 -- this program itself
+    os.execve(words[0], words, {**os.environ, VARIABLE: f"{memory} {PROTOCOL_VERSION}"})  # noqa: S606 -- this program itself
 
 
 def take_over() -> Handover | None:
     """What the process before has left, if there was one. Raises ClusterError; the monitors end everything then."""
-    memory, _, form = os.environ.pop(VARIABLE, "").partition(" ")
+    memory, _, version = os.environ.pop(VARIABLE, "").partition(" ")
     if not memory:
         return None
-    if form != FORM:
+    if version != PROTOCOL_VERSION:
         raise ClusterError("handover-failed", "another release was installed during the restart; start the service")
     with open(int(memory), "rb") as stream:
         stream.seek(0)

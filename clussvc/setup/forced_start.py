@@ -38,6 +38,7 @@ from clussvc.model.config import Config, Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import QuorumKind
+from clussvc.model.tags import tagged
 from clussvc.quorum.forcing import Forcing, Offer
 from clussvc.quorum.news import PIECE_BYTES, NewsPiece, NewsReader, Notice, pieces
 from clussvc.quorum_disk.office import RESET_LEAP
@@ -68,6 +69,7 @@ class Stored:
     config: Config
 
 
+@tagged("Word")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Word:
     """What nodes say to each other before a forced start."""

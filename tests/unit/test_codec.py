@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import tracemalloc
-from dataclasses import fields
+from dataclasses import dataclass, fields
 from typing import Any, get_args
 
 import pytest
@@ -14,7 +14,6 @@ from hypothesis import strategies as st
 from clussvc import codec
 from clussvc.global_update import update as updates
 from clussvc.global_update.update import Batch, CreateGroup, DeleteGroup, Proposal, SetGroupProperties, Update
-from clussvc.membership.heartbeat import Hearing, Heartbeat
 from clussvc.model.config import Config, Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId
@@ -28,7 +27,7 @@ from clussvc.model.monitoring import (
 )
 from clussvc.model.records import Author, HistoryEntry, Record
 from clussvc.model.reports import Report, no_quorum
-from clussvc.model.states import NodePhase
+from clussvc.model.tags import tagged
 from tests.adapters.configdb.values import configs
 
 st.register_type_strategy(int, st.integers(-(2**63) + 1, 2**63 - 1))
@@ -137,21 +136,18 @@ def test_what_service_and_monitor_say_comes_back(value: Any) -> None:
     assert codec.from_plain(type(value), codec.to_plain(value)) == value
 
 
-def test_a_heartbeat_comes_back_and_is_small() -> None:
-    beat = Heartbeat(
-        sender=NodeId(1),
-        boot=3,
-        seq=12_345,
-        incarnation=2,
-        phase=NodePhase.MEMBER,
-        attempt=0,
-        index=99_999,
-        voters_version=3,
-        heard=tuple(Hearing(node=NodeId(n), boot=1, seq=70_000 + n, silent_ms=40) for n in range(2, 17)),
-    )
-    data = codec.encode_value(beat)
-    assert codec.decode_value(Heartbeat, data, 1_400) == beat
-    assert len(data) < 1_400, "sixteen nodes must fit into one datagram"
+def test_a_class_is_encoded_by_its_tag_and_not_by_its_name() -> None:
+    @tagged("Greeting")
+    @dataclass(frozen=True)
+    class Before:
+        text: str
+
+    @tagged("Greeting")
+    @dataclass(frozen=True)
+    class Renamed:
+        text: str
+
+    assert codec.decode_value(Renamed, codec.encode_value(Before("hello"))) == Renamed("hello")
 
 
 @pytest.mark.parametrize("outcome", [None, no_quorum("n1", "1 of 3 votes")])

@@ -25,6 +25,7 @@ from clussvc.model.log_lines import when
 from clussvc.model.records import Selection
 from clussvc.model.resource_type import claimed
 from clussvc.model.secrets import without_secrets
+from clussvc.model.tags import tag_of
 
 DAY_MS: Final = 86_400_000
 SHOWN_MAX: Final = 10
@@ -52,7 +53,7 @@ class InsightServant(Servant):
             parts = self._of_service(thing, about, at_ms, node)
         else:
             parts = [("", list(self._of_equipment(thing, about, at_ms)))]
-        return {"kind": type(thing).__name__.lower() if thing else "cluster", "parts": parts}
+        return {"kind": tag_of(type(thing)).lower() if thing else "cluster", "parts": parts}
 
     def _thing(self, name: str, kind: str) -> Group | Resource | Node | Network:
         for word in ("group", "resource", "node", "network"):
@@ -105,7 +106,7 @@ class InsightServant(Servant):
         return [f"{when(each.at_ms)}: {each.record.message}" for each in found] or ["Nothing has happened by then."]
 
     def _changes(self, thing: Group | Resource | Node | Network | None, at_ms: int) -> list[str]:
-        names = self._evidence.names(type(thing).__name__.lower(), [thing.name]) if thing else ()
+        names = self._evidence.names(tag_of(type(thing)).lower(), [thing.name]) if thing else ()
         names += tuple(each.name for each in self.config.resources_of(thing.id)) if isinstance(thing, Group) else ()
         changed = past.settings_changed(self._evidence.newest(Selection(objects=names, numbered=True, until_ms=at_ms)))
         return [past.of_change(*each) for each in changed[::-1][:SHOWN_MAX]] or ["The history knows no change of it."]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from clussvc.admin import dto
 from clussvc.admin.dto import Plain
 from clussvc.admin.roles import Role
@@ -11,6 +13,7 @@ from clussvc.admin.values import Assigned, common_changes, private_changes
 from clussvc.global_update import update as updates
 from clussvc.global_update.update import Update
 from clussvc.model.reports import bad_argument, type_refused
+from clussvc.model.resource_type import TypeDeclaration
 from clussvc.resources.known_types import known_types, type_names
 
 
@@ -20,7 +23,18 @@ class ResourceTypeServant(Servant):
     @query()
     def types(self, name: str | None = None) -> list[Plain]:
         """One type or all of them."""
-        return [dto.type_of(self.type_info(each)) for each in ([name] if name else type_names(self.config))]
+        return [dto.type_of(self._documented(each)) for each in ([name] if name else type_names(self.config))]
+
+    def _documented(self, name: str) -> TypeDeclaration:
+        """The declaration of a type. The table for level 0 has no descriptions of properties, so they are added."""
+        info = self.type_info(name)
+        if self.config.types:
+            return info
+        installed = (
+            known for each in self.access.installed_types() if each.name == info.name for known in each.private
+        )
+        docs = {known.name: known.doc for known in installed}
+        return replace(info, private=tuple(replace(each, doc=docs.get(each.name, "")) for each in info.private))
 
     @query()
     def private(self, name: str | None = None) -> list[Plain]:

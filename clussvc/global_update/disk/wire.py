@@ -61,20 +61,19 @@ def decode(data: bytes) -> LogMessage:
 
 
 def _made(number: int, fields: tuple[Any, ...]) -> LogMessage:
-    match _FORMS[number][0].__name__:
-        case "Leading":
-            return Leading(epoch=fields[0], index=fields[1])
-        case "Have":
-            return Have(epoch=fields[0], index=fields[1])
-        case "Entries":
-            return Entries(epoch=fields[0], first_index=fields[1], commands=fields[2])
-        case "Image":
-            epoch, index, piece, total, data = fields
-            if not piece < total <= IMAGE_PIECES_MAX:
-                raise ValueError(f"piece {piece} of {total}")
-            return Image(epoch=epoch, index=index, number=piece, total=total, data=data)
-        case "Forward":
-            return Forward(boot=fields[0], request=fields[1], command=fields[2])
-        case _:
-            boot, request, fate, index, detail = fields
-            return Answer(boot=boot, request=request, fate=Fate(fate), index=index, detail=detail)
+    cls: type = _FORMS[number][0]
+    if cls is Leading:
+        return Leading(epoch=fields[0], index=fields[1])
+    if cls is Have:
+        return Have(epoch=fields[0], index=fields[1])
+    if cls is Entries:
+        return Entries(epoch=fields[0], first_index=fields[1], commands=fields[2])
+    if cls is Image:
+        epoch, index, piece, total, data = fields
+        if not piece < total <= IMAGE_PIECES_MAX:
+            raise ValueError(f"piece {piece} of {total}")
+        return Image(epoch=epoch, index=index, number=piece, total=total, data=data)
+    if cls is Forward:
+        return Forward(boot=fields[0], request=fields[1], command=fields[2])
+    boot, request, fate, index, detail = fields
+    return Answer(boot=boot, request=request, fate=Fate(fate), index=index, detail=detail)

@@ -1,6 +1,6 @@
 """How commands and reports travel between the service and a monitor: frames on a Unix socket pair.
 
-A frame is four bytes of length (big endian) and one msgpack array ``[class name, fields]``. Each side accepts only the
+A frame is four bytes of length (big endian) and one msgpack array ``[tag, fields]``. Each side accepts only the
 classes the other may send; anything else, and any frame above ``FRAME_BYTES_MAX``, is a broken protocol and ends the
 connection. Nothing is ever unpickled. ``Ping`` and ``Pong`` belong to this layer: they show that the monitor's main
 loop still turns.
@@ -17,6 +17,7 @@ import msgspec
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import MonitorCommand, MonitorReport
+from clussvc.model.tags import tag_of, tagged
 
 FRAME_BYTES_MAX: Final = 1 << 20
 """The longest frame; private properties are bounded far below it."""
@@ -27,6 +28,7 @@ HUNG_STATUS: Final = 75
 _LENGTH: Final = struct.Struct(">I")
 
 
+@tagged("Ping")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ping:
     """The service asks whether the monitor's main loop turns."""
@@ -34,6 +36,7 @@ class Ping:
     number: int
 
 
+@tagged("Pong")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Pong:
     """The answer, with the number of the question."""
@@ -55,11 +58,11 @@ class Codec(Generic[_T]):
     def __init__(self, classes: Iterable[type[Any]]) -> None:
         self._encoder = msgspec.msgpack.Encoder()
         self._envelope = msgspec.msgpack.Decoder(_Envelope)
-        self._decoders = {known.__name__: msgspec.msgpack.Decoder(known) for known in classes}
+        self._decoders = {tag_of(known): msgspec.msgpack.Decoder(known) for known in classes}
 
     def encode(self, message: _T) -> bytes:
         """The frame for ``message``. Raises ClusterError(``message-too-large``)."""
-        tag = type(message).__name__
+        tag = tag_of(type(message))
         assert tag in self._decoders, f"{tag} does not belong to this side of the protocol"
         body = self._encoder.encode((tag, message))
         if len(body) > FRAME_BYTES_MAX:
