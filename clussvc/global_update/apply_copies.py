@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
+from clussvc.global_update.forced_promotion import force_promotion, uses_scores
 from clussvc.global_update.instances import leader_of
 from clussvc.global_update.outcome import ASKED, Done, Result, find_node, find_resource, note, with_resources
 from clussvc.global_update.update import ForceLeader, ReportStandings, SetCopies
@@ -32,6 +33,8 @@ def set_copies(config: Config, update: SetCopies) -> Result:
         return Done(config=with_resources(config, [replace(resource, term=resource.term + 1, standings=unheard)]))
     if update.term != resource.term:
         return stale(f"term {update.term} of {resource.name!r} is over")
+    if not update.nodes and config.level >= 2 and uses_scores(config, resource):
+        return Done(config=with_resources(config, [replace(resource, in_step=())]))  # A forced promotion is used up.
     nodes = tuple(sorted(set(update.nodes) & config.nodes.keys()))
     if update.node not in nodes:
         return bad_argument(f"Who leads {resource.name!r} is in step with itself.")
@@ -74,6 +77,8 @@ def force_leader(config: Config, update: ForceLeader) -> Result:
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
+    if config.level >= 2 and uses_scores(config, resource):
+        return force_promotion(config, resource, node)
     if not resource.in_step:
         return bad_argument(f"Nobody has led {resource.name!r} yet, so any node may.")
     leader = config.groups[resource.group].owned

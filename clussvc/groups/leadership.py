@@ -2,13 +2,68 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Collection, Iterable
 
-from clussvc.global_update.instances import copies_led_by, leader_of
+from clussvc.global_update.forced_promotion import uses_scores
+from clussvc.global_update.instances import copies_led_by, leader_of, possible_nodes
+from clussvc.model.agents import describe_score
 from clussvc.model.config import Config, Resource
 from clussvc.model.copies import Leader
 from clussvc.model.ids import NodeId
 from clussvc.model.states import ResourceState
+
+
+def is_leader(config: Config, resource: Resource) -> bool:
+    """Whether the type of the resource promotes copies."""
+    known = config.types.get(resource.type.casefold())
+    return known is not None and bool(known.declaration.leads)
+
+
+def leader_obstacle(config: Config, leader: Resource, node: NodeId) -> str | None:
+    """Why ``leader`` could not promote a copy on that node; None if it could, or if the resource is no leader."""
+    copies = copies_led_by(config, leader)
+    if not copies or (leader.state is ResourceState.ONLINE and config.groups[leader.group].owned == node):
+        return None
+    assert copies[0].instance_of is not None
+    pattern, name = config.resources[copies[0].instance_of], config.node_name(node)
+    if node not in possible_nodes(config, pattern.group):
+        return f"{name} is not a possible owner of {pattern.name}, which {leader.name} promotes"
+    if not leader.persistent_state or node in leader.in_step:
+        return None
+    places = {config.groups[each.group].owned for each in copies}
+    if None not in places and node not in places:
+        return f"{name} has no instance of {pattern.name}, which {leader.name} promotes"
+    return not_a_candidate(config, leader, node)
+
+
+def not_a_candidate(config: Config, leader: Resource, node: NodeId) -> str | None:
+    """The reason if the OCF agent on that node last reported a negative or missing promotion score.
+
+    The fitness of a script only ranks its copies, and may be negative. A copy that has not reported yet is not ruled
+    out here: the Leadership asks it before the promotion.
+    """
+    name = config.node_name(node)
+    score = next((each.fitness for each in leader.standings if each.node == name), 0)
+    if score >= 0 or not uses_scores(config, leader):
+        return None
+    return f"the copy on {name} is not a candidate for {leader.name}, because its agent has {describe_score(score)}"
+
+
+def owner_obstacle(config: Config, resources: Iterable[Resource], owner: NodeId) -> str | None:
+    """Why a leader among these resources, which is to be online but is not, cannot come online on its present owner."""
+    waiting = (each for each in resources if each.state is not ResourceState.ONLINE and each.persistent_state)
+    reasons = (leader_obstacle(config, each, owner) for each in waiting if is_leader(config, each))
+    return next(filter(None, reasons), None)
+
+
+def force_hint(config: Config, resources: Iterable[Resource]) -> str:
+    """A clause that names the override if a promotion score keeps a leader from a node that is up; else nothing."""
+    up = [node.id for node in config.nodes.values() if node.up]
+    for leader in resources:
+        if leader.state is not ResourceState.ONLINE and any(not_a_candidate(config, leader, node) for node in up):
+            return f"; to promote stale data anyway, run: cluster res {shlex.quote(leader.name)} /forceleader:NODE"
+    return ""
 
 
 def less_fit(config: Config, resources: Iterable[Resource], able: Collection[NodeId]) -> dict[NodeId, str]:

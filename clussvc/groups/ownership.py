@@ -446,6 +446,7 @@ class Ownership:
         if is_alive_ms is None:
             is_alive_ms = info.is_alive_interval_ms if info else 60_000
         copies, leader = told_to_copy(config, resource)
+        parallel = config.groups[resource.group].instance_of
         return ResourceSpec(
             resource=resource.id,
             name=resource.name,
@@ -462,6 +463,7 @@ class Ownership:
             providers=providers_of(config, resource, self._node, self._runs),
             maintenance=resource.maintenance or bool(held(config, config.groups[resource.group])),
             checkpoints=told_to(config, resource.id, self._node),
+            instances=len(config.instances_of(parallel)) if parallel is not None else 0,
             copies=copies,
             leader=leader,
             journey=self._journeys.get(resource.id),

@@ -15,7 +15,8 @@ node would choose alike and a plan can be foretold. Among equals, groups that re
 are kept apart: the first choice that hosts none of them is taken, and only if every candidate hosts one, the rule
 yields. In the same way a node is passed over, unless there is no other, on which a client network has failed that the
 group needs, or which has said that it is not ready for the group. An instance of a parallel group does not yield: a
-node that has another one is no candidate. What leads copies goes to one of the fittest (:mod:`.leadership`).
+node that has another one is no candidate. A Leadership goes only to a node whose copy may be promoted, and among those
+to one of the fittest (:mod:`.leadership`).
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ import hashlib
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
-from clussvc.groups.leadership import less_fit
+from clussvc.groups.leadership import force_hint, is_leader, leader_obstacle, less_fit
 from clussvc.groups.networks import cut_off
 from clussvc.groups.readiness import unready
 from clussvc.model.config import Config, Group, Resource
@@ -151,6 +152,8 @@ def rejection(
             return behind
         if lacks_type(config, node, resource):
             return f"the type {resource.type} of {resource.name} is not installed on {member.name}"
+        if is_leader(config, resource) and (why := leader_obstacle(config, resource, node)) is not None:
+            return why
     return None
 
 
@@ -160,7 +163,10 @@ def limiting(config: Config, resources: Iterable[Resource]) -> list[Resource]:
     return [
         each
         for each in resources
-        if each.possible_owners is not None or each.in_step or each.type.casefold() in missing
+        if each.possible_owners is not None
+        or each.in_step
+        or each.type.casefold() in missing
+        or is_leader(config, each)
     ]
 
 
@@ -203,7 +209,8 @@ def choose_target(
         else:
             reasons[node] = reason
     if not able:
-        return Choice(node=None, because=_nobody(reasons, exclude), rejected=tuple(reasons.items()))
+        because = _nobody(reasons, exclude) + force_hint(config, needed)
+        return Choice(node=None, because=because, rejected=tuple(reasons.items()))
     away = {node: why for node, why in cut_off(config, resources).items() if node in able}
     if len(away) < len(able):
         able -= away.keys()

@@ -11,6 +11,7 @@ planned itself: its instances are, like all other groups, but never two of them 
   released            -> AssignGroup, or blocked: nobody can take it
   failover wished     -> MoveGroup, now or a little later, or DenyFailover: it stays and is tried again there
   network failed      -> MoveGroup, if it works on another node and the threshold allows it
+  cannot promote here -> MoveGroup, if the copy on another node can be promoted
   better node is back -> MoveGroup, now or when the failback window opens
   held                -> none of these but by command, or back to its owner; SetHold when the time is over
   halted              -> OnlineResource after a while; earlier releases kept a group offline that failed too often
@@ -28,6 +29,7 @@ from clussvc.global_update.outcome import Done
 from clussvc.global_update.update import AssignGroup, DenyFailover, MoveGroup, OnlineResource, SetHold
 from clussvc.groups.failover_policy import failback, may_fail_over
 from clussvc.groups.journeys import travellers
+from clussvc.groups.leadership import owner_obstacle
 from clussvc.groups.networks import cut_off, doubtful
 from clussvc.groups.placement import Choice, Hosting, choose_target, obstacle
 from clussvc.membership.connectivity import nothing_wrong
@@ -110,6 +112,8 @@ def plan(
             _let_go_on(draft, group)
         elif group.move is not None and group.move.to is None and travellers(config, group, draft.resources[group.id]):
             _name_target(draft, group, group.move)
+        elif _leaves_for_a_candidate(draft, group):
+            continue
         elif not group.released and (networks_work or not _leaves_failed_network(draft, group)):
             _consider_failback(draft, group)
     for key, until_ms in config.holds.items():
@@ -308,6 +312,21 @@ def _move(draft: _Draft, group: Group, to: NodeId, cause: MoveCause, because: st
     draft.updates.append(
         MoveGroup(group=group.id, to=to, cause=cause, because=because, epoch=group.epoch, at_ms=draft.now_ms)
     )
+
+
+def _leaves_for_a_candidate(draft: _Draft, group: Group) -> bool:
+    """Move a group whose Leadership cannot promote on its owner, if it can elsewhere. This is not a failover."""
+    if group.owned is None or group.move is not None:
+        return False
+    resources, cause = draft.resources[group.id], MoveCause.OWNERS_CHANGED
+    why = owner_obstacle(draft.config, resources, group.owned)
+    if why is None:
+        return False
+    away = frozenset((group.owned,))
+    choice = choose_target(draft.config, group, cause, resources=resources, hosting=draft.hosting, exclude=away)
+    if choice.node is not None:
+        _move(draft, group, choice.node, cause, f"{why}; {choice.because}")
+    return choice.node is not None
 
 
 def _leaves_failed_network(draft: _Draft, group: Group) -> bool:

@@ -106,6 +106,8 @@ class ResourceSpec:
     leader: Leader | None = None
     """Which of them leads at present."""
     journey: Journey | None = None
+    instances: int = 0
+    """The number of instances of its parallel group; 0 if its group runs on one node."""
 
 
 # --- commands: service to monitor ---------------------------------------------------------------------------------

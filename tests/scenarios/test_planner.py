@@ -11,6 +11,7 @@ given:
     SQL: {owner: NODE1, preferred: [NODE1, NODE3], resources: {APP: {possible: [NODE1]}}}
     WEB: {parallel: 2, at: [NODE1, null], resources: {SITE: {}}}     # WEB#1 is on NODE1, WEB#2 nowhere
   networks: {PUBLIC: {}, HEART: {role: 1}}           # a resource on one: {ADDRESS: {network: PUBLIC}}
+    MAIN: {resources: {LEAD: {promotes: SITE, scores: {NODE1: 5}}}}  # a Leadership; SITE: {agent: NAME} is of OCF
 trials: {NODE1: [4, 2]}                            # up for 4 s, lost twice lately; nothing is known of the others
 level: 1                                           # the functional level; 0 if it is not said
 now: "22:30"                                         # UTC; 12:00 if it is not said
@@ -57,9 +58,12 @@ from clussvc.global_update.update import (
 from clussvc.groups.planner import Plan, plan
 from clussvc.membership.connectivity import told_of
 from clussvc.model.config import FAILOVER_TYPE, PARALLEL_TYPE, Config, Group, Network, Node, Resource, default_network
+from clussvc.model.copies import Standing
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.resource_type import RegisteredType
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.view import Trial
+from clussvc.resources.types.catalogue import built_in_declarations
 
 FOLDER = Path(__file__).parent / "planner"
 NAMES = sorted(path.stem for path in FOLDER.glob("*.yaml"))
@@ -72,7 +76,7 @@ GROUP_KEYS = {
     "owner", "preferred", "anti_affinity", "resources", "failback", "threshold", "period_h", "failed_over_h_ago",
     "by_hand", "halted", "homecoming", "wanted", "parallel", "at",
 }  # fmt: skip
-RESOURCE_KEYS = {"possible", "state", "wanted", "needs", "network"}
+RESOURCE_KEYS = {"possible", "state", "wanted", "needs", "network", "agent", "promotes", "scores"}
 FILE_KEYS = {"why", "given", "now", "utc_offset_min", "event", "trials", "level", "plan", "because", "then"}
 
 
@@ -102,6 +106,9 @@ class World:
             nodes={node.id: node for node in nodes},
             networks={network.id: network for network in networks},
         )
+        if self.config.level >= 1:
+            types = {each.name.casefold(): RegisteredType(declaration=each) for each in built_in_declarations()}
+            self.config = replace(self.config, types=types)
         groups = [self._group(name, words or {}) for name, words in given.get("groups", {}).items()]
         self.config = replace(self.config, groups={group.id: group for group in groups})
         resources = [
@@ -161,7 +168,7 @@ class World:
     def _resource(self, group: GroupId, name: str, words: dict[str, Any]) -> Resource:
         assert set(words) <= RESOURCE_KEYS, set(words) - RESOURCE_KEYS
         owned = self.config.groups[group].owned is not None
-        return Resource(
+        resource = Resource(
             id=ResourceId(name),
             name=name,
             type="IP Address" if "network" in words else "Generic Application",
@@ -174,6 +181,10 @@ class World:
             depends_on=tuple(ResourceId(each) for each in words.get("needs", [])),
             state=ResourceState(words.get("state", "Online" if owned else "Offline")),
         )
+        if "promotes" in words:
+            scores = tuple(Standing(node=node, fitness=score) for node, score in words.get("scores", {}).items())
+            return replace(resource, type="Leadership", private={"Of": words["promotes"]}, standings=scores)
+        return replace(resource, type="OCF Agent", private={"Agent": words["agent"]}) if "agent" in words else resource
 
     def plan(self) -> Plan:
         """What the planner decides now."""

@@ -7,6 +7,7 @@ from typing import Any
 
 from clussvc.admin import dto, instances
 from clussvc.admin.dto import Plain
+from clussvc.admin.leadership import placed_anew, target_refusal
 from clussvc.admin.roles import Role
 from clussvc.admin.servant import Derived, Refused, Servant, change, query
 from clussvc.admin.servants.lines import common_lines, no_instances, private_changes_of, private_lines
@@ -83,6 +84,8 @@ class GroupServant(Servant):
         """Change the owner; without ``to``, to the best possible node."""
         group = self.group(name)
         target = self.node(to).id if to else None
+        if target is not None and (refusal := target_refusal(self.config, group, target)) is not None:
+            raise Refused(refusal)
         because = f"{self.caller.who} moved it{f' ({self.reason})' if self.reason else ''}"
         return updates.MoveGroup(group=group.id, to=target, cause=MoveCause.ADMIN, because=because)
 
@@ -95,7 +98,11 @@ class GroupServant(Servant):
             if isinstance(found, Report):
                 raise Refused(found)
             return updates.OnlineGroup(group=found.id)
-        return updates.OnlineGroup(group=group.id, to=node.id if node is not None else None)
+        if node is None:
+            return placed_anew(self.config, group, updates.OnlineGroup(group=group.id))
+        if (refusal := target_refusal(self.config, group, node.id, online=True)) is not None:
+            raise Refused(refusal)
+        return updates.OnlineGroup(group=group.id, to=node.id)
 
     @change(Role.OPERATOR)
     def offline(self, name: str) -> Update:

@@ -8,7 +8,9 @@ from typing import Any
 
 from clussvc.admin import dto, instances
 from clussvc.admin.addresses import address_notes, address_refusal
+from clussvc.admin.agent_instances import instance_refusal, with_instance
 from clussvc.admin.dto import Plain
+from clussvc.admin.leadership import force_refusal, placed_anew, possible_owners
 from clussvc.admin.network_names import name_notes, name_refusal
 from clussvc.admin.roles import Role
 from clussvc.admin.servant import Derived, Refused, Servant, change, query
@@ -75,8 +77,7 @@ class ResourceServant(Servant):
     @query()
     def owners(self, name: str) -> list[str]:
         """Possible owners."""
-        possible = self.resource(name).possible_owners
-        return dto.names_of(self.config, sorted(self.config.nodes) if possible is None else possible)
+        return dto.names_of(self.config, possible_owners(self.config, self.resource(name)))
 
     @change(Role.ADMINISTRATOR)
     def create(
@@ -97,7 +98,8 @@ class ResourceServant(Servant):
 
         def build(identifier: str) -> Update:
             # An earlier attempt of the same request may have come true: its resource is no other one.
-            self._check_place(replace(blank, id=ResourceId(identifier)), private_values)
+            made = replace(blank, id=ResourceId(identifier))
+            self._check_place(made, private_values)
             return updates.CreateResource(
                 resource=ResourceId(identifier),
                 name=name,
@@ -105,7 +107,7 @@ class ResourceServant(Servant):
                 group=home,
                 separate_monitor=separate_monitor,
                 common=common_values_,
-                private=private_values,
+                private=with_instance(self.config, made, private_values),
             )
 
         return Derived(build)
@@ -128,7 +130,9 @@ class ResourceServant(Servant):
     @change(Role.OPERATOR)
     def online(self, name: str) -> Update:
         """Want it and its providers online."""
-        return updates.OnlineResource(resource=self.resource(name).id)
+        resource = self.resource(name)
+        online = updates.OnlineResource(resource=resource.id)
+        return placed_anew(self.config, self.config.groups[resource.group], online)
 
     @change(Role.OPERATOR)
     def offline(self, name: str) -> Update:
@@ -143,6 +147,8 @@ class ResourceServant(Servant):
     @change(Role.ADMINISTRATOR)
     def force_leader(self, name: str, node: str) -> Update:
         """Let a node lead whose copy may lack commits."""
+        if (refusal := force_refusal(self.config, self.resource(name))) is not None:
+            raise Refused(refusal)
         return updates.ForceLeader(resource=self.resource(name).id, node=self.node(node).id)
 
     @change(Role.ADMINISTRATOR)
@@ -258,6 +264,8 @@ class ResourceServant(Servant):
 
     def _check_place(self, resource: Resource, changes: Mapping[str, PropertyValue | None]) -> None:
         """Refuse an address or a name that cannot be one of a resource, as far as the cluster knows."""
+        if (taken := instance_refusal(self.config, resource, changes)) is not None:
+            raise Refused(taken)
         if not {"Address", "SubnetMask", "PrefixLength", "Name", "Aliases"} & {*changes}:
             return
         wanted = {name: value for name, value in {**resource.private, **changes}.items() if value is not None}

@@ -252,6 +252,11 @@ class ResourceHandle:
         return self.spec.instance
 
     @property
+    def instances(self) -> int:
+        """See the interface."""
+        return self.spec.instances
+
+    @property
     def copies(self) -> int:
         """See the interface."""
         return self.spec.copies

@@ -37,6 +37,11 @@ class RunningCopy:
         record = self._records.read(self._slot.spec.resource)
         return {} if record is None else {"type": record.type, "made": dict(record.made)}
 
+    def promotion_obstacle(self) -> str:
+        """See the interface."""
+        with self._slot.turn:
+            return self._driven().promotion_obstacle()
+
     def promote(self) -> None:
         """See the interface."""
         with self._slot.turn:

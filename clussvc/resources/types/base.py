@@ -129,6 +129,9 @@ class LocalCopy(Protocol):
     def remains(self) -> Mapping[str, Any]:
         """Its ``type`` and what it has ``made``, for that type's ``clean``; empty: it has nothing but processes."""
 
+    def promotion_obstacle(self) -> str:
+        """Why it must not be promoted now; empty if it may be."""
+
     def promote(self) -> None:
         """Call that entry point of it, when no other one runs."""
 
@@ -161,6 +164,10 @@ class Resource(Protocol):
     @property
     def instance(self) -> int:
         """The number of its instance of a parallel group, from 1 on; 0: its group runs on one node."""
+
+    @property
+    def instances(self) -> int:
+        """The number of instances of its parallel group; 0 if its group runs on one node."""
 
     @property
     def copies(self) -> int:
@@ -336,17 +343,16 @@ class ResourceType(ABC):
     def close(self) -> None:  # noqa: B027 -- optional, unlike the others
         """Give back what ``open`` took."""
 
-    @abstractmethod
-    def online(self) -> None:
+    def online(self) -> None:  # noqa: B027 -- optional, for a type that only monitors something
         """Start, and return when it serves. ``is_alive`` is asked right afterwards."""
 
-    @abstractmethod
     def offline(self) -> None:
-        """Stop gracefully. Whatever processes are left are killed afterwards.
+        """Stop gracefully; the default calls ``terminate``. Whatever processes are left are killed afterwards.
 
         Raises ClusterError ``still-running`` or ``cannot-ask``; after these and after any other error the resource is
         terminated.
         """
+        self.terminate()
 
     def expect(self, journey: Journey) -> None:  # noqa: B027 -- optional
         """For a type that ``travels``: it still runs elsewhere, and is to come here. Processes may be started that take
@@ -374,6 +380,10 @@ class ResourceType(ABC):
         Raises ClusterError ``still-running`` or ``cannot-ask``; any other error is logged, and the resource counts as
         terminated when its processes are gone and ``service_runs`` does not say otherwise.
         """
+
+    def promotion_obstacle(self) -> str:
+        """Why this copy must not be promoted now, such as stale data; empty if it may be. Asked before ``promote``."""
+        return ""
 
     def promote(self) -> None:
         """Lead the other copies from now on. For types whose ``online`` starts a copy that does not lead."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import importlib
+import inspect
 import pkgutil
 import re
 from collections.abc import Iterable, Mapping
@@ -118,6 +119,15 @@ def _points() -> tuple[EntryPoint, ...]:
 def _checked(name: str, found: object) -> type[ResourceType]:
     if not (isinstance(found, type) and issubclass(found, ResourceType)):
         raise ClusterError("type-broken", f"the resource type {name!r} is not a subclass of ResourceType")
+    if inspect.isabstract(found):
+        missing = " and ".join(sorted(found.__abstractmethods__))
+        raise ClusterError(
+            "type-broken", f"the resource type {name!r} does not define {missing}; add that to its class"
+        )
+    if not isinstance(getattr(found, "info", None), TypeDeclaration):
+        raise ClusterError(
+            "type-broken", f"the resource type {name!r} has no declaration; set info = ResourceTypeInfo(...)"
+        )
     return found
 
 

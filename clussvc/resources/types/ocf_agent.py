@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
+from clussvc.model.agents import INSTANCE, instance_name
 from clussvc.model.copies import Leader
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import PropertyValue
@@ -35,7 +36,7 @@ END_LIMIT_MS: Final = 1_000
 
 
 class OcfAgent(ResourceType):
-    """Private properties: Agent, CheckLevel, AdoptRunning, and the parameters of the agent."""
+    """Private properties: Agent, CheckLevel, AdoptRunning, ResourceInstance, and the parameters of the agent."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="OCF Agent",
@@ -60,8 +61,14 @@ class OcfAgent(ResourceType):
                 maximum=1,
                 doc="0: a service that runs before the cluster has started it is stopped first. 1: it is taken over.",
             ),
+            PropertyInfo(
+                name=INSTANCE,
+                kind="S",
+                doc="OCF_RESOURCE_INSTANCE. Set to the name at creation; without it the agent gets the resource's id.",
+            ),
         ),
         extensible=True,
+        version=2,
     )
     runs_foreign_code: ClassVar[bool] = True
 
@@ -80,12 +87,14 @@ class OcfAgent(ResourceType):
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Names and kinds by the metadata, then the agent's own ``validate-all``, if this node has the agent."""
         agent, given = ocf.find_agent(str(values.get("Agent") or "")), _given(values)
+        if (instance := _instance(values)) != instance_name(instance):
+            return (f"{INSTANCE} is {instance!r}; use ASCII letters, digits, '_', and after the first also '.' or '-'",)
         if not agent.is_installed():
             return ()
         wrong = _problems(agent, given)
         if wrong or "validate-all" not in agent.metadata().timeouts_ms or _waits_for_a_disk(given):
             return wrong
-        said = ask_agent(agent, given, "validate-all", CHECK_LIMIT_MS)
+        said = ask_agent(agent, given, "validate-all", CHECK_LIMIT_MS, instance)
         # The other answers speak of this node, which need not be an owner.
         if said.status not in (ocf.BAD_ARGUMENTS, ocf.NOT_CONFIGURED):
             return ()
@@ -97,7 +106,7 @@ class OcfAgent(ResourceType):
         agent, given = ocf.find_agent(str(values.get("Agent") or "")), _given(values)
         if (wrong := _problems(agent, given)) or _waits_for_a_disk(given):
             return wrong
-        said = ask_agent(agent, given, "monitor", READY_LIMIT_MS)
+        said = ask_agent(agent, given, "monitor", READY_LIMIT_MS, _instance(values))
         if said.status not in ocf.CANNOT_RUN:
             return ()
         return (f"the agent {agent} cannot run its service on this node: it answers {said_words(said)}",)
@@ -141,6 +150,10 @@ class OcfAgent(ResourceType):
             raise ClusterError("cannot-lead", f"the agent {self._agent()} cannot be promoted in this cluster")
         self._called().change_role("promote")
 
+    def promotion_obstacle(self) -> str:
+        """A negative or missing promotion score is how an agent reports that its data is stale."""
+        return self._called().promotion_obstacle() if self._agent().needs_leader else ""
+
     def demote(self) -> None:
         """The same."""
         self._called().change_role("demote")
@@ -149,9 +162,9 @@ class OcfAgent(ResourceType):
         """Notify the agent."""
         self._called().follow(leader)
 
-    def fitness(self) -> int:
+    def fitness(self) -> int | None:
         """The promotion score that the agent has set."""
-        return self._called().score
+        return self._called().score if self._agent().needs_leader else None
 
     def reload(self, changed: Sequence[str]) -> bool:
         """Have the agent take over parameters of which it says that it can; not a copy, which would forget its role."""
@@ -252,6 +265,10 @@ def _given(values: Mapping[str, PropertyValue]) -> dict[str, str]:
     own = {known.name.casefold() for known in OcfAgent.info.private}
     given = {name: as_text(value) for name, value in values.items() if name.casefold() not in own}
     return {name: text for name, text in given.items() if text}
+
+
+def _instance(values: Mapping[str, PropertyValue]) -> str:
+    return str(values.get(INSTANCE) or "")
 
 
 def _problems(agent: ocf.Agent, given: Mapping[str, str]) -> tuple[str, ...]:

@@ -11,12 +11,13 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.model.copies import Leader
+from clussvc.model.agents import INSTANCE, describe_score
+from clussvc.model.copies import Leader, Standing
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types import ocf_program as ocf
 from clussvc.resources.types import ocf_roles as roles
 from clussvc.resources.types.asked_program import Said, ask_program
-from clussvc.resources.types.base import CANNOT_ASK, Finished, Resource
+from clussvc.resources.types.base import CANNOT_ASK, Finished, Resource, text_property
 from clussvc.resources.types.ocf_stand_ins import make_stand_ins, take_unanswered
 
 SPARE: Final = 0.9
@@ -36,15 +37,20 @@ class AgentCalls:
         self._resource = resource
         self.agent = agent
         self.metadata = agent.metadata()
-        instance = re.sub(r"[^A-Za-z0-9_-]", "-", resource.id)
-        self._folder = resource.run_folder / f"ocf-{instance}"
+        identifier = re.sub(r"[^A-Za-z0-9_-]", "-", resource.id)
+        # A resource created below functional level 2 has no such property, and keeps the identity it has always had.
+        instance = text_property(resource, INSTANCE) or identifier
+        self._folder = resource.run_folder / f"ocf-{identifier}"
         spelled = self.metadata.spelled(given)
         self._environment = agent.environment(instance, spelled, resource.node_name, self._folder)
         self._instance = instance
         self._promoted: bool | None = None
         """None: it is no copy."""
+        self._reported_score: int | None = None
+        if resource.instance:
+            count = max(resource.instances, resource.copies, resource.instance)
+            self._environment |= roles.of_clone(count, resource.instance, promotable=agent.needs_leader)
         if agent.needs_leader:
-            self._environment |= roles.of_clone(resource.copies, resource.instance)
             self._promoted = False
             make_stand_ins(self._folder)
             roles.show_leader(self._folder, instance, None)
@@ -66,6 +72,7 @@ class AgentCalls:
         """Have it look at its service. Raises ClusterError(``not-alive``)."""
         limit_ms = min(POLL_LIMIT_MS, int(self._resource.pending_timeout_ms * SPARE))
         answer = self.call("monitor", limit_ms, depth=depth, every_ms=EVERY_MS)
+        self._report_score()
         if answer.status not in ocf.ALIVE:
             raise ClusterError("not-alive", f"monitor of the agent {self.agent} answers {self.words(answer)}")
         if self._promoted is not None and self._promoted != (answer.status in ocf.PROMOTED):
@@ -92,7 +99,22 @@ class AgentCalls:
     @property
     def score(self) -> int:
         """How much it wants to be promoted."""
+        if self.agent.type == "mariadb":
+            return roles.gtid_score(self._folder, self._instance)
         return roles.score(self._folder)
+
+    def promotion_obstacle(self) -> str:
+        """Why the agent does not want to be promoted now; empty if it does. Runs ``monitor``, which sets the score."""
+        self.look(self.metadata.depths[0])
+        if (score := self.score) >= 0:
+            return ""
+        return f"the agent {self.agent} has {describe_score(score)}{self._unanswered()}"
+
+    def _report_score(self) -> None:
+        """Report a changed score at once, so that the planner does not act on the one from before the last poll."""
+        if self._promoted is not None and (score := self.score) != self._reported_score:
+            self._reported_score = score
+            self._resource.tell_standings([Standing(node=self._resource.node_name, fitness=score)])
 
     def _notify(self, when: str, operation: str, node: str, limit_ms: int = POLL_LIMIT_MS) -> None:
         if "notify" in self.metadata.timeouts_ms:
@@ -124,18 +146,20 @@ class AgentCalls:
 
     def words(self, answer: Finished) -> str:
         """An answer for people."""
+        return ocf.explained(answer.status, answer.output) + self._unanswered()
+
+    def _unanswered(self) -> str:
         asked = take_unanswered(self._folder)
-        hint = f"; it has asked Pacemaker, which does not run here: {asked}" if asked else ""
-        return ocf.explained(answer.status, answer.output) + hint
+        return f"; it has asked Pacemaker, which does not run here: {asked}" if asked else ""
 
 
-def ask_agent(agent: ocf.Agent, given: Mapping[str, str], action: str, limit_ms: int) -> Said:
-    """An action that changes nothing, without a resource."""
+def ask_agent(agent: ocf.Agent, given: Mapping[str, str], action: str, limit_ms: int, instance: str = "") -> Said:
+    """An action that changes nothing, without a resource. Many agents find their service by ``instance``."""
     with tempfile.TemporaryDirectory(prefix="clussvc-ocf-") as folder:
         make_stand_ins(Path(folder))
-        environment = agent.environment("question", agent.metadata().spelled(given), "", Path(folder))
+        environment = agent.environment(instance or "question", agent.metadata().spelled(given), "", Path(folder))
         if agent.needs_leader:
-            environment |= roles.of_clone(2, 1)
+            environment |= roles.of_clone(2, 1, promotable=True)
         return _ask(agent, environment, action, limit_ms)
 
 

@@ -2,7 +2,8 @@
 
 They lie first in the PATH of an agent, and answer from what its resource knows: the name of the node, and the
 attributes that the agent itself has set. Attributes last as long as the folder. A question that only Pacemaker could
-answer fails, and is written down, since many agents do not pass on what they are told.
+answer fails, and is written down, since many agents do not pass on what they are told. That includes reading or writing
+an attribute of another node, and a clone's request for the list of nodes.
 """
 
 from __future__ import annotations
@@ -24,13 +25,19 @@ unanswered() {
     echo "$command: nobody can answer here: $asked" >&2
     exit 1
 }
+lower() { printf '%s' "$1" | tr '[:upper:]' '[:lower:]'; }
+this_node_only() {
+    case $1 in '' | "$node") return ;; esac
+    case $(lower "$1") in "$(lower "$node")" | "$(lower "$(uname -n)")") ;; *) unanswered ;; esac
+}
+without_peers_only() { [ "${OCF_RESKEY_CRM_meta_clone_max:-1}" -le 1 ] || unanswered; }
 if [ -f "$folder/status" ]; then
     case $command in
     crm_mon) exec cat "$folder/status" ;;
     cibadmin) exit 1 ;;
     esac
 fi
-name= value= default= does=
+name= value= default= does= meta=
 [ "$command" = crm_master ] && name=promotion
 while [ $# -gt 0 ]; do
     word=$1
@@ -43,12 +50,16 @@ while [ $# -gt 0 ]; do
     more=$(($# > 0))
     case $command$word in
     crm_node-n | crm_node--name) echo "$node"; exit ;;
-    crm_node-N | crm_node--name-for-id) echo "$node"; exit ;;
+    crm_node-N | crm_node--name-for-id) [ "$1" = 1 ] || unanswered; echo "$node"; exit ;;
     crm_node-i | crm_node--cluster-id | crm_node-q | crm_node--quorum) echo 1; exit ;;
-    crm_node-p | crm_node--partition) echo "$node"; exit ;;
-    crm_node-l | crm_node--list) echo "1 $node member"; exit ;;
+    crm_node-p | crm_node--partition) without_peers_only; echo "$node"; exit ;;
+    crm_node-l | crm_node--list) without_peers_only; echo "1 $node member"; exit ;;
     pacemakerd*) echo "Pacemaker 2.1.5"; exit ;;
-    crm_resource-W | crm_resource--locate) echo "resource $OCF_RESOURCE_INSTANCE is running on: $node"; exit ;;
+    crm_resource-W | crm_resource--locate) does=locate ;;
+    crm_resource-r | crm_resource--resource) [ "$1" = "$OCF_RESOURCE_INSTANCE" ] || unanswered; shift $more ;;
+    crm_resource-m | crm_resource--meta) meta=1 ;;
+    attrd_updater-A | attrd_updater-QA | attrd_updater--all) without_peers_only ;;
+    *-N | *--node | *--node-uname | crm_attribute-U | crm_master-U) this_node_only "$1"; shift $more ;;
     crm_resource-[gp] | crm_resource--[gs]et-parameter) name=$1; shift $more ;;
     crm_resource--delete-parameter) name=$1 does=delete; shift $more ;;
     crm_attribute-p | attrd_updater-p) [ "$command" = crm_attribute ] && name=promotion ;;
@@ -57,10 +68,19 @@ while [ $# -gt 0 ]; do
     *-v | *-U | *--update | *--attr-value | *--parameter-value) value=$1 does=update; shift $more ;;
     crm_attribute-d | *--default) default=$1; shift $more ;;
     *-D | *--delete | *--delete-attr) does=delete ;;
-    *-[NldtsSri] | *--node | *--lifetime | *--type | *--set-name | *--resource | *--delay) shift $more ;;
+    *-[ldtsSri] | *--lifetime | *--type | *--set-name | *--resource | *--delay) shift $more ;;
     esac
 done
 case $command in attrd_updater | crm_attribute | crm_master | crm_resource) ;; *) unanswered ;; esac
+if [ "$does" = locate ]; then
+    without_peers_only
+    echo "resource $OCF_RESOURCE_INSTANCE is running on: $node"
+    exit
+fi
+if [ -n "$meta" ]; then
+    [ -z "$does" ] && printenv "OCF_RESKEY_CRM_meta_$(printf '%s' "$name" | tr - _)" || unanswered
+    exit
+fi
 case $name in '' | */*) unanswered ;; esac
 file=$folder/attributes/$name
 case $does in
