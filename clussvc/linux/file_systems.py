@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import mmap
 import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -41,6 +42,10 @@ class Kind:
     """All of it, and repairs where nothing can be lost by that."""
     look: Sequence[str] = ()
     """All of it, without changing anything."""
+    replay: Sequence[str] = ()
+    """Replays the journal after a crash. Until then, ``look`` mistakes unfinished changes for damage."""
+    replays_by_mount: bool = False
+    """Only a mount replays the journal."""
     repair: str = ""
     """What a person does about damage."""
     verdicts: Mapping[int, Verdict] = field(default_factory=dict)
@@ -54,6 +59,7 @@ _EXT: Final = Kind(
     quick=("e2fsck", "-p"),
     thorough=("e2fsck", "-f", "-p"),
     look=("e2fsck", "-f", "-n"),
+    replay=("e2fsck", "-p", "-E", "journal_only"),
     repair="e2fsck -f",
     # The statuses are sums; 2 only asks for a restart of the machine whose root was repaired.
     verdicts={0: Verdict.CLEAN, 1: Verdict.REPAIRED, 2: Verdict.REPAIRED, 3: Verdict.REPAIRED}
@@ -69,9 +75,9 @@ KINDS: Final[Mapping[str, Kind]] = {
         package="xfsprogs",
         thorough=("xfs_repair", "-n"),
         look=("xfs_repair", "-n"),
-        repair="xfs_repair",
-        # 2: the log holds changes. The mount takes them over, and nothing can be judged before.
-        verdicts={0: Verdict.CLEAN, 1: Verdict.DAMAGED, 2: Verdict.CLEAN},
+        replays_by_mount=True,
+        repair="xfs_repair; its option -L discards the latest changes",
+        verdicts={0: Verdict.CLEAN, 1: Verdict.DAMAGED},
         grow=("xfs_growfs",),
     ),
     "btrfs": Kind(
@@ -151,6 +157,18 @@ def sync_folder(point: str) -> None:
         os.fsync(folder)
     finally:
         os.close(folder)
+
+
+def read_directly(device: str) -> None:
+    """Read the first block from the device itself, bypassing the cache. Raises OSError if that fails."""
+    file = os.open(device, os.O_RDONLY | os.O_CLOEXEC | os.O_DIRECT)
+    try:
+        # Direct I/O needs an aligned buffer.
+        with mmap.mmap(-1, mmap.PAGESIZE) as buffer:
+            if os.preadv(file, [buffer], 0) < mmap.PAGESIZE:
+                raise OSError(errno.EIO, "its first block cannot be read")
+    finally:
+        os.close(file)
 
 
 def work_done(device: str) -> str:

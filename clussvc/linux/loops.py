@@ -89,6 +89,23 @@ def devices_of(file: str) -> list[str]:
     return found
 
 
+def attachment(device: str) -> str:
+    """A value that changes whenever a loop device is attached or detached; empty before Linux 5.15."""
+    with contextlib.suppress(OSError):
+        return Path("/sys/block", os.path.basename(device), "diskseq").read_text().strip()
+    return ""
+
+
+def is_attached(device: str, file: str, known: str) -> bool:
+    """Whether a loop device still shows the file. ``known`` is its earlier ``attachment``, or empty if unknown."""
+    if known:
+        return attachment(device) == known
+    with contextlib.suppress(OSError):
+        shown = Path("/sys/block", os.path.basename(device), "loop/backing_file").read_text().rstrip("\n")
+        return os.path.realpath(shown.removesuffix(" (deleted)")) == os.path.realpath(file)
+    return False
+
+
 def follow_size(device: str) -> None:
     """Have a loop device take notice that its file has grown. Raises OSError."""
     found = os.open(device, os.O_RDONLY | os.O_CLOEXEC)

@@ -15,6 +15,10 @@ class Mount:
 
     number: int
     """By which the kernel knows this mount, in this mount namespace alone."""
+    parent: int
+    """The number of the mount that it is attached to."""
+    root: str
+    """The directory of the file system that it shows; not ``/`` for the bind mount of a subdirectory."""
     device: str
     """MAJOR:MINOR of the file system; for btrfs a number of its own."""
     point: str
@@ -27,8 +31,14 @@ class Mount:
 
     @property
     def read_only(self) -> bool:
-        """Whether nothing can be written there."""
-        return "ro" in self.options
+        """Whether nothing can be written there. After an error, ext4 of newer kernels does not report ``ro``."""
+        return not {"ro", "emergency_ro", "shutdown"}.isdisjoint(self.options)
+
+    @property
+    def device_number(self) -> int:
+        """The device in the form of ``st_dev``."""
+        major, minor = self.device.split(":")
+        return os.makedev(int(major), int(minor))
 
     def shows(self, device: str) -> bool:
         """Whether that device is mounted there, whichever of its names the kernel was told."""
@@ -37,19 +47,21 @@ class Mount:
 
 def mounts(mountinfo: str | None = None) -> list[Mount]:
     """All mounts, in the order in which they were made; ``mountinfo``: the text of such a table."""
-    text = Path("/proc/self/mountinfo").read_text() if mountinfo is None else mountinfo
+    text = os.fsdecode(Path("/proc/self/mountinfo").read_bytes()) if mountinfo is None else mountinfo
     return list(_parsed(text))
 
 
 def _parsed(text: str) -> Iterator[Mount]:
-    for line in text.splitlines():
+    for line in text.split("\n"):
         before, _, behind = line.partition(" - ")
-        fields, rest = before.split(), behind.split()
-        if len(fields) < 6 or not rest:
+        fields, rest = before.split(" "), behind.split(" ")
+        if len(fields) < 6 or not behind:
             continue
         options = (*fields[5].split(","), *(rest[2].split(",") if len(rest) > 2 else ()))
         yield Mount(
             number=int(fields[0]),
+            parent=int(fields[1]),
+            root=unescaped(fields[3]),
             device=fields[2],
             point=unescaped(fields[4]),
             kind=rest[0],
@@ -78,9 +90,3 @@ def mount_at(point: str, source: str = "") -> Mount | None:
     """What is mounted at exactly that folder, the latest if there are several; of that source, if one is given."""
     found = [mount for mount in mounts() if mount.point == point and (not source or mount.shows(source))]
     return found[-1] if found else None
-
-
-def mounts_below(point: str) -> list[Mount]:
-    """What is mounted at that folder and below it, in the order in which it can be unmounted."""
-    beginning = point.rstrip("/") + "/"
-    return [mount for mount in reversed(mounts()) if mount.point == point or mount.point.startswith(beginning)]

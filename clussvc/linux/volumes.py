@@ -56,8 +56,11 @@ def device_of(group: str, volume: str) -> str:
     return f"/dev/mapper/{group.replace('-', '--')}-{volume.replace('-', '--')}"
 
 
-def take_group(group: str, resource: str) -> None:
-    """Make a volume group this machine's. Raises ClusterError: ``no-disk``, ``owned-elsewhere``, ``no-system-id``."""
+def take_group(group: str, resource: str) -> str:
+    """Make a volume group this machine's. Returns a warning for the log, or an empty string.
+
+    Raises ClusterError: ``no-disk``, ``owned-elsewhere``, ``no-system-id``, ``autoactivation``.
+    """
     mine = _own_system_id()
     status, output = _run(
         ("vgs", "--foreign", "--noheadings", "--separator", "|", "-o", "vg_systemid,vg_tags", group),
@@ -77,9 +80,30 @@ def take_group(group: str, resource: str) -> None:
     if theirs != mine:
         extra = f'local{{extra_system_ids=["{theirs}"]}}'
         _lvm("vgchange", "-y", *(("--config", extra) if theirs else ()), "--systemid", mine, group)
+    problem = _disable_autoactivation(group)
     if not known:
+        # The tag comes last, so that a second attempt does not skip what the first one failed to do.
+        if problem:
+            raise ClusterError("autoactivation", problem)
         _lvm("vgchange", "--addtag", tag, group)
-        _lvm("vgchange", "--setautoactivation", "n", group)
+    return problem
+
+
+def _disable_autoactivation(group: str) -> str:
+    """Keep the volumes from being activated at boot. Returns the problem if that is not possible."""
+    status, output = _run(("vgs", "--noheadings", "--binary", "-o", "vg_autoactivation", group))
+    if not status:
+        if output.split()[-1:] != ["0"]:
+            _lvm("vgchange", "--setautoactivation", "n", group)
+        return ""
+    # LVM before 2.03.12 has no such flag, only a list in the configuration of each machine.
+    status, output = _run(("lvmconfig", "activation/auto_activation_volume_list"))
+    if not status and all(entry.partition("/")[0] != group for entry in re.findall(r'"([^"]*)"', output)):
+        return ""
+    return (
+        f"this node would activate the volume group {group} at boot, and its LVM cannot turn that off for one group:"
+        " set auto_activation_volume_list in /etc/lvm/lvm.conf to the node's own volume groups, on all nodes"
+    )
 
 
 def activate(group: str, volume: str) -> str:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 from urllib.parse import quote
@@ -57,13 +57,22 @@ def check_identity(resource: Resource, disk: str, found: FileSystem, *, alone: b
                 ) from error
 
 
-def check_before_mount(resource: Resource, disk: str, device: str, found: FileSystem) -> None:
-    """Check it as the properties say. Raises ClusterError(``disk-damaged``) when it is not to be mounted."""
+def check_before_mount(
+    resource: Resource, disk: str, device: str, found: FileSystem, mount_briefly: Callable[[], None]
+) -> None:
+    """Check it as the properties say. Raises ClusterError(``disk-damaged``) when it is not to be mounted.
+
+    ``mount_briefly`` mounts and unmounts the file system.
+    """
     rule = 4 if resource.properties.get("SkipChkdsk") else resource.properties.get("DiskRunChkDsk") or 0
     name = RULES[int(str(rule))]
     words = getattr(found.tools, name) if name else ()
     if not words or "ro" in text_property(resource, "MountOptions").split(","):
         return
+    if words == found.tools.look and found.tools.replay:
+        run_long(resource, (*found.tools.replay, device), device)
+    elif found.tools.replays_by_mount:
+        mount_briefly()
     done = run_long(resource, (*words, device), device)
     verdict = judge(found, done.status)
     if verdict is Verdict.CLEAN:

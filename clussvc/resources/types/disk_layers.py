@@ -31,11 +31,12 @@ from clussvc.linux.file_systems import (
     is_free,
     is_write_protected,
     look_for_growth,
+    read_directly,
     recognise,
     size_of,
 )
 from clussvc.linux.mounts import mount_at, mounts
-from clussvc.linux.unmounting import let_go
+from clussvc.linux.unmounting import MountedDisk, release
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.base import Resource, text_property
 
@@ -76,7 +77,8 @@ def take(
 def _device_of(resource: Resource, disk: str, note: Note, until_mounted: contextlib.ExitStack) -> str:
     if names := volumes.split_name(disk):
         note(volume=disk)
-        volumes.take_group(names[0], resource.id)
+        if warning := volumes.take_group(names[0], resource.id):
+            resource.log_warning(warning)
         return volumes.activate(*names)
     try:
         kind = os.stat(disk).st_mode
@@ -86,7 +88,7 @@ def _device_of(resource: Resource, disk: str, note: Note, until_mounted: context
             until_mounted.callback(os.close, keeper)
             if others := [each for each in loops.devices_of(disk) if each != device]:
                 raise ClusterError("disk-in-use", f"{disk} is in use on this node already: {_use_of(others[0])}")
-            note(file=disk)
+            note(file=disk, attachment=loops.attachment(device))
             return device
     except OSError as error:
         raise ClusterError(
@@ -110,8 +112,16 @@ def _reserve(resource: Resource, disk: str, note: Note) -> None:
     resource.log_information(f"{disk} has no reservation of its own: the cluster alone keeps other nodes from it")
 
 
-def trouble_with(record: Mapping[str, Any]) -> str:
-    """Whether another machine has taken the disk away; empty: no."""
+def trouble_with(record: Mapping[str, Any], size_before: int) -> str:
+    """Whether the disk has shrunk or another machine has taken it; empty: no. Raises OSError if it cannot be read."""
+    read_directly(record["device"])
+    size = size_of(record["below"])
+    if file := record.get("file"):
+        # A loop device keeps its size when its file is truncated, and returns zeros. The file may have been renamed.
+        with contextlib.suppress(FileNotFoundError):
+            size = min(size, os.stat(file).st_size)
+    if size < size_before:
+        return f"the disk has shrunk from {size_before} to {size} bytes"
     disk = record.get("reserved")
     if disk and not reserved_disks.is_reserved(disk, record["key"]):
         return f"another machine has taken the reservation of {disk}"
@@ -145,13 +155,21 @@ def follow_growth(resource: Resource, record: Mapping[str, Any], before: int) ->
 def give_back(record: Mapping[str, Any], *, grace_s: float, sync_s: float | None, tell: Callable[[str], None]) -> None:
     """Unmount it and undo every layer. Raises ClusterError(``still-running``) when something is left."""
     if device := record.get("device"):
-        let_go(record["point"], device, grace_s=grace_s, sync_s=sync_s, tell=tell)
+        disk = MountedDisk(
+            device=device,
+            point=record["point"],
+            kind=record.get("kind", ""),
+            mount_id=record.get("mount_id"),
+            file="" if record.get("crypt") else record.get("file", ""),
+            attachment=record.get("attachment", ""),
+        )
+        release(disk, grace_s=grace_s, sync_s=sync_s, tell=tell)
     if name := record.get("crypt"):
         volumes.lock(name)
     if names := volumes.split_name(record.get("volume", "")):
         volumes.deactivate(*names)
-    if disk := record.get("reserved"):
-        reserved_disks.give_back(disk, record["key"])
+    if reserved := record.get("reserved"):
+        reserved_disks.give_back(reserved, record["key"])
 
 
 def _use_of(device: str) -> str:

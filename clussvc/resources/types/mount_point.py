@@ -19,20 +19,26 @@ def prepare(resource: Resource, point: str) -> None:
     _check_below(resource, point)
     try:
         os.makedirs(point, exist_ok=True)
-        if mount_at(point) is not None:
-            raise ClusterError(
-                "mount-point-used", f"something is mounted at {point} already: unmount that, or choose another folder"
-            )
-        inside = sorted(os.listdir(point))
     except OSError as error:
         raise ClusterError("mount-point-used", f"{point} cannot be a mount point: {error.strerror}") from error
-    if inside:
-        names = ", ".join(inside[:3]) + (", ..." if len(inside) > 3 else "")
-        raise ClusterError(
-            "mount-point-used",
-            f"{point} is not empty; the mount would hide what is there ({names}): move it away, or choose another"
-            " folder",
-        )
+    if problem := problem_with(point):
+        raise ClusterError("mount-point-used", problem)
+
+
+def problem_with(point: str) -> str:
+    """Why nothing can be mounted at this directory now; empty if it can, or if it only has to be created."""
+    if mount_at(point) is not None:
+        return f"something is mounted at {point} already: unmount that, or choose another folder"
+    try:
+        inside = sorted(os.listdir(point))
+    except FileNotFoundError:
+        return ""
+    except OSError as error:
+        return f"{point} cannot be a mount point: {error.strerror}"
+    if not inside:
+        return ""
+    names = ", ".join(inside[:3]) + (", ..." if len(inside) > 3 else "")
+    return f"{point} is not empty; the mount would hide what is there ({names}): move it away, or choose another folder"
 
 
 def _check_below(resource: Resource, point: str) -> None:

@@ -1,8 +1,8 @@
 """Physical Disk: a file system on a disk that several nodes reach, mounted on the one that owns the group.
 
 Online finds the disk, makes sure that nobody else has it, recognises and checks what lies on it, and mounts it. Offline
-ends whoever still uses it and unmounts. It counts as gone only when nothing of this machine can write to the disk any
-more, other mount namespaces included.
+ends whoever still uses it and unmounts. It counts as offline only when the kernel confirms that the device is free; see
+:mod:`clussvc.linux.unmounting`.
 
 What keeps other nodes from it is told at :mod:`clussvc.resources.types.disk_layers`.
 """
@@ -14,7 +14,7 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
-from clussvc.linux import file_systems, mounts, volumes
+from clussvc.linux import file_systems, mounts, unmounting, volumes
 from clussvc.linux.file_systems import FileSystem
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import PropertyValue
@@ -71,8 +71,8 @@ class PhysicalDisk(ResourceType):
                 kind="D",
                 default=0,
                 maximum=5,
-                doc="0: the check that belongs before a mount. 1, 2: all of it, with repairs. 4: none. 5: all of it,"
-                " without repairs.",
+                doc="0: the check that belongs before a mount. 1, 2: a full check, which repairs ext2, ext3 and ext4"
+                " and only reports damage of XFS and btrfs. 4: none. 5: a full check without repairs.",
             ),
             PropertyInfo(
                 name="Signature",
@@ -90,6 +90,7 @@ class PhysicalDisk(ResourceType):
         ),
         resource_class="Storage",
         claims=(Claim(kind="disk", properties=("Disk", "Signature")),),
+        version=2,
     )
 
     def __init__(self, resource: Resource) -> None:
@@ -118,14 +119,15 @@ class PhysicalDisk(ResourceType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Whether the node reaches the disk, and has what its file system needs."""
-        disk = str(values["Disk"])
+        """Whether the node reaches the disk, has what its file system needs, and can use the mount point."""
+        disk, problem = str(values["Disk"]), mount_point.problem_with(os.path.realpath(str(values["MountPoint"])))
+        of_point = (problem,) if problem else ()
         if volumes.split_name(disk):
-            return missing(programs=("lvm",))
+            return (*missing(programs=("lvm",)), *of_point)
         if not os.path.exists(disk):
-            return (f"this node does not reach the disk {disk}",)
+            return (f"this node does not reach the disk {disk}", *of_point)
         tools = file_systems.KINDS.get(str(values["FileSystem"]), file_systems.NOTHING_KNOWN)
-        return missing(programs=("mount", "blkid", *tools.quick[:1]))
+        return (*missing(programs=("mount", "blkid", *tools.quick[:1])), *of_point)
 
     # --- online ---------------------------------------------------------------------------------------------------
 
@@ -142,8 +144,7 @@ class PhysicalDisk(ResourceType):
         with contextlib.ExitStack() as until_mounted:
             device, found = disk_layers.take(self.resource, disk, self._run, self._note, until_mounted)
             check_identity(self.resource, disk, found, alone=not (self._held or {}).get("shared"))
-            check_before_mount(self.resource, disk, device, found)
-            self._note(device=device)
+            check_before_mount(self.resource, disk, device, found, lambda: self._replay_log(disk, device, point, found))
             self._mount(disk, device, point, found)
         if not os.statvfs(point).f_bavail:
             self.resource.log_warning(f"{disk} is full: programs that write to {point} will fail until there is room")
@@ -154,7 +155,16 @@ class PhysicalDisk(ResourceType):
         self.resource.remember(held)
         self._held = held
 
+    def _replay_log(self, disk: str, device: str, point: str, found: FileSystem) -> None:
+        """Mount and unmount the file system, so that the kernel completes what a crash has left in its log."""
+        self._mount(disk, device, point, found)
+        mounted = unmounting.MountedDisk(device=device, point=point)
+        unmounting.release(mounted, grace_s=GRACE_S, tell=self.resource.log_warning)
+        # From here on, whoever uses the device did not get it from this resource.
+        self._note(device="", mount_id=None)
+
     def _mount(self, disk: str, device: str, point: str, found: FileSystem) -> None:
+        self._note(device=device, kind=found.kind)
         options = text_property(self.resource, "MountOptions")
         if found.kind.startswith("ext") and "errors=" not in options:
             # Else damage that the kernel meets would be written over, and nobody would know.
@@ -165,6 +175,8 @@ class PhysicalDisk(ResourceType):
         if done.status:
             more = look_after_failure(self.resource, device, found, done.output)
             raise ClusterError("not-mounted", f"{disk} cannot be mounted at {point}: {done.output}{more}")
+        if mount := mounts.mount_at(point, device):
+            self._note(mount_id=mount.number)
 
     def _run(self, words: Sequence[str]) -> tuple[int, str]:
         done = self.resource.run(words, environment={"LC_ALL": "C"})
@@ -182,7 +194,7 @@ class PhysicalDisk(ResourceType):
         if trouble is None and self._held is not None:
             try:
                 file_systems.sync_folder(self._held["point"])
-                trouble = disk_layers.trouble_with(self._held) or None
+                trouble = disk_layers.trouble_with(self._held, self._size) or None
                 self._size = disk_layers.follow_growth(self.resource, self._held, self._size)
             except OSError as error:
                 trouble = f"the disk does not answer: {error.strerror}"
@@ -227,8 +239,8 @@ class PhysicalDisk(ResourceType):
 
     def service_runs(self) -> bool:
         """Whether what this resource has mounted is there."""
-        held = self._held
-        return held is not None and "device" in held and mounts.mount_at(held["point"], held["device"]) is not None
+        held = self._held or {}
+        return bool(held.get("device")) and mounts.mount_at(held["point"], held["device"]) is not None
 
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:

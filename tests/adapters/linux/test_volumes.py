@@ -17,10 +17,22 @@ class Lvm:
         self.own, self.theirs, self.tags = own, theirs, tags
         self.told: list[str] = []
         self.refuses = False
+        self.autoactivation: str | None = "1"
+        """None: this version of LVM does not know the flag."""
+        self.activation_list: str | None = None
 
     def run(self, words: tuple[str, ...], said: bytes = b"") -> tuple[int, str]:
         if words == ("lvm", "systemid"):
             return 0, f"system ID: {self.own}"
+        if words[0] == "lvmconfig":
+            known = self.activation_list is not None
+            return (0, f"auto_activation_volume_list=[{self.activation_list}]") if known else (5, "not found")
+        if "vg_autoactivation" in words:
+            return (5, "Unrecognised field") if self.autoactivation is None else (0, f"  {self.autoactivation}")
+        if "--setautoactivation" in words:
+            if self.autoactivation is None:
+                return 3, "unrecognized option"
+            self.autoactivation = "0"
         if words[0] == "vgs":
             return 0, f"WARNING: something\n  {self.theirs}|{self.tags}"
         self.told.append(" ".join(words))
@@ -39,7 +51,25 @@ def test_a_group_that_is_free_is_taken_and_marked(lvm: Lvm) -> None:
     volumes.take_group("vg", "disk")
 
     assert ("vgchange -y --systemid NODE1 vg" in lvm.told) == (lvm.theirs == "")
-    assert [line.split()[1] for line in lvm.told[-2:]] == ["--addtag", "--setautoactivation"]
+    assert [line.split()[1] for line in lvm.told[-2:]] == ["--setautoactivation", "--addtag"]
+
+
+@pytest.mark.parametrize("lvm", [("NODE1", "NODE1")], indirect=True)
+def test_an_old_lvm_must_exclude_the_group_from_autoactivation_in_its_configuration(lvm: Lvm) -> None:
+    lvm.autoactivation = None
+    for lvm.activation_list in (None, '"system","vg/data"'):
+        with pytest.raises(ClusterError, match="set auto_activation_volume_list"):
+            volumes.take_group("vg", "disk")
+    assert lvm.told == [], "a tag would let the next attempt pass"
+
+    lvm.activation_list = '"system"'
+    assert volumes.take_group("vg", "disk") == ""
+
+    # A group that is in service already is not refused. It gets a warning, and the flag once LVM has it.
+    lvm.tags, lvm.activation_list = lvm.told[0].split()[2], None
+    assert "set auto_activation_volume_list" in volumes.take_group("vg", "disk")
+    lvm.autoactivation = "1"
+    assert (volumes.take_group("vg", "disk"), lvm.autoactivation) == ("", "0")
 
 
 @pytest.mark.parametrize("lvm", [("NODE2", "NODE1")], indirect=True)
@@ -50,7 +80,7 @@ def test_only_a_group_that_the_resource_has_had_is_taken_from_another_machine(lv
 
     lvm.theirs = "NODE2"
     volumes.take_group("vg", "disk")
-    lvm.theirs, lvm.tags = "NODE1", f"other,{lvm.told[0].split()[2]}"
+    lvm.theirs, lvm.tags = "NODE1", f"other,{lvm.told[-1].split()[2]}"
     lvm.told.clear()
     volumes.take_group("vg", "disk")
 
