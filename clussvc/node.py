@@ -68,6 +68,7 @@ from clussvc.events import (
 )
 from clussvc.global_update.copy_talk import CopyTalk
 from clussvc.global_update.forms import allowed, sayable
+from clussvc.global_update.notice_queue import NoticeQueue
 from clussvc.global_update.proposals import Decided, Dropped, Fate, Proposals
 from clussvc.global_update.update import (
     Batch,
@@ -114,17 +115,21 @@ from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitoring import (
+    BringOnline,
     CommandRefused,
     CopiesTold,
     DeadmanFired,
+    EventReported,
     EverythingTerminated,
     MonitorDied,
     MonitorStarted,
     PropertyChanged,
+    ReloadFailed,
     RemainsUndone,
     ResourceLogged,
     ResourceReported,
     StandingsTold,
+    WarningChanged,
 )
 from clussvc.model.quorum import Quorum
 from clussvc.model.records import Record
@@ -229,7 +234,7 @@ class NodeCore:
         self._replanning = Replanning()
         self._troubles, self._lag, self._beginnings = TroubleWatch(), Lag(), Beginnings()
         self._fencing, self._proposals = Fencing(), Proposals(node, boot)
-        self._properties, self._copies = PropertyChanges(), CopyTalk(node)
+        self._properties, self._copies, self._notices = PropertyChanges(), CopyTalk(node), NoticeQueue(node)
 
     # --- the interface ----------------------------------------------------------------------------------------------
 
@@ -464,6 +469,7 @@ class NodeCore:
             self._failures.request,
             *self._properties.requests,
             *self._copies.requests,
+            *filter(None, [self._notices.request]),
         ):
             if request is not None and request in known:
                 self._conclude(self._proposals.answered(request, known[request], self._now_ms))
@@ -578,6 +584,7 @@ class NodeCore:
                 case Decided():
                     self._failures.settled(fate.request, told=fate.refusal is None)
                     self._properties_settled(fate.request, fate.refusal)
+                    self._notices.settled(fate.request)
                     if self._config is not None:
                         self._out += self._copies.settled(fate.request, fate.refusal, self._config)
                     if fate.purpose == "addresses" and fate.refusal is not None and self._config is not None:
@@ -727,6 +734,9 @@ class NodeCore:
                 self._copies.take(event.monitor, report)
             case StandingsTold():
                 self._copies.take_standings(report)
+            case WarningChanged() | EventReported() | ReloadFailed():
+                if self._config is not None:
+                    self._notices.add(report, self._config)
             case ResourceLogged():
                 record = logged(report, self._config, self._name)
                 self._out += [Note(record=record)] if record is not None else []
@@ -800,6 +810,11 @@ class NodeCore:
                     because = f"the resource itself set it on {self._name}"
                     update = SetResourceProperties(resource=resource, private={wish.name: wish.value}, because=because)
                 self._properties.proposed(wish, self._propose(key, update, request=wish.request))
+
+    def _send_notices(self) -> None:
+        """Propose the oldest warning, event or failed reload of a resource, until the log has answered it."""
+        if (update := self._notices.first) is not None:
+            self._notices.request = self._propose("notice", update, request=self._notices.request)
 
     def _send_copies(self) -> None:
         """Propose what leaders of copies have told, until the log has answered it."""
@@ -1205,6 +1220,7 @@ class NodeCore:
             self._send_report()
             self._send_properties()
             self._send_copies()
+            self._send_notices()
             self._tell_addresses()
             self._tell_interfaces()
         self._coordinate()
@@ -1219,8 +1235,10 @@ class NodeCore:
             self._out += self._monitoring.tell_journeys(wanted.travelling, owned, now_ms)
         if wanted.commands or wanted.moved:
             self._out += self._monitoring.tell(wanted.commands, wanted.moved, owned, now_ms)
-        if wanted.commands:
+        if wanted.commands and self._config is not None:
             self._report_due = True
+            started = (each.resource for each in wanted.commands if isinstance(each, BringOnline))
+            self._notices.starting(started, self._config)
         for failover in wanted.failovers:
             self._propose(
                 f"failover {failover.group} {failover.epoch} {failover.resource}",

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Protocol
 
+from clussvc.model.config_check import ConfigCheck
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
 
 if TYPE_CHECKING:  # Small processes name a port too, and have no use for the ground floor.
@@ -292,6 +293,9 @@ class ClusterAccess(Protocol):
 
         Raises ClusterError when it cannot be asked on this node (``type-not-installed``, ``type-broken``,
         ``type-stuck``)."""
+
+    def check_config(self, check: ConfigCheck, node: str) -> Sequence[str]:
+        """The objections of the server's own checker on the named node. Raises ClusterError if it cannot judge."""
 
     def inquire(self, question: Mapping[str, Any], nodes: Collection[str] = ()) -> Mapping[str, Mapping[str, Any]]:
         """What these nodes, or all, say of themselves, by their names; see :mod:`clussvc.service.inquiries`."""

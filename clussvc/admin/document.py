@@ -33,6 +33,7 @@ from clussvc.model.ids import FenceDeviceId, GroupId, NodeId, ResourceId
 from clussvc.model.properties import BadValue, common_values, convert, find_property, kind_of
 from clussvc.model.reports import Report
 from clussvc.model.resource_type import DWORD_MAX, RegisteredType, TypeDeclaration
+from clussvc.model.state_properties import file_may_remove, file_may_set, is_state
 from clussvc.resources.known_types import find_type
 
 Plain = dict[str, Any]
@@ -85,16 +86,20 @@ def with_secrets(config: Config) -> Plain:
     """The document of a backup."""
     document = document_of(config)
     resources = [each for each in config.resources.values() if each.instance_of is None]
-    for said, private in (
-        *(
-            (document["groups"][config.groups[each.group].name][RESOURCES][each.name], each.private)
-            for each in resources
-        ),
-        *((document["fence devices"][each.name], each.private) for each in config.fence_devices.values()),
-    ):
+    pairs: tuple[tuple[Plain, Thing], ...] = (
+        *((document["groups"][config.groups[each.group].name][RESOURCES][each.name], each) for each in resources),
+        *((document["fence devices"][each.name], each) for each in config.fence_devices.values()),
+    )
+    for said, thing in pairs:
         if said.pop(LEFT_OUT, None):
-            said[PARAMETERS] = to_plain(dict(private))
+            said[PARAMETERS] = to_plain(
+                {name: one for name, one in thing.private.items() if not _is_state(thing, name)}
+            )
     return document
+
+
+def _is_state(thing: Thing, name: str) -> bool:
+    return isinstance(thing, Resource) and is_state(thing.type, name)
 
 
 def _by_name(things: Iterable[Any]) -> list[Any]:
@@ -106,7 +111,7 @@ def _object(config: Config, thing: Thing) -> Plain:
     found, private, secrets = {}, {}, secrets_of(config, thing)
     kind = kind_of(thing.effective if isinstance(thing, RegisteredType) else thing)
     for name, value in values_of(config, thing).items():
-        if name in secrets:
+        if name in secrets or (name.startswith(PRIVATE) and _is_state(thing, name.removeprefix(PRIVATE))):
             continue
         if name.startswith(PRIVATE):
             private[name.removeprefix(PRIVATE)] = to_plain(value)
@@ -363,9 +368,8 @@ class _Planner:
         common = {name: one for name, one in given.items() if _differs(shown, name, one)}
         if isinstance(thing, RegisteredType) and self._prune:
             common |= dict.fromkeys(_without(_object(self._config, thing), PARAMETERS, *given))
-        return common, dict(
-            self._private(thing, private, {*map(str.casefold, _texts(said.get(LEFT_OUT)))}, whole=whole)
-        )
+        wanted = self._private(thing, private, {*map(str.casefold, _texts(said.get(LEFT_OUT)))}, whole=whole)
+        return common, {name: one for name, one in wanted if _file_decides(thing, name, removing=one is None)}
 
     def _private(
         self, thing: Thing, said: Plain, hidden: set[str], *, whole: bool
@@ -385,6 +389,15 @@ class _Planner:
         secret = {name.removeprefix(PRIVATE).casefold() for name in secrets_of(self._config, thing)}
         if self._prune and whole:
             yield from ((name, None) for name in thing.private if name.casefold() not in named | secret)
+
+
+def _file_decides(thing: Thing, name: str, *, removing: bool) -> bool:
+    """Whether a document may change this private property, which the resource itself may have written."""
+    if not isinstance(thing, Resource):
+        return True
+    if removing:
+        return file_may_remove(thing.type, name)
+    return file_may_set(thing.type, name, has_value=name.casefold() in map(str.casefold, thing.private))
 
 
 def _differs(thing: Any, name: str, one: Assigned | None) -> bool:

@@ -30,7 +30,15 @@ Change = tuple[str, str, list[Any], dict[str, Any]]
 """Object, method, arguments, arguments by name; the request id, which comes first otherwise, is left out."""
 
 
-_READING: Final = ("view", "node_id", "installed_types", "value_problems", "fence_agent", "certificate_ends")
+_READING: Final = (
+    "view",
+    "node_id",
+    "installed_types",
+    "value_problems",
+    "check_config",
+    "fence_agent",
+    "certificate_ends",
+)
 
 
 class Ahead:

@@ -1,19 +1,24 @@
 """Asks resource types about the values that a change would give their resources, before it is proposed.
 
 What a declaration says is judged by every node that applies the change. What needs the type's own code cannot be: so it
-is asked here, of the node that takes the command, and again before the resource comes online.
+is asked here, of the node that takes the command, and again before the resource comes online. The server's own checker
+runs last, on the node that runs the resource or could run it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
+from clussvc.global_update.object_values import secret_texts
+from clussvc.global_update.outcome import with_resources
 from clussvc.global_update.update import Batch, CreateResource, SetResourceProperties, Update
-from clussvc.model.config import Config
+from clussvc.groups.config_checks import check_on, checking_node
+from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
-from clussvc.model.monitoring import PropertyValue
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.resource_type import complete_private
+from clussvc.model.secrets import without_secrets
 from clussvc.ports import ClusterAccess
 from clussvc.resources.known_types import check_private, find_type
 
@@ -22,30 +27,51 @@ def refusal_of_types(access: ClusterAccess, config: Config, update: Update, rema
     """The first thing that a type says against the update; None: nothing. What could not be asked is remarked."""
     if not config.types:
         return None  # Then every node judges as the first release did.
-    for type_name, owner, names, values in _given(config, update):
-        info = find_type(config, type_name)
-        if info is None or check_private(config, info, values):
+    for resource, names in _given(config, update):
+        info, owner = find_type(config, resource.type), f"resource {resource.name!r}"
+        if info is None or check_private(config, info, resource.private):
             continue  # Incomplete, or refused by all nodes with better words.
         try:
-            problems = access.value_problems(info.name, complete_private(info, values))
+            problems = access.value_problems(info.name, complete_private(info, resource.private))
         except ClusterError as error:
             remarks.append(f"The values of {owner} were not checked by their type: {error.message}.")
             continue
-        if problems:
+        if problems := problems or _server_problems(access, config, resource, names, remarks):
             return bad_property(owner, ", ".join(names)[:255], "; ".join(problems))
     return None
 
 
-def _given(config: Config, update: Update) -> Iterator[tuple[str, str, tuple[str, ...], dict[str, PropertyValue]]]:
-    """For each resource that gets private values: its type, what it is called, the names, and all its values then."""
+def _server_problems(
+    access: ClusterAccess, config: Config, resource: Resource, names: tuple[str, ...], remarks: list[str]
+) -> Sequence[str]:
+    """The objections of the server's own checker, without the secrets that it may quote."""
+    if resource.group not in config.groups:
+        return ()
+    wished = with_resources(config, [resource])
+    node = checking_node(wished, resource, access.node_id())
+    if node is None:
+        return ()
+    where = config.node_name(node)
+    try:
+        problems = access.check_config(check_on(wished, resource, node, names), where)
+    except ClusterError as error:
+        why = without_secrets(error.message, secret_texts(wished))
+        remarks.append(f"The server's own checker could not check resource {resource.name!r} on {where}: {why}.")
+        return ()
+    return [without_secrets(each, secret_texts(wished)).rstrip(".") for each in problems]
+
+
+def _given(config: Config, update: Update) -> Iterator[tuple[Resource, tuple[str, ...]]]:
+    """Each resource that gets private values, as it would be afterwards, with the names of those values."""
     if isinstance(update, Batch):
         for each in update.updates:
             yield from _given(config, each)
-    elif isinstance(update, CreateResource):
-        values = {name: value for name, value in update.private.items() if value is not None}
-        yield update.type, f"resource {update.name!r}", tuple(update.private), values
+        return
+    if isinstance(update, CreateResource):
+        resource = Resource(id=update.resource, name=update.name, type=update.type, group=update.group)
     elif isinstance(update, SetResourceProperties) and update.private and update.resource in config.resources:
         resource = config.resources[update.resource]
-        wanted = {**resource.private, **update.private}
-        values = {name: value for name, value in wanted.items() if value is not None}
-        yield resource.type, f"resource {resource.name!r}", tuple(update.private), values
+    else:
+        return
+    values = {name: value for name, value in {**resource.private, **update.private}.items() if value is not None}
+    yield replace(resource, private=values), tuple(update.private)

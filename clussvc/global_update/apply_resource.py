@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from clussvc.global_update.apply_checkpoint import without_checkpoints
 from clussvc.global_update.apply_group import check_expected_private
+from clussvc.global_update.apply_notice import without_reload_failures
 from clussvc.global_update.apply_ownership import without_failures
 from clussvc.global_update.claims import check_claims
 from clussvc.global_update.eligibility import not_possible
@@ -161,6 +162,9 @@ def set_resource_properties(config: Config, update: SetResourceProperties) -> Re
     )
     if bad is not None:
         return bad
+    if update.private and not update.because:
+        config = without_reload_failures(config, resource)
+        resource = config.resources[resource.id]
     changed = _with_properties(config, resource, update.common, update.private)
     if isinstance(changed, Report):
         return changed

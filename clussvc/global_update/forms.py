@@ -82,6 +82,9 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
     "ForceLeader": 13,
     "SetCheckpoints": 13,
     "SaveCheckpoint": 13,
+    "SetResourceWarning": 14,
+    "ReportResourceEvent": 14,
+    "ReportReloadFailure": 14,
 }
 """The form that brought each later update."""
 
@@ -95,7 +98,7 @@ LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
     "Config": ("level", "types", "checkpoints", "holds", "certificates", "key_exchanges", "changes"),
     "Node": ("lacking", "unready", "drained"),
     "Group": ("failback_delay_s", "network_failovers"),
-    "Resource": ("maintenance", "in_step", "term", "standings", "alternatives"),
+    "Resource": ("maintenance", "in_step", "term", "standings", "alternatives", "reload_failure", "warnings"),
 }
 """What each class of the configuration has gained since fab5760, by the tag of the class. Such a field has a default
 that means "as before", and keeps it below the level that brought it."""

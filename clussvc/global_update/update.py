@@ -474,6 +474,40 @@ class ReportUnready:
     resources: Mapping[ResourceId, str]
 
 
+@tagged("SetResourceWarning")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetResourceWarning:
+    """The owner raises a warning of a resource. An empty text clears it, and an empty key as well clears all."""
+
+    resource: ResourceId
+    node: NodeId
+    key: str
+    text: str
+
+
+@tagged("ReportResourceEvent")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportResourceEvent:
+    """Text from a running resource, for the event history only."""
+
+    resource: ResourceId
+    node: NodeId
+    text: str
+    error: bool = False
+
+
+@tagged("ReportReloadFailure")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportReloadFailure:
+    """A running resource has rejected these values and keeps the last good ones. None: not set."""
+
+    resource: ResourceId
+    node: NodeId
+    reason: str
+    rejected: Mapping[str, PropertyValue | None]
+    last_good: Mapping[str, PropertyValue | None]
+
+
 @tagged("SetCheckpoints")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetCheckpoints:
@@ -861,6 +895,9 @@ Update = (
     | SetTypeProperties
     | ReportLacking
     | ReportUnready
+    | SetResourceWarning
+    | ReportResourceEvent
+    | ReportReloadFailure
     | SetCopies
     | ReportStandings
     | ForceLeader

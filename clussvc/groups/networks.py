@@ -46,7 +46,7 @@ def network_of(config: Config, resource: Resource) -> Network | None:
 def on_this_node(config: Config, resource: Resource, node: NodeId) -> dict[str, PropertyValue]:
     """The private properties as the resource type on that node understands them: where Network names a network of the
     cluster, the name of the interface that the node has there; without one, nothing, so that the subnet decides."""
-    private = dict(resource.private)
+    private = resource.effective_private
     key = next((name for name in private if name.casefold() == "network"), "")
     if not key or resource.type.casefold() not in _ADDRESS_TYPES or node not in config.nodes:
         return private

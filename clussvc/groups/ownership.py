@@ -197,7 +197,7 @@ class Ownership:
             local = machine.locals.get(resource.id)
             if old is None or local is None:
                 continue
-            if old.private == resource.private and old.maintenance == resource.maintenance:
+            if old.effective_private == resource.effective_private and old.maintenance == resource.maintenance:
                 continue
             if local.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):
                 self._moved.append(resource.id)

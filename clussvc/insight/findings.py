@@ -44,6 +44,9 @@ def of_groups(answers: Answers) -> Iterator[Finding]:
         for name, problems in answer["problems"].items():
             remedy = f'Mend that, or keep it away: cluster res "{name}" /removeowner:{node}'
             yield Finding(FAIL, "groups", f"{name} cannot run on {node}: {'; '.join(problems).rstrip('.')}.", remedy)
+        if late := answer.get("unchecked"):
+            text = f"{node} had no time to run the configuration checkers of {', '.join(late[:10])}."
+            yield Finding(WARNING, "groups", text, "Validate their groups one at a time.")
         if not answer["problems"]:
             yield Finding(PASS, "groups", f"{node} lacks nothing.")
         for name, value in answer["fingerprints"].items():

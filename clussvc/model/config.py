@@ -249,6 +249,22 @@ class Group:
         return self.group_type == PARALLEL_TYPE
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReloadFailure:
+    """A change of private properties that a running resource has rejected."""
+
+    node: str
+    reason: str
+    last_good: Mapping[str, PropertyValue | None]
+    """The values that the resource gets instead of the configured ones, on any node. None: not set."""
+
+    @property
+    def summary(self) -> str:
+        """A sentence without its subject, the resource."""
+        names = ", ".join(self.last_good)
+        return f"could not reload {names} on {self.node} and keeps the previous values: {self.reason.rstrip('.')}"
+
+
 @tagged("Resource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Resource:
@@ -294,6 +310,21 @@ class Resource:
     """Raised whenever one of them begins to lead."""
     standings: tuple[Standing, ...] = ()
     """What was last told of each of its copies."""
+    reload_failure: ReloadFailure | None = None
+    """Kept until an administrator sets private properties again."""
+    warnings: Mapping[str, str] = field(default_factory=dict)
+    """What the resource has raised during its latest run, by key."""
+
+    @property
+    def active_warnings(self) -> tuple[str, ...]:
+        """The texts of its warnings, unless it is offline."""
+        return () if self.state is ResourceState.OFFLINE else tuple(self.warnings.values())
+
+    @property
+    def effective_private(self) -> dict[str, PropertyValue]:
+        """The private properties that it runs with: after a failed reload, the last good ones."""
+        values = {**self.private, **(self.reload_failure.last_good if self.reload_failure else {})}
+        return {name: value for name, value in values.items() if value is not None}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -345,6 +345,46 @@ class ResourceLogged:
     text: str
 
 
+NOTICE_LENGTH_MAX = 600
+"""Characters of a warning, an event or the reason for a failed reload."""
+WARNINGS_MAX = 16
+"""Warnings that one resource may have at the same time."""
+
+
+@tagged("WarningChanged")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WarningChanged:
+    """A resource has raised or reworded a warning, or with an empty text has cleared it."""
+
+    resource: ResourceId
+    key: str
+    text: str
+
+
+@tagged("EventReported")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class EventReported:
+    """Text from a resource for the event history."""
+
+    resource: ResourceId
+    text: str
+    error: bool = False
+
+
+@tagged("ReloadFailed")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReloadFailed:
+    """A running resource rejected changed properties and runs on with the previous values. None: not set."""
+
+    resource: ResourceId
+    text: str
+    rejected: Mapping[str, PropertyValue | None]
+    last_good: Mapping[str, PropertyValue | None]
+
+
+Notice = WarningChanged | EventReported | ReloadFailed
+
+
 @tagged("MonitorDied")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MonitorDied:
@@ -372,5 +412,8 @@ MonitorReport = (
     | CopiesTold
     | StandingsTold
     | ResourceLogged
+    | WarningChanged
+    | EventReported
+    | ReloadFailed
     | MonitorDied
 )

@@ -70,6 +70,7 @@ from clussvc.membership.whereabouts import Home
 from clussvc.membership.witness_watch import AskWitness
 from clussvc.metrics.switch import MetricsSwitch
 from clussvc.model.config import Config, FenceDevice
+from clussvc.model.config_check import ConfigCheck
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
@@ -90,6 +91,7 @@ from clussvc.resources.monitor.host import MonitorHost
 from clussvc.resources.monitor.hosts import MonitorHosts
 from clussvc.resources.monitor.leftovers import monitor_folder, monitors_with_leftovers, note_empty, note_occupied
 from clussvc.resources.monitors import DEFAULT_MONITOR
+from clussvc.service import config_checks
 from clussvc.service.abilities import AbilityWatcher
 from clussvc.service.certificates import CertificateKeeper
 from clussvc.service.console_keeper import ConsoleKeeper
@@ -736,6 +738,10 @@ class Node(Runtime):
     def value_problems(self, type_name: str, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """See ports.ClusterAccess."""
         return self._inspector.problems(type_name, values)
+
+    def check_config(self, check: ConfigCheck, node: str) -> Sequence[str]:
+        """See ports.ClusterAccess."""
+        return config_checks.ask_node(self, self._inspector, check, node)
 
     def fence_agent(self, agent: str) -> AgentMetadata:
         """See ports.ClusterAccess."""

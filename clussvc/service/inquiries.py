@@ -10,6 +10,7 @@ restart    see :mod:`clussvc.service.succession`; only these two change somethin
 listen     the ``ports`` at which it sends back, for a while, what begins with a ``word``
 ways       how the ``ways`` do to those who are ``listening``
 ready      what keeps it from running the resources of ``groups`` (none: all), and their fingerprints
+check ...  see :mod:`clussvc.service.config_checks`
 log        its ``lines`` from ``since_ms`` to ``until_ms`` after the first ``skip``, and whether there are ``more``
 history    its ``entries`` of the event history ``after`` a cursor, up to the first gap
 =========  ===========================================================================================================
@@ -45,6 +46,7 @@ from clussvc.model.records import GAP
 from clussvc.model.secrets import without_secrets
 from clussvc.model.states import ResourceState
 from clussvc.ports import ClusterAccess
+from clussvc.service import config_checks
 from clussvc.service.keys import tls_of
 from clussvc.service.type_inspector import TypeInspector
 from clussvc.setup.node_file import NodeFile
@@ -117,6 +119,7 @@ class Inquiries:
             "ways": self._ways,
             "machine": self._machine,
             "ready": self._ready,
+            config_checks.TOPIC: lambda question: config_checks.answer_check(self._inspector, question),
             "log": self._log,
             "history": self._history,
         }
@@ -189,8 +192,12 @@ class Inquiries:
         ]
         found = self._inspector.drill([(each.type, on_this_node(config, each, me), each.id in runs) for each in asked])
         named = list(zip((each.name for each in asked), found, strict=True))
+        sound = (each for each, (problems, _) in zip(asked, found, strict=True) if not problems)
+        rejected, unchecked = config_checks.check_stored(self._inspector, config, sound, me)
+        wrong = {name: problems for name, (problems, _) in named if problems} | rejected
         return {
-            "problems": dict([(name, problems[:3]) for name, (problems, _) in named if problems][:200]),
+            "problems": dict([(name, problems[:3]) for name, problems in wrong.items()][:200]),
+            "unchecked": unchecked[:200],
             "fingerprints": {name: mark[:16] for name, (_, mark) in named if mark},
         }
 

@@ -19,7 +19,9 @@ from clussvc import codec
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import PropertyValue
 from clussvc.model.resource_type import TypeDeclaration
+from clussvc.resources.types.base import ResourceType
 from clussvc.resources.types.catalogue import ENTRY_POINT_GROUP, TypeCatalogue, built_in_declarations
+from clussvc.resources.types.trial import CHECK_LIMIT_S, ConfigCheck, has_checker
 
 ANSWER_S: Final = 10.0
 """How long a question may take: the interpreter starts, a package is imported, and a check looks at something."""
@@ -59,13 +61,35 @@ class TypeInspector:
 
     def problems(self, type_name: str, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """See ports.ClusterAccess.value_problems."""
-        own = {each.name.casefold() for each in self._built_in or built_in_declarations()}
-        if type_name.casefold() in own:
-            found = TypeCatalogue().find(type_name)
-            if not found.runs_foreign_code:
-                return found.check(values)
+        if (trusted := self._trusted(type_name)) is not None:
+            return trusted.check(values)
         with self._lock:
             said = self._ask({"ask": "check", "type": type_name, "values": codec.to_plain(dict(values))})
+        if "error" in said:
+            raise ClusterError(*said["error"])
+        return [str(each) for each in said["problems"]]
+
+    def _trusted(self, type_name: str) -> type[ResourceType] | None:
+        """The class of a built-in type that runs no administrator's code, and so may be called in the service."""
+        self._built_in = self._built_in or built_in_declarations()
+        if all(each.name.casefold() != type_name.casefold() for each in self._built_in):
+            return None
+        found = TypeCatalogue().find(type_name)
+        return None if found.runs_foreign_code else found
+
+    def has_checker(self, check: ConfigCheck) -> bool:
+        """Whether the type may have a configuration checker for these values. True if this node cannot tell."""
+        if (trusted := self._trusted(check.type)) is not None:
+            return has_checker(trusted, check.values)
+        with self._lock:
+            said = self._ask({"ask": "has checker", "type": check.type, "values": codec.to_plain(dict(check.values))})
+        return bool(said.get("has", True))
+
+    def check_config(self, check: ConfigCheck) -> Sequence[str]:
+        """Run the server's own checker on this node. Raises ClusterError if it cannot judge."""
+        question = {"ask": "check config", "type": check.type, "values": codec.to_plain(dict(check.values))}
+        with self._lock:
+            said = self._ask({**question, "check": codec.to_plain(check)}, CHECK_LIMIT_S + ANSWER_S / 2)
         if "error" in said:
             raise ClusterError(*said["error"])
         return [str(each) for each in said["problems"]]

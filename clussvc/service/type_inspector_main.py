@@ -21,6 +21,7 @@ from clussvc.model.monitoring import PropertyValue
 from clussvc.model.resource_type import complete_private, missing_values
 from clussvc.resources.types.catalogue import TypeCatalogue, package_declarations
 from clussvc.resources.types.questions import ask_check, ask_ready
+from clussvc.resources.types.trial import ConfigCheck, has_checker, run_check
 from clussvc.service.priority import give_priority_back
 
 PATIENT_NICE: Final = 5
@@ -39,6 +40,10 @@ def answer(question: dict[str, Any]) -> dict[str, Any]:
     values: Mapping[str, PropertyValue] = codec.from_plain(dict[str, PropertyValue], question["values"])
     try:
         found = TypeCatalogue().find(question["type"])
+        if question["ask"] == "has checker":
+            return {"has": has_checker(found, values)}
+        if question["ask"] == "check config":
+            return {"problems": run_check(found, codec.from_plain(ConfigCheck, question["check"]))}
     except ClusterError as error:
         return {"error": [error.code, error.message]}
     return {"problems": ask_check(found, values)}

@@ -115,6 +115,10 @@ def status(
     for one in (row for shown in screen.data for row in shown["instances"] or (shown,)):
         if one["state"] == "Failed" and one["detail"]:
             session.remark(f"Resource '{one['name']}' failed on {one['node']}: {one['detail']}.")
+        if failure := one.get("reload_failure"):
+            session.remark(f"Resource '{one['name']}' {failure}.")
+        for warning in one.get("warnings", ()):
+            session.remark(f"Resource '{one['name']}' on {one['node']} warns: {warning.rstrip('.')}.")
         if one.get("maintenance"):
             session.remark(
                 f"Resource '{one['name']}' is in maintenance: while it is online its failures count for nothing."

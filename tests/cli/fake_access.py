@@ -52,6 +52,7 @@ from clussvc.model.resource_type import Claim, PropertyInfo, TypeDeclaration
 from clussvc.model.states import MoveCause, NodePhase, ResourceState
 from clussvc.model.view import LiveView, PeerView
 from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations
+from clussvc.resources.types.trial import run_check
 
 START_MS = 1_767_225_600_000
 """2026-01-01 00:00:00 UTC; every entry of the log is a second later than the one before."""
@@ -127,6 +128,10 @@ class FakeAccess:
         if any(each.name == type_name for each in self.packages):
             return () if str(values["Path"]).startswith("/") else ("Path is not absolute",)
         return TypeCatalogue().find(type_name).check(values)
+
+    def check_config(self, check, node):
+        """Only scripts are checked: the servers' own checkers need not be installed."""
+        return run_check(TypeCatalogue().find(check.type), check) if check.type == "Generic Script" else ()
 
     def inquire(self, question, nodes=()):
         """Nodes that are up are well, but for what the story has them say."""

@@ -119,7 +119,7 @@ class Books:
 
     def _reloaded(self, slot: Slot, outcome: Outcome) -> None:
         if isinstance(outcome, Exception):
-            text = f"{words(outcome)}; the changed properties take effect when it is next brought online"
+            text = f"{words(outcome)}; it runs on with the previous values"
             self.log(slot, LogLevel.ERROR, f"reload failed: {text}")
         # What was changed may be wrong, and nobody should have to wait for the next poll to learn it.
         slot.want_is_alive = True

@@ -156,14 +156,30 @@ class EntryPoints:
                 handle.take_over(spec, changed)
                 with slot.turn:
                     done = driven.reload(changed) is not False
-        finally:
-            if not done:
-                handle.properties = before
-                changed = before.refuse(spec.private, changed)
+        except CallAborted:
+            handle.properties = before
+            raise
+        except Exception as error:
+            handle.properties = before
+            handle.reload_failed(spec, changed, words(error))
+            self._roll_back(slot, changed)
+            raise
+        if not done:
+            handle.properties = before
+            changed = before.refuse(spec.private, changed)
         if done:
             handle.log_information(f"it took over without going offline: {', '.join(changed)}")
         elif changed:
             handle.log_information(f"this takes effect when it is next brought online: {', '.join(changed)}")
+
+    def _roll_back(self, slot: Slot, changed: Sequence[str]) -> None:
+        """Reload the previous values, since the failed reload may have written the new ones to the server's files."""
+        try:
+            with slot.turn:
+                if slot.driven is not None:
+                    slot.driven.reload(changed)
+        except Exception as error:  # noqa: BLE001 -- the health check that follows decides whether it has failed
+            slot.handle.log_warning(f"the previous values could not be reloaded either: {words(error)}")
 
     def _runs(self, slot: Slot, driven: DrivenType) -> bool:
         if driven.knows_its_service:

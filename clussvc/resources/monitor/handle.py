@@ -21,11 +21,12 @@ from urllib.parse import quote
 from clussvc.model.copies import FITNESS_MAX, WORDS_MAX, Standing
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
-from clussvc.model.monitoring import LogLevel, PropertyValue, ResourceSpec
+from clussvc.model.monitoring import LogLevel, Notice, PropertyValue, ReloadFailed, ResourceSpec
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.monitor.deadman import StartGate
 from clussvc.resources.monitor.groups import MonitorGroups, ResourceOrigin
 from clussvc.resources.monitor.kernel import monotonic_ms
+from clussvc.resources.monitor.notices import Notices
 from clussvc.resources.monitor.outputs import Outputs
 from clussvc.resources.monitor.patience import ask_until_true
 from clussvc.resources.monitor.processes import (
@@ -73,6 +74,10 @@ class HandleSink:
 
     def logged(self, resource: ResourceId, level: LogLevel, text: str) -> None:
         """Text for the cluster log."""
+        raise NotImplementedError
+
+    def noticed(self, notice: Notice) -> None:
+        """A warning, an event or a failed reload."""
         raise NotImplementedError
 
     def progressed(self, resource: ResourceId, checkpoint: int) -> None:
@@ -143,6 +148,7 @@ class ResourceHandle:
         self.reason = StateChangeReason.UNKNOWN
         self.journey = spec.journey
         self._pending_timeout_ms = spec.pending_timeout_ms
+        self._notices = Notices(self.id, sink.noticed, lambda level, text: sink.logged(self.id, level, text))
         self.properties = self._bag(spec)
 
     # --- for the monitor ------------------------------------------------------------------------------------------
@@ -153,6 +159,7 @@ class ResourceHandle:
         self.properties = self._bag(spec)
         self.reason = reason
         self._checkpoint = None
+        self._notices.begin_run()
         with self._gate.lock:
             self._run += 1
             self._permit = permit
@@ -186,6 +193,12 @@ class ResourceHandle:
     def take_over(self, spec: ResourceSpec, changed: Sequence[str]) -> None:
         """Have these properties as they are now, while it runs."""
         self.properties = self.properties.taking(spec.private, changed)
+
+    def reload_failed(self, spec: ResourceSpec, changed: Sequence[str], reason: str) -> None:
+        """Report that the resource runs on without these properties of ``spec``."""
+        rejected = self.properties.reject(spec.private, changed)
+        last_good = {name: self.properties.get(name) for name in changed}
+        self._sink.noticed(ReloadFailed(resource=self.id, text=reason, rejected=rejected, last_good=last_good))
 
     def still_busy(self) -> None:
         """Restart the pending timeout."""
@@ -287,6 +300,18 @@ class ResourceHandle:
     def log_error(self, text: str) -> None:
         """See the interface."""
         self._sink.logged(self.id, LogLevel.ERROR, plain_text(text))
+
+    def raise_warning(self, key: str, text: str) -> None:
+        """See the interface."""
+        self._notices.raise_warning(key, text)
+
+    def clear_warning(self, key: str) -> None:
+        """See the interface."""
+        self._notices.clear_warning(key)
+
+    def report_event(self, text: str, *, error: bool = False) -> None:
+        """See the interface."""
+        self._notices.report_event(text, error=bool(error))
 
     def report_progress(self, checkpoint: int) -> None:
         """See the interface."""

@@ -53,6 +53,8 @@ class PropertyBag(PropertyView):
 
         self._refused: dict[str, PropertyValue | None] = {}
         """What others have set and the resource could not take over; it is not offered again."""
+        self._rejected: dict[str, PropertyValue | None] = {}
+        """The change that made a reload fail. It is offered again only as part of a different change."""
 
     def hear(self, values: Mapping[str, PropertyValue]) -> None:
         """The cluster has these now; what the resource has set comes back so."""
@@ -82,7 +84,17 @@ class PropertyBag(PropertyView):
                 continue
             if folded not in self._refused or value != self._refused[folded]:
                 found.append(name)
+        if self._rejected == {name: theirs.get(name.casefold(), (name, None))[1] for name in found}:
+            return ()
+        self._rejected.clear()
         return tuple(sorted(found))
+
+    def reject(self, values: Mapping[str, PropertyValue], changed: Sequence[str]) -> dict[str, PropertyValue | None]:
+        """Remember and return the values with which a reload has failed."""
+        view = PropertyView(values)
+        rejected = {name: view.get(name) for name in changed}
+        self._rejected.update(rejected)
+        return rejected
 
     def refuse(self, values: Mapping[str, PropertyValue], changed: Sequence[str]) -> tuple[str, ...]:
         """Those of these names wait for the next online; of which nothing was refused before."""
@@ -98,6 +110,7 @@ class PropertyBag(PropertyView):
         taken = {name: value for name, value in values.items() if name.casefold() in folded}
         bag = PropertyBag({**kept, **taken}, self._changed)
         bag._said, bag._refused, bag._heard = self._said, self._refused, self._heard
+        bag._rejected = self._rejected
         return bag
 
     def _tell(self, name: str, value: PropertyValue | None) -> None:

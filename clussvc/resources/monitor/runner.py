@@ -49,6 +49,7 @@ from clussvc.model.monitoring import (
     MonitorCommand,
     MonitorStarted,
     NetworkHealed,
+    Notice,
     OpenResource,
     PropertyChanged,
     PropertyValue,
@@ -318,6 +319,10 @@ class Monitor(HandleSink):
     def logged(self, resource: ResourceId, level: LogLevel, text: str) -> None:
         """See HandleSink."""
         self._loop.post(lambda: self._link.report(ResourceLogged(resource=resource, level=level, text=text)))
+
+    def noticed(self, notice: Notice) -> None:
+        """See HandleSink."""
+        self._loop.post(lambda: self._link.report(notice))
 
     def progressed(self, resource: ResourceId, checkpoint: int) -> None:
         """See HandleSink."""

@@ -37,6 +37,7 @@ from clussvc.model.monitoring import Journey, PropertyValue
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.type_info import ResourceTypeInfo, check_private, complete_private
 from clussvc.resources.types.signatures import VALUES, takes
+from clussvc.resources.types.trial import Trial
 
 T = TypeVar("T")
 
@@ -206,6 +207,16 @@ class Resource(Protocol):
     def log_error(self, text: str) -> None:
         """Write to the cluster log."""
 
+    def raise_warning(self, key: str, text: str) -> None:
+        """Report a lasting condition that needs attention. It becomes an event, and shows in status and validation
+        until it is cleared or the resource is started again. Repeating the call costs nothing."""
+
+    def clear_warning(self, key: str) -> None:
+        """Withdraw the warning with this key, if it is raised."""
+
+    def report_event(self, text: str, *, error: bool = False) -> None:
+        """Add a warning or an error to the event history. More than ten a minute go to the service log only."""
+
     def report_progress(self, checkpoint: int) -> None:
         """While pending: a checkpoint that differs from the last one restarts the pending timeout."""
 
@@ -368,8 +379,9 @@ class ResourceType(ABC):
     def reload(self, changed: Sequence[str]) -> bool | None:
         """Take over changed private properties without going offline: those of these names have their new values now.
 
-        False: they take effect when the resource is next brought online, and until then have their old values. The same
-        follows from an error, which is logged. Called while the resource is online.
+        False: they take effect when the resource is next brought online, and until then have their old values. After an
+        error it is called again with the old values, which stay in effect on every node until the properties are set
+        again. Called while the resource is online.
         """
         return False
 
@@ -426,6 +438,20 @@ class ResourceType(ABC):
         stored, and not of a resource: there may be none yet. Asked again before ``online``.
         """
         return ()
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Run the server's own checker on these values and return its objections, which refuse the change.
+
+        Called after ``check`` has passed, in a separate process on the owner of the group or on a possible owner. It
+        must change nothing outside ``trial.folder``. Raises ClusterError(``cannot-check``) if it cannot judge.
+        """
+        return ()
+
+    @classmethod
+    def has_config_checker(cls, values: Mapping[str, PropertyValue]) -> bool:
+        """Whether it is worth asking another node to run ``check_config``."""
+        return any("check_config" in vars(each) for each in cls.__mro__ if each is not ResourceType)
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:

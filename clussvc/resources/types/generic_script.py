@@ -30,10 +30,12 @@ from clussvc.resources.types import places
 from clussvc.resources.types.base import Properties, Resource, ResourceType, text_property
 from clussvc.resources.types.questions import sentences
 from clussvc.resources.types.script_file import Functions, explain, load_functions, read_script
+from clussvc.resources.types.trial import CANNOT_CHECK, Trial
 from clussvc.resources.value_rules import check_absolute
 
 DOUBTS_MAX: Final = 3
 """The yes that comes after ``offline`` and ``terminate`` have changed nothing."""
+_NOTICES: Final = ("raise_warning", "clear_warning", "report_event")
 
 
 class ScriptResource:
@@ -105,8 +107,8 @@ class _Silent:
         self._resource = resource
 
     def __getattr__(self, name: str) -> Any:
-        if name in ("log_information", "log_warning", "log_error", "failed", "report_progress"):
-            return lambda *_: None
+        if name in ("log_information", "log_warning", "log_error", "failed", "report_progress", *_NOTICES):
+            return lambda *_, **__: None
         return getattr(self._resource, name)
 
 
@@ -156,6 +158,29 @@ class GenericScript(ResourceType):
         except ClusterError:
             return ()
         return cls._ask(functions, "check", values)
+
+    @classmethod
+    def has_config_checker(cls, values: Mapping[str, PropertyValue]) -> bool:
+        """Whether the script defines ``check_config``. If it cannot be loaded here, a possible owner has to tell."""
+        try:
+            return "check_config" in load_functions(str(values.get("ScriptFilepath") or ""))
+        except ClusterError:
+            return True
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Call the script's ``check_config``. A script that cannot be loaded is reported by ``ready``."""
+        try:
+            functions = load_functions(str(values.get("ScriptFilepath") or ""))
+        except ClusterError:
+            return ()
+        try:
+            return sentences(functions["check_config"](values, trial)) if "check_config" in functions else ()
+        except ClusterError:
+            raise
+        except Exception as error:
+            why = explain(error, str(values["ScriptFilepath"]))
+            raise ClusterError(CANNOT_CHECK, f"check_config of the script failed: {why}") from error
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:

@@ -13,6 +13,9 @@ from typing import Any, Final
 VALUES: Final = "values"
 """The parameter of the questions that concern no running resource: ``check`` and ``ready``."""
 
+CHECK_CONFIG: Final = (VALUES, "trial")
+"""The parameters of ``check_config``."""
+
 LATER: Final[Mapping[str, tuple[str, ...]]] = {
     "reload": ("changed",),
     "prepare_offline": (),
@@ -27,6 +30,7 @@ LATER_FUNCTIONS: Final[Mapping[str, tuple[str, ...]]] = {
     **{name: ("resource", *parameters) for name, parameters in LATER.items()},
     "check": (VALUES,),
     "ready": (VALUES,),
+    "check_config": CHECK_CONFIG,
 }
 """Functions of scripts."""
 

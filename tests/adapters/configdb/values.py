@@ -18,6 +18,7 @@ from clussvc.model.config import (
     Move,
     Network,
     Node,
+    ReloadFailure,
     Resource,
 )
 from clussvc.model.copies import Standing
@@ -37,6 +38,9 @@ VALUES: st.SearchStrategy[PropertyValue] = st.one_of(NUMBERS, TEXTS, st.lists(TE
 PRIVATE = st.dictionaries(TEXTS, VALUES, max_size=2)
 
 _BY_TYPE: dict[str, st.SearchStrategy[Any]] = {
+    "ReloadFailure | None": st.none()
+    | st.just(ReloadFailure(node="N", reason="no", last_good={"A": None, "B": ("x",)})),
+    "Mapping[str, str]": st.dictionaries(st.sampled_from("ab"), st.just("slow"), max_size=2),
     "int": NUMBERS,
     "str": TEXTS,
     "bool": st.booleans(),

@@ -264,7 +264,7 @@ def test_changed_properties_are_taken_over_without_going_offline(driver: Driver,
     driver.send(OpenResource(spec=replace(store, private={**store.private, "Port": 3, "Size": 8})))
     failed = driver.wait(ResourceLogged, lambda each: each.level is LogLevel.ERROR).text
     assert "reload failed: reload of the script failed: OSError: no such port" in failed
-    assert "take effect when it is next brought online" in failed
+    assert "it runs on with the previous values" in failed
     driver.send(TakeOffline(resource=store.resource, epoch=1))
     informed(driver, "ends with 1")
     driver.wait_state(store, ResourceState.OFFLINE)

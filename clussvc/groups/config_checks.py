@@ -1,0 +1,41 @@
+"""Chooses the node that runs a server's configuration checker, and builds the request for it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from clussvc.global_update.instances import copies_of, possible_nodes
+from clussvc.groups.networks import on_this_node
+from clussvc.groups.providers import providers_of
+from clussvc.model.config import Config, Resource
+from clussvc.model.config_check import ConfigCheck
+from clussvc.model.ids import NodeId
+from clussvc.model.resource_type import complete_private
+from clussvc.model.states import ResourceState
+from clussvc.resources.known_types import find_type
+
+
+def checking_node(config: Config, resource: Resource, here: NodeId) -> NodeId | None:
+    """The best node that is up: where the resource runs, else its group's owner, else a possible owner."""
+    owners = [config.groups[each.group].owned for each in (resource, *copies_of(config, resource))]
+    running = _running_on(config, resource)
+    candidates = [each for each in possible_nodes(config, resource.group) if config.nodes[each].up]
+    return min(candidates, key=lambda each: (each not in running, each not in owners, each != here), default=None)
+
+
+def check_on(config: Config, resource: Resource, node: NodeId, changed: tuple[str, ...] = ()) -> ConfigCheck:
+    """The request to check the configured values of a resource on this node."""
+    info, values = find_type(config, resource.type), on_this_node(config, replace(resource, reload_failure=None), node)
+    return ConfigCheck(
+        type=resource.type,
+        name=resource.name,
+        values=complete_private(info, values) if info is not None else values,
+        changed=changed,
+        providers=providers_of(config, resource, node),
+        online=node in _running_on(config, resource),
+    )
+
+
+def _running_on(config: Config, resource: Resource) -> list[NodeId | None]:
+    everywhere = (resource, *copies_of(config, resource))
+    return [config.groups[each.group].owned for each in everywhere if each.state is ResourceState.ONLINE]

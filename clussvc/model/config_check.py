@@ -1,0 +1,28 @@
+"""A request to run a server's own configuration checker on property values."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from clussvc.model.monitoring import PropertyValue, ProviderSpec
+
+CANNOT_CHECK: Final = "cannot-check"
+"""The error code of a checker that could not judge the values. They are accepted with a note."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ConfigCheck:
+    """What the entry point ``check_config`` of a type is given."""
+
+    type: str
+    name: str
+    """The name of the resource, which may not exist yet."""
+    values: Mapping[str, PropertyValue]
+    """All private properties, with the defaults filled in."""
+    changed: tuple[str, ...] = ()
+    """The names that are being set; empty when stored values are validated."""
+    providers: tuple[ProviderSpec, ...] = ()
+    online: bool = False
+    """The resource is running on the node that checks."""

@@ -1,0 +1,76 @@
+"""Limits the warnings and events of one resource, since each of them becomes an entry of the Raft log."""
+
+from __future__ import annotations
+
+import threading
+from collections import deque
+from collections.abc import Callable
+from typing import Final
+
+from clussvc.model.ids import ResourceId
+from clussvc.model.monitoring import NOTICE_LENGTH_MAX, WARNINGS_MAX, EventReported, LogLevel, Notice, WarningChanged
+from clussvc.resources.monitor.kernel import monotonic_ms
+from clussvc.resources.monitor.property_bag import plain_text
+
+KEY_LENGTH_MAX: Final = 100
+EVENTS_PER_PERIOD: Final = 10
+PERIOD_MS: Final = 60_000
+REWORD_PAUSE_MS: Final = 30_000
+"""The text of a raised warning is updated at most this often."""
+
+
+class Notices:
+    """The warnings that one resource has raised in its current run. Thread-safe."""
+
+    def __init__(
+        self,
+        resource: ResourceId,
+        report: Callable[[Notice], None],
+        log: Callable[[LogLevel, str], None],
+        clock: Callable[[], int] = monotonic_ms,
+    ) -> None:
+        self._resource, self._report, self._log, self._clock = resource, report, log, clock
+        self._lock = threading.Lock()
+        self._raised: dict[str, tuple[str, int]] = {}
+        self._events_ms: deque[int] = deque(maxlen=EVENTS_PER_PERIOD)
+
+    def begin_run(self) -> None:
+        """Forget all warnings. The service clears them in the cluster whenever it starts the resource."""
+        with self._lock:
+            self._raised.clear()
+
+    def raise_warning(self, key: str, text: str) -> None:
+        """Report a warning unless it is known already."""
+        key, text, now_ms = _key(key), _line(text) or _key(key), self._clock()
+        with self._lock:
+            known = self._raised.get(key)
+            if known is None and len(self._raised) >= WARNINGS_MAX:
+                return
+            if known is not None and (known[0] == text or now_ms < known[1] + REWORD_PAUSE_MS):
+                return
+            self._raised[key] = text, now_ms
+            self._log(LogLevel.WARNING, text)
+            self._report(WarningChanged(resource=self._resource, key=key, text=text))
+
+    def clear_warning(self, key: str) -> None:
+        """Withdraw a warning if it is raised."""
+        with self._lock:
+            if self._raised.pop(_key(key), None) is not None:
+                self._report(WarningChanged(resource=self._resource, key=_key(key), text=""))
+
+    def report_event(self, text: str, *, error: bool) -> None:
+        """Log the text, and report it for the event history unless there were too many recently."""
+        self._log(LogLevel.ERROR if error else LogLevel.WARNING, plain_text(text))
+        now_ms = self._clock()
+        with self._lock:
+            if len(self._events_ms) < EVENTS_PER_PERIOD or now_ms >= self._events_ms[0] + PERIOD_MS:
+                self._events_ms.append(now_ms)
+                self._report(EventReported(resource=self._resource, text=_line(text), error=error))
+
+
+def _key(key: str) -> str:
+    return plain_text(key)[:KEY_LENGTH_MAX] or "warning"
+
+
+def _line(text: str) -> str:
+    return " ".join(plain_text(text).split())[:NOTICE_LENGTH_MAX]
