@@ -22,7 +22,8 @@ LEVEL_MAX: Final = 2
 """The newest level that this release supports."""
 
 LEVEL_ON_THE_WIRE_MAX: Final = 3
-"""Heartbeats of version 2 have two bits for it. A level from 1 on may bring another version, with room for more."""
+"""The highest level that a node may announce in heartbeats to releases before 0.3.0. Later releases read levels up to
+34 (clussvc/native/heartbeat_core.h), which a node may announce once the cluster is at level 2."""
 
 FORM_OF_LEVEL: Final = (12, 13, 14)
 """The newest format version of Raft log entries at each level."""

@@ -143,6 +143,12 @@ silent_ms(const struct hb_peer *peer, int64_t now_ms)
     return silent < 0 ? 0 : silent > UINT32_MAX ? UINT32_MAX : (uint32_t)silent;
 }
 
+static int
+level_in_flags(const struct hb_core *core)
+{
+    return core->level < HB_LEVEL_IN_FLAGS_MAX ? core->level : HB_LEVEL_IN_FLAGS_MAX;
+}
+
 /* All that comes before the hearings but their count. */
 static uint8_t *
 put_head(const struct hb_core *core, const struct hb_content *content, uint64_t seq, uint8_t flags, uint8_t *at)
@@ -173,8 +179,9 @@ hb_compose(struct hb_core *core, int64_t now_ms, uint8_t out[HB_DATAGRAM_BYTES_M
     core->sent[core->seq % HB_SENT_MAX].ms = now_ms;
 
     uint8_t flags = (uint8_t)((core->probe ? HB_FLAG_PROBE : 0) | (now_ms < core->grants_until_ms ? HB_FLAG_GRANTS : 0) |
-                              core->level << HB_LEVEL_SHIFT);
+                              level_in_flags(core) << HB_LEVEL_SHIFT);
     uint8_t *at = put_head(core, &core->content, core->seq, flags, out);
+    out[HB_HEADER_BYTES] |= (uint8_t)((core->level - level_in_flags(core)) << HB_LEVEL_EXCESS_SHIFT);
     uint8_t *count = at++;
     *count = 0;
     for (size_t number = 0; number < core->peer_count; number++) {
@@ -273,7 +280,7 @@ static void
 read_content(const uint8_t *data, struct hb_content *content)
 {
     content->incarnation = get(data + 16, 8);
-    content->phase = data[32];
+    content->phase = data[32] & HB_PHASE_MASK;
     content->marks = data[33] >> HB_MARKS_SHIFT & HB_MARKS_MAX;
     content->attempt = (uint32_t)get(data + 34, 4);
     content->index = get(data + 38, 8);
@@ -327,7 +334,7 @@ hb_receive(struct hb_core *core, const uint8_t *data, size_t length, int64_t rec
         size_t count = data[50];
         if (!equal_in_constant_time(tag, data + length, HB_TAG_BYTES))
             outcome = HB_FORGED;
-        else if (data[32] >= HB_PHASES || count > HB_NODES_MAX ||
+        else if ((data[32] & HB_PHASE_MASK) >= HB_PHASES || count > HB_NODES_MAX ||
                  length != HB_HEADER_BYTES + HB_CONTENT_BYTES + count * HB_HEARING_BYTES)
             outcome = HB_MALFORMED;
         else if ((peer = hb_find(core, (uint16_t)get(data + 6, 2))) == NULL || !peer->known)
@@ -406,7 +413,7 @@ hb_take(struct hb_core *core, struct hb_record *record)
     record->seq = get(data + 24, 8);
     read_content(data, &record->content);
     record->grants = (data[33] & HB_FLAG_GRANTS) != 0;
-    record->level = data[33] >> HB_LEVEL_SHIFT;
+    record->level = (uint8_t)((data[33] >> HB_LEVEL_SHIFT) + (data[32] >> HB_LEVEL_EXCESS_SHIFT));
     record->count = data[50];
     for (size_t number = 0; number < record->count; number++) {
         const uint8_t *at = data + HB_HEADER_BYTES + HB_CONTENT_BYTES + number * HB_HEARING_BYTES;

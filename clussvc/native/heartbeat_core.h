@@ -15,6 +15,9 @@
  * clussvc/comms/heartbeats.py. Bits 6 and 7 are the newest functional level that the sender's release knows. A release
  * that does not know a bit ignores it.
  *
+ * Levels above 3 set both bits and put the excess into bits 3 to 7 of `phase`. Releases before 0.3.0 drop such a
+ * heartbeat as malformed, so a node may announce a level above 3 only while the cluster is at level 2 or higher.
+ *
  * `networks` has a bit for each of the hearer's addresses: the newest heartbeat of that node came there by multicast, so
  * the next one need not be sent there by unicast as well.
  *
@@ -56,7 +59,10 @@
 #define HB_MARKS_SHIFT 2 /* Where the service's own bits begin among the flags. */
 #define HB_MARKS_MAX 15
 #define HB_LEVEL_SHIFT 6 /* Above them: the newest functional level that the sender's release knows. */
-#define HB_LEVEL_MAX 3
+#define HB_LEVEL_IN_FLAGS_MAX 3
+#define HB_PHASE_MASK 7
+#define HB_LEVEL_EXCESS_SHIFT 3 /* In the byte of the phase. */
+#define HB_LEVEL_MAX (HB_LEVEL_IN_FLAGS_MAX + 31)
 
 /* What became of a datagram; the names are hb_outcome_names. */
 enum hb_outcome {

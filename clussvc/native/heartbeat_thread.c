@@ -241,7 +241,7 @@ heartbeats_init(PyObject *object, PyObject *args, PyObject *kwargs)
         return -1;
     if (key.len != HB_KEY_BYTES || self->core != NULL || level > HB_LEVEL_MAX) {
         PyBuffer_Release(&key);
-        PyErr_SetString(PyExc_ValueError, "the key must have 16 bytes, a level has two bits, nothing is made twice");
+        PyErr_SetString(PyExc_ValueError, "the key must have 16 bytes, a level is at most 34, nothing is made twice");
         return -1;
     }
     self->core = malloc(sizeof *self->core);

@@ -129,7 +129,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             for (size_t number = 0; number < core->peer_count; number++)
                 quiet_ms[number] = core->peers[number].quiet_from_ms;
             if (hb_receive(core, datagram, whole, now_ms, detail, what & 16, &heard) != HB_RECEIVED ||
-                datagram[HB_HEADER_BYTES] == HB_PHASE_STOPPED)
+                (datagram[HB_HEADER_BYTES] & HB_PHASE_MASK) == HB_PHASE_STOPPED)
                 for (size_t number = 0; number < core->peer_count; number++)
                     require(quiet_ms[number] == core->peers[number].quiet_from_ms,
                             "no silence ends with a last will, nor with what was not received");

@@ -25,6 +25,10 @@ DROPS = (
 )
 
 
+LEVELS = {1: 2, 2: 4, 3: 34}
+"""A level that fits into the flags, the first that does not, and the highest."""
+
+
 def heartbeats(node: int = 1, *, boot: int = 1, peers: tuple[int, ...] = (2, 3), level: int = 0) -> Heartbeats:
     made = Heartbeats(node, boot, KEY, level=level)
     made.set_peers(peers, 0)
@@ -75,8 +79,8 @@ steps = st.one_of(
 def test_the_core_is_its_twin(script: list[tuple[str, int, int, bool]], phases: list[int]) -> None:
     """Byte by byte what is said, word by word what is heard, whatever is lost, doubled, late or bent."""
     others = {node: tuple(peer for peer in (1, 2, 3) if peer != node) for node in (1, 2, 3)}
-    natives = {node: heartbeats(node, boot=node, peers=others[node], level=node) for node in others}
-    twins = {node: Twin(node=node, boot=node, key=KEY, level=node) for node in others}
+    natives = {node: heartbeats(node, boot=node, peers=others[node], level=LEVELS[node]) for node in others}
+    twins = {node: Twin(node=node, boot=node, key=KEY, level=LEVELS[node]) for node in others}
     for node, twin in twins.items():
         twin.set_peers(others[node], 0)
     said: list[bytes] = []

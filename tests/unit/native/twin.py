@@ -68,13 +68,13 @@ class Twin:
         if self.vouched is None or now_ms >= self.vouched[0]:
             return b""
         _, grants_until_ms, phase, attempt, incarnation, index, voters_version, marks = self.vouched
-        flags = int(self.probe) | (2 if now_ms < grants_until_ms else 0) | marks << 2 | self.level << 6
+        flags = int(self.probe) | (2 if now_ms < grants_until_ms else 0) | marks << 2 | min(self.level, 3) << 6
         self.seq += 1
         self.sent[self.seq] = now_ms
         self.sent.pop(self.seq - SENT_MAX, None)
         known = {node: peer for node, peer in self.peers.items() if peer.known}
         data = HEADER.pack(b"CLHB", 2, 0, self.node, self.boot, incarnation, self.seq)
-        data += CONTENT.pack(phase, flags, attempt, index, voters_version, len(known))
+        data += CONTENT.pack(phase | max(self.level - 3, 0) << 3, flags, attempt, index, voters_version, len(known))
         for node, peer in known.items():
             boot, seq = (peer.boot, peer.seq) if peer.ever_heard else (0, 0)
             silent_ms = min(max(now_ms - peer.quiet_from_ms, 0), 2**32 - 1)
@@ -102,6 +102,7 @@ class Twin:
         if signed(self.key, body) != data:
             return "dropped.forged", False
         phase, flags, attempt, index, voters_version, count = CONTENT.unpack_from(body, HEADER.size)
+        level, phase = (flags >> 6) + (phase >> 3), phase & 7
         rest = body[HEADER.size + CONTENT.size :]
         if phase > 5 or count > NODES_MAX or len(rest) != count * HEARING.size:
             return "dropped.malformed", False
@@ -140,7 +141,7 @@ class Twin:
                 index,
                 voters_version,
                 bool(flags & 2),
-                flags >> 6,
+                level,
                 heard,
                 flags >> 2 & 15,
             )
