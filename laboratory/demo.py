@@ -29,6 +29,7 @@ from types import FrameType
 import click
 
 from clussvc.model.settings import PROFILES
+from laboratory.control import Control
 from laboratory.formation import GROUP, NAME, STEP_LIMIT_S, Cluster
 from laboratory.lab import CLIENT_ADDRESS, VIP, Lab, LabError, Node, Probe, eventually
 from laboratory.probe import LIMIT_MS, RATE_HZ, longest_gap
@@ -190,12 +191,19 @@ def last_event(cluster: Cluster, node: Node) -> int:
 
 
 def keep(story: Story, lab: Lab) -> None:
-    """Leave the cluster up until Ctrl-C; machines are crashed, cut and booted through a pipe."""
+    """Leave the cluster up until Ctrl-C. The machines are controlled as by ``script/lab``, or through a pipe."""
+    server = Control(lab)
+    server.enabled = {node.name for node in lab.nodes}
     control = lab.folder / "machines"
     os.mkfifo(control)
     program = Path(sys.executable).with_name("cluster")
     story.title("The cluster stays up until Ctrl-C. In another terminal:")
     story.show(
+        f"alias lab={shlex.quote(str(lab.folder / 'lab'))}\n"
+        f"lab on {lab[2].name}        # a shell on that machine\n"
+        f"lab crash {lab[1].name}; lab on client curl http://{VIP}/whoami; lab boot {lab[1].name}\n"
+        "lab --help\n\n"
+        "Or administer the cluster from outside the machines:\n"
         f"export CLUSSVC_SOCKET={lab[2].socket}\n"
         f"alias cluster={shlex.quote(str(program))}\n"
         "cluster node; cluster group; cluster res\n"
@@ -212,8 +220,9 @@ def keep(story: Story, lab: Lab) -> None:
     )
     # Open for both directions, the pipe never ends.
     with open(os.open(control, os.O_RDWR | os.O_NONBLOCK), "rb", buffering=0) as pipe:
-        while True:
-            select.select([pipe], [], [])
+        while not server.down:
+            if server.listener.fileno() in select.select([pipe.fileno(), server.listener.fileno()], [], [])[0]:
+                server.serve_one()
             for line in (pipe.read(4096) or b"").decode(errors="replace").splitlines():
                 try:
                     story.say(obey(lab, line.split()))
@@ -273,6 +282,18 @@ def parse(words: list[str] | None = None) -> argparse.Namespace:
     return arguments
 
 
+def _lab(story: Story, folder: Path, *, keep: bool) -> Lab:
+    """Machines that are kept get their own /etc and /var, where the system allows the overlays."""
+    if keep:
+        try:
+            return Lab(folder=folder / "own", own_files=True)
+        except LabError as problem:
+            story.say(
+                f"The machines share this computer's /etc and /var; run as root to change that. {problem}", "yellow"
+            )
+    return Lab(folder=folder)
+
+
 def _ended(number: int, _: FrameType | None) -> None:
     raise SystemExit(128 + number)
 
@@ -285,7 +306,7 @@ def main() -> int:
     story = Story()
     with own_folder() as folder:
         try:
-            with Lab(folder=folder) as lab:
+            with _lab(story, folder, keep=arguments.keep) as lab:
                 try:
                     tell(story, lab, arguments)
                     if arguments.keep:

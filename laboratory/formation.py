@@ -208,7 +208,7 @@ class Cluster:
         first.clussvc(
             *("create", "--cluster", NAME, "--profile", profile, "--quorum", quorum),
             *("--node", first.name, *_addresses(first)),
-            *("--config", str(first.config), "--data", str(first.data), "--socket", str(first.socket)),
+            *first.paths,
         )
         first.start_service()
         self.wait_nodes({first.name: "Up"}, on=first)
@@ -224,7 +224,7 @@ class Cluster:
         """Take a machine into the cluster and start its service."""
         node.clussvc(
             *("join", token, "--node", node.name, *_addresses(node)),
-            *("--config", str(node.config), "--data", str(node.data), "--socket", str(node.socket)),
+            *node.paths,
         )
         self.used_tokens.append(token)
         node.start_service()

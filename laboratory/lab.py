@@ -31,6 +31,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import IO, ClassVar, Final, Protocol
 
+from laboratory import own_files
 from laboratory.control_groups import remove_groups
 from laboratory.probe import LIMIT_MS, Attempt, read_attempts, settled
 
@@ -183,6 +184,13 @@ class Node:
         self._services: list[Started] = []
 
     @property
+    def paths(self) -> tuple[str, ...]:
+        """The options of ``clussvc create`` and ``join`` that place its files; none where the defaults are its own."""
+        if self._lab.own_files:
+            return ()
+        return "--config", str(self.config), "--data", str(self.data), "--socket", str(self.socket)
+
+    @property
     def port(self) -> str:
         """Its port of the switch."""
         return self.ports[0]
@@ -217,6 +225,8 @@ class Node:
         for network, (port, address) in enumerate(zip(self.ports, self.homes, strict=True)):
             mac = f"02:77:00:00:{network:02x}:{self.number:02x}"
             self._lab.plug(port, self.holder, address=address, mac=mac, network=network)
+        if self._lab.own_files and (done := self.run("sh", "-c", own_files.boot_script(self.folder))).returncode:
+            raise LabError(f"{self.name} cannot get its own /etc and /var as overlays: {done.stderr.strip()}")
 
     def crash(self) -> None:
         """Pull the cable and end every process at once, as a power failure does."""
@@ -323,7 +333,7 @@ class Node:
     def start_service(self, *switches: str) -> None:
         """Start ``clussvc run`` with these switches; returns at once."""
         with self.log.open("ab") as log:
-            self._services.append(self._start(("run", "--config", str(self.config), *switches), log))
+            self._services.append(self._start(("run", *self.paths[:2], *switches), log))
 
     def clussvc(self, *words: str) -> None:
         """Run the program ``clussvc`` to its end. Raises AssertionError with what it printed unless it succeeds."""
@@ -354,6 +364,11 @@ class Node:
             if nsenter.poll() is None and (children := children_of(nsenter.pid)):
                 return children[0]
         return None
+
+    @property
+    def service_ended(self) -> bool:
+        """Whether every service that was started has ended."""
+        return all(service.poll() is not None for service in self._services)
 
     def monitors(self) -> list[int]:
         """The numbers of the resource monitors' processes."""
@@ -457,14 +472,17 @@ class Probe:
 class Lab:
     """Machines NODE1, NODE2, ... and a client, joined by a switch. Use it in a ``with`` statement."""
 
-    def __init__(self, *, folder: Path, nodes: int = 3, networks: int = 1, ipv6: bool = False) -> None:
-        """``ipv6``: the second of two networks is one of IPv6."""
+    def __init__(
+        self, *, folder: Path, nodes: int = 3, networks: int = 1, ipv6: bool = False, own_files: bool = False
+    ) -> None:
+        """``ipv6``: the second of two networks is one of IPv6. ``own_files``: each node has its own /etc and /var."""
         if missing := missing_programs():
             raise LabError(f"not found: {', '.join(missing)}; install them with 'apt-get install iproute2 util-linux'")
         self.folder = folder.resolve()
         self.folder.mkdir(parents=True, exist_ok=True)
         self.networks = networks
         self.ipv6 = ipv6
+        self.own_files = own_files
         self._probes: list[Probe] = []
         self._seen: set[str] = set()
         self.nodes: list[Node] = []
@@ -480,11 +498,19 @@ class Lab:
                 )
             self.plug("pc", self._client, address=CLIENT_ADDRESS, mac="02:77:00:00:00:ff")
             self.nodes = [Node(self, number) for number in range(1, nodes + 1)]
+            if own_files:
+                self._prepare_files()
             for node in self.nodes:
                 node.boot()
         except BaseException:
             self.close()
             raise
+
+    def _prepare_files(self) -> None:
+        if private := own_files.hidden_by_overlay(self.folder):
+            raise LabError(f"the lab's directory cannot be in {private}, which each machine has for itself; use /tmp")
+        for node in self.nodes:
+            own_files.prepare(node.folder, node.name, {each.name: each.address for each in self.nodes})
 
     def __enter__(self) -> Lab:
         return self

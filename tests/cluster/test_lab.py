@@ -1,154 +1,80 @@
-"""The lab itself: what is called a crash, a cut cable or a frozen machine must be one."""
+"""``script/lab`` and ``clussvc demo --keep``: the quickstart works there as written, and the host stays untouched."""
 
 from __future__ import annotations
 
-import json
-import os
-import signal
+import re
+import shlex
 import subprocess
 import sys
-import time
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from laboratory.formation import WEB_SERVER
-from laboratory.lab import REPOSITORY, Lab, Node, Probe, environment, eventually, processes_in
-from laboratory.probe import settled
+from laboratory.lab import environment, eventually
 
 
-@pytest.fixture(scope="module")
-def lab(folder: Path) -> Iterator[Lab]:
-    """Two machines."""
-    with Lab(folder=folder, nodes=2) as made:
-        yield made
+def lab_in(*command):
+    def lab(line, *, status=0):
+        done = subprocess.run([*command, *shlex.split(line)], capture_output=True, text=True, timeout=180, check=False)
+        assert status is None or done.returncode == status, f"{line}: {done.stdout}{done.stderr}"
+        return done.stdout + done.stderr
+
+    return lab
 
 
 @pytest.fixture
-def probe(lab: Lab) -> Iterator[Probe]:
-    """A client that asks the web server which is started on NODE1."""
-    node = lab[1]
-    if not node.up:
-        node.boot()
-    serve(node)
-    made = lab.probe(address=node.address)
-    made.wait_answered(since_s=0)
-    yield made
-    made.end()
-    if node.up:
-        node.crash()
+def lab(folder):
+    lab = lab_in(sys.executable, "-m", "laboratory.machines", "--dir", str(folder / "lab"))
+    lab("up --nodes 2")
+    yield lab
+    lab("down")
+    assert not (folder / "lab").exists()
 
 
-def serve(node: Node) -> None:
-    """Start a web server that ends with the machine."""
-    words = node.enter(sys.executable, "-I", "-S", str(WEB_SERVER), "", "80", "", "alone")
-    node._services.append(subprocess.Popen(words, stdin=subprocess.DEVNULL, env=environment()))
+def test_the_quickstart_works_as_written(lab):
+    on_host = Path("/etc/clussvc").exists()
+    lab("on 1 'cluster PAYROLL /create /ipaddr:10.77.0.11 /quorum:majority /profile:loopback'")
+    lab("on 1 'systemctl enable --now clussvc'")
+    eventually(lambda: " Up" in lab("on 1 'cluster node'", status=None), "NODE1 is up")
+    token = re.findall(r"clj1-\S+", lab("on NODE1 cluster /addnodes:NODE2"))[0]
+    lab(f"on 2 'cluster /join:{token} /node:NODE2 /ipaddr:10.77.0.12 && systemctl enable --now clussvc'")
+    lab("on 2 'install -m 644 clussvc/resource_scripts/web_server.py /etc/clussvc/ && echo hello >/srv/shared/file'")
+    eventually(lambda: lab("on 2 'cluster node'", status=None).count(" Up") == 2, "both nodes are up")
+
+    assert lab("on 1 'cat /srv/shared/file; ls /etc/clussvc'").split()[:2] == ["hello", "node.toml"]
+    lab("on 1 test -e /etc/clussvc/web_server.py", status=1)
+    assert Path("/etc/clussvc").exists() == on_host
+
+    lab("crash NODE2")
+    assert "switched off" in lab("on 2 true", status=1)
+    lab("boot NODE2")
+    lab("on 2 test -e /etc/clussvc/web_server.py")
+    assert lab("on 2 systemctl is-active clussvc") == "active\n"
+    lab("cut 2")
+    assert "NO-CARRIER" in lab("on 2 ip link show eth0")
+    lab("heal all")
+    assert "is not empty" in lab("up", status=1)
 
 
-def silent(probe: Probe, since_s: float) -> bool:
-    """Whether many attempts were made since then and none that began since then was answered."""
-    attempts = [attempt for attempt in probe.attempts() if attempt.begun_s > since_s]
-    return len(attempts) > 20 and not any(attempt.answer for attempt in attempts)
+def test_down_deletes_nothing_but_a_lab(tmp_path):
+    (tmp_path / "mine").touch()
 
-
-def test_a_crash_ends_every_process_and_keeps_the_folder(lab: Lab, probe: Probe) -> None:
-    """The machine comes back with its address and its data, and with nothing running."""
-    node = lab[1]
-    (node.folder / "kept").write_text("data")
-    before = {one.pid for one in node.processes()}
-    fault_s = time.monotonic()
-    node.crash()
-
-    assert before and not any(os.path.exists(f"/proc/{pid}") for pid in before)
-    eventually(lambda: silent(probe, fault_s + 0.5), "the client is answered no more")
-
-    node.boot()
-
-    assert ([node.address], []) == (node.addresses(), node.processes())
-    assert node.run("cat", str(node.folder / "kept")).stdout == "data"
-    assert node.run("hostname").stdout.strip() == node.name
-
-
-@pytest.mark.parametrize(("way", "carrier"), [("cut", False), ("mute", True)])
-def test_a_machine_without_network_lives_on(lab: Lab, probe: Probe, way: str, carrier: bool) -> None:
-    """A pulled cable is seen by the machine; a silent switch is not."""
-    node = lab[1]
-    before = node.processes()
-    fault_s = time.monotonic()
-    getattr(node, way)()
-
-    eventually(lambda: silent(probe, fault_s + 0.5), "the client is answered no more")
-    assert before == node.processes()
-    assert ("NO-CARRIER" not in node.run("ip", "link", "show", "eth0").stdout) is carrier
-
-    healed_s = time.monotonic()
-    node.heal()
-    probe.wait_answered(since_s=healed_s)
-
-
-def test_a_frozen_machine_goes_on_where_it_was(lab: Lab, probe: Probe) -> None:
-    """Its processes are the same ones afterwards."""
-    node = lab[1]
-    before = node.processes()
-    fault_s = time.monotonic()
-    node.freeze()
-    eventually(lambda: silent(probe, fault_s + 0.5), "the client is answered no more")
-
-    thawed_s = time.monotonic()
-    node.thaw()
-
-    probe.wait_answered(since_s=thawed_s)
-    assert before == node.processes()
-
-
-def test_the_client_asks_anew_while_earlier_attempts_wait(lab: Lab, probe: Probe) -> None:
-    """Attempts overlap: otherwise an outage would be measured with the resolution of their limit."""
-    node = lab[1]
-    fault_s = time.monotonic()
-    node.mute()
-    eventually(lambda: silent(probe, fault_s + 0.5), "the client is answered no more")
-    node.heal()
-
-    attempts = [attempt for attempt in probe.attempts() if attempt.begun_s > fault_s]
-    waiting = max(
-        sum(1 for other in attempts if other.begun_s <= one.begun_s < other.ended_s) for one in attempts
-    )  # Counts the attempt itself.
-    assert waiting > 5
-    assert not settled(attempts, since_s=fault_s, answers=len(attempts))
-
-
-def test_nothing_shows_in_the_callers_network(lab: Lab) -> None:
-    """No interface of the lab has a place or a name outside of it."""
-    links = json.loads(subprocess.run(["ip", "-j", "link"], capture_output=True, check=True, text=True).stdout)
-
-    assert not {"br0", "pc", "p1", "p2"} & {link["ifname"] for link in links}
-    assert lab[2].addresses() == ["10.77.0.12"]
-
-
-def test_a_lab_that_is_killed_leaves_nothing(folder: Path) -> None:
-    """Not even frozen processes, nor those that have a session of their own."""
-    program = (
-        "import json, pathlib, subprocess, sys, time\n"
-        "from laboratory.lab import Lab\n"
-        "lab = Lab(folder=pathlib.Path(sys.argv[1]), nodes=2)\n"
-        "for node in lab.nodes: subprocess.Popen(node.enter('setsid', 'sleep', '1000'))\n"
-        "while not all(node.processes() for node in lab.nodes): time.sleep(0.01)\n"
-        "lab[1].freeze()\n"
-        "print(json.dumps(sorted(lab._seen)), flush=True)\n"
-        "time.sleep(1000)\n"
+    assert "there is no lab" in lab_in(sys.executable, "-m", "laboratory.machines", f"--dir={tmp_path}")(
+        "down", status=1
     )
-    with subprocess.Popen(
-        [sys.executable, "-c", program, str(folder / "killed")],
-        cwd=REPOSITORY,
-        stdout=subprocess.PIPE,
-        stdin=subprocess.DEVNULL,
-    ) as made:
-        try:
-            assert made.stdout is not None
-            namespaces = frozenset(json.loads(made.stdout.readline()))
-            assert len(processes_in(namespaces)) >= 6
-        finally:
-            made.send_signal(signal.SIGKILL)
+    assert (tmp_path / "mine").exists()
 
-    eventually(lambda: not processes_in(namespaces), f"nothing is left in {sorted(namespaces)}")
+
+def test_the_kept_demo_has_machines_to_type_at():
+    words = [sys.executable, "-m", "clussvc.service.main", "demo", "--keep", "--profile", "loopback"]
+    with subprocess.Popen(words, stdout=subprocess.PIPE, text=True, env=environment(PYTHONUNBUFFERED="1")) as demo:
+        try:
+            program = next(found[1] for line in demo.stdout if (found := re.search(r"alias lab=(\S+)", line)))
+            lab = lab_in(program)
+            assert lab("on 2 'hostname; ls /etc/clussvc'").split()[:2] == ["NODE2", "node.toml"]
+            assert "WEB" in lab("on 3 cluster group")
+            lab("down")
+            assert demo.wait(60) == 0
+        finally:
+            demo.terminate()
+    assert not Path(program).exists()
