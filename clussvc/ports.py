@@ -15,12 +15,14 @@ from clussvc.model.config_check import ConfigCheck
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
 
 if TYPE_CHECKING:  # Small processes name a port too, and have no use for the ground floor.
+    from clussvc.admin.console_sessions import ConsoleSessions
     from clussvc.global_update.update import Update
     from clussvc.membership.timing_advice import TimingMeasured
     from clussvc.model.config import Config, FenceDevice
     from clussvc.model.ids import NodeId, RequestId, ResourceId
     from clussvc.model.monitoring import PropertyValue
     from clussvc.model.quorum import Quorum
+    from clussvc.model.redaction import Redactor
     from clussvc.model.reports import Report
     from clussvc.model.resource_type import TypeDeclaration
     from clussvc.model.view import LiveView
@@ -251,6 +253,9 @@ class ClusterAccess(Protocol):
     def history(self, *, after: int, limit: int, wait_ms: int = 0, only: Selection = EVERYTHING) -> list[HistoryEntry]:
         """Events after a cursor; waits up to ``wait_ms`` for the first one when there is none yet."""
 
+    def redactor(self) -> Redactor:
+        """What removes the present and former secrets of the cluster from a text."""
+
     def wait_for_index(self, index: int, timeout_ms: int) -> bool:
         """Wait until this node has applied that index or more; False: the time is over, or the service ends."""
 
@@ -303,7 +308,16 @@ class ClusterAccess(Protocol):
     def backup(self) -> bytes:
         """The file of :mod:`clussvc.setup.backup`."""
 
-    def console_link(self, who: str, role: str, key: str) -> Mapping[str, str]:
+    def audit(self, action: str, message: str, author: Author, *, warning: bool = False) -> None:
+        """Record the event ``audit.ACTION``; see :mod:`clussvc.service.audit`."""
+
+    def clocks_ms(self, max_age_ms: int) -> Sequence[int]:
+        """The time of day on each node whose clock is known, from readings that are at most about that old."""
+
+    def console_sessions(self) -> ConsoleSessions:
+        """The console sessions and links of this node."""
+
+    def console_link(self, link_id: str, who: str) -> Mapping[str, str]:
         """A ``link`` for one use into this node's console, and its certificate's ``fingerprint``; or ClusterError."""
 
     def fence_agent(self, agent: str) -> AgentParameters:

@@ -18,7 +18,7 @@ ROOT = Path(__file__).resolve().parent.parent
 VALUE_MODULES = {
     "__future__", "abc", "ast", "bisect", "collections", "collections.abc", "dataclasses", "datetime", "enum",
     "functools", "hashlib", "heapq", "hmac", "ipaddress", "itertools", "math", "operator", "re", "shlex", "string",
-    "struct", "typing", "types", "unicodedata", "zlib", "zoneinfo", "contextlib", "json",
+    "struct", "typing", "types", "unicodedata", "zlib", "zoneinfo", "contextlib", "json", "urllib.parse",
 }  # fmt: skip
 """What floor 0 may import from the standard library: values, no clock, thread, socket or file."""
 
@@ -71,6 +71,7 @@ PEOPLE_MAY_IMPORT = (
     "clussvc.admin.client",
     "clussvc.admin.roles",
     "clussvc.admin.own_certificate",
+    "clussvc.linux.connection_table",
     "clussvc.linux.files",
     "clussvc.tls",
     "clussvc.version",

@@ -8,6 +8,7 @@ default of a common property, and for a private property that is not there.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any, Final
 
 from clussvc.admin import values
@@ -28,6 +29,7 @@ from clussvc.global_update.object_values import (
     secrets_of,
     values_of,
 )
+from clussvc.global_update.secret_values import marked_names
 from clussvc.model.config import Config, FenceDevice, Group, Resource
 from clussvc.model.ids import FenceDeviceId, GroupId, NodeId, ResourceId
 from clussvc.model.properties import BadValue, common_values, convert, find_property, kind_of
@@ -65,37 +67,27 @@ class BadDocument(Exception):
 # --- the configuration as a document ----------------------------------------------------------------------------------
 
 
-def document_of(config: Config) -> Plain:
-    """All that administrators have said, in an order that only depends on names."""
+def document_of(config: Config, *, reveal: bool = False) -> Plain:
+    """All that administrators have said, in an order that only depends on names. ``reveal``: with the secrets."""
+    object_ = partial(_object, config, reveal=reveal)
     groups: Plain = {}
     for group in _by_name(each for each in config.groups.values() if each.instance_of is None):
-        members = {one.name: _object(config, one) for one in _by_name(config.resources_of(group.id))}
-        groups[group.name] = {**_object(config, group), RESOURCES: members}
-    types = {each.name: _object(config, each) for each in _by_name(config.types.values())}
+        members = {one.name: object_(one) for one in _by_name(config.resources_of(group.id))}
+        groups[group.name] = {**object_(group), RESOURCES: members}
+    types = {each.name: object_(each) for each in _by_name(config.types.values())}
     return {
-        CLUSTER: _object(config, config),
-        "networks": {each.name: _object(config, each) for each in config.all_networks},
-        "nodes": {each.name: _object(config, each) for each in _by_name(config.nodes.values())},
+        CLUSTER: object_(config),
+        "networks": {each.name: object_(each) for each in config.all_networks},
+        "nodes": {each.name: object_(each) for each in _by_name(config.nodes.values())},
         "resource types": {name: said for name, said in types.items() if said},
         "groups": groups,
-        "fence devices": {each.name: _object(config, each) for each in _by_name(config.fence_devices.values())},
+        "fence devices": {each.name: object_(each) for each in _by_name(config.fence_devices.values())},
     }
 
 
 def with_secrets(config: Config) -> Plain:
     """The document of a backup."""
-    document = document_of(config)
-    resources = [each for each in config.resources.values() if each.instance_of is None]
-    pairs: tuple[tuple[Plain, Thing], ...] = (
-        *((document["groups"][config.groups[each.group].name][RESOURCES][each.name], each) for each in resources),
-        *((document["fence devices"][each.name], each) for each in config.fence_devices.values()),
-    )
-    for said, thing in pairs:
-        if said.pop(LEFT_OUT, None):
-            said[PARAMETERS] = to_plain(
-                {name: one for name, one in thing.private.items() if not _is_state(thing, name)}
-            )
-    return document
+    return document_of(config, reveal=True)
 
 
 def _is_state(thing: Thing, name: str) -> bool:
@@ -106,9 +98,9 @@ def _by_name(things: Iterable[Any]) -> list[Any]:
     return sorted(things, key=lambda each: (each.name.casefold(), each.name))
 
 
-def _object(config: Config, thing: Thing) -> Plain:
+def _object(config: Config, thing: Thing, *, reveal: bool = False) -> Plain:
     """What a document says of one object; its name stands before it."""
-    found, private, secrets = {}, {}, secrets_of(config, thing)
+    found, private, secrets = {}, {}, frozenset() if reveal else secrets_of(config, thing)
     kind = kind_of(thing.effective if isinstance(thing, RegisteredType) else thing)
     for name, value in values_of(config, thing).items():
         if name in secrets or (name.startswith(PRIVATE) and _is_state(thing, name.removeprefix(PRIVATE))):
@@ -382,7 +374,7 @@ class _Planner:
                 if name.casefold() in present:
                     yield name, None
                 continue
-            made = values.private_changes("", thing.private, info, [one], [])
+            made = values.private_changes("", thing.private, info, [one], [], marked_names(self._config, thing))
             if isinstance(made, Report) or any(present.get(key.casefold()) != each for key, each in made.items()):
                 yield name, one
         named = {name.casefold() for name in said} | hidden

@@ -22,6 +22,7 @@ from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import HistoryEntry, ValueChange
 from clussvc.model.reports import Report
 from clussvc.model.resource_type import PropertyInfo, TypeDeclaration
+from clussvc.model.secrets import masked_text
 from clussvc.model.settings import PROFILES, disk_timing
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
@@ -57,7 +58,7 @@ def notes_of(view: LiveView, config: Config) -> list[str]:
     """What the reader of any answer of this node should know: whether it may be old news, or else what is held."""
     if view.phase is NodePhase.MEMBER and view.holds_quorum:
         return all_in_words(config)[:10]
-    why = f" ({view.note})" if view.note else ""
+    why = f" ({masked_text(view.note)})" if view.note else ""
     if view.holds_quorum:
         return [f"Node {config.node_name(view.node)} is {view.phase.value}{why}."]
     return [
@@ -75,7 +76,7 @@ def cluster_of(config: Config, view: LiveView) -> Plain:
         "timing_profile": config.timing.profile,
         "node": config.node_name(view.node),
         "phase": view.phase.value,
-        "note": view.note,
+        "note": masked_text(view.note),
         "holds_quorum": view.holds_quorum,
         "quorum_lease_ms": view.quorum_lease_ms,
         "votes_held": view.votes_held,
@@ -109,7 +110,7 @@ def quorum_of(config: Config, view: LiveView) -> Plain:
     quorum = config.quorum
     return {
         "type": _quorum_type(quorum),
-        "device": quorum.device,
+        "device": masked_text(quorum.device),
         "max_log_kb": quorum.max_log_kb,
         "reservations": quorum.reservations,
         "hold_ms": disk_timing(PROFILES[config.timing.profile], quorum.hold_ms).hold_ms if quorum.on_disk else 0,

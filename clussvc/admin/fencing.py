@@ -7,12 +7,11 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Final
 
-from clussvc.admin.dto import Plain, private_of
+from clussvc.admin.dto import Plain
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import PropertyValue
 from clussvc.model.reports import Report, bad_property
-from clussvc.model.secrets import MASK, is_secret_parameter
 from clussvc.ports import AgentParameters, ClusterAccess
 
 HAND_TIMEOUT_MS: Final = 40_000
@@ -39,14 +38,6 @@ def device_of(config: Config, device: FenceDevice) -> Plain:
         "verify": device.verify,
         "description": device.description,
     }
-
-
-def parameter_lines(device: FenceDevice) -> list[Plain]:
-    """The agent's parameters, without the secrets among them."""
-    return [
-        {**private_of(name, MASK if is_secret_parameter(name) else value), "object": device.name}
-        for name, value in device.private.items()
-    ]
 
 
 def spell_parameters(

@@ -31,6 +31,7 @@ Change = tuple[str, str, list[Any], dict[str, Any]]
 
 
 _READING: Final = (
+    "redactor",
     "view",
     "node_id",
     "installed_types",

@@ -35,6 +35,11 @@ def key_of(certificate: str) -> str:
     return hashlib.sha256(key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)).hexdigest()[:16]
 
 
+def end_ms_of(certificate: str) -> int:
+    """When a certificate (PEM) expires, in milliseconds since 1970. Raises ValueError."""
+    return max(1, int(_end(certificate.encode()).timestamp()) * 1000)
+
+
 def renew(folder: Path, ask: Callable[[], Mapping[str, str]], node: bytes = b"") -> str:
     """Put a later certificate into the folder, if it is time; ``ask`` gets one from the cluster. It is time as
     well when the ``node`` has shown a certificate (DER) of a successor of the authority.

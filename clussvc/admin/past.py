@@ -23,6 +23,7 @@ from clussvc.admin.document import (
 )
 from clussvc.admin.many import Change
 from clussvc.codec import to_plain
+from clussvc.global_update.authorship import TEXT_LENGTH_MAX
 from clussvc.global_update.object_values import (
     ALTERNATIVES,
     DEPENDENCIES,
@@ -36,7 +37,7 @@ from clussvc.model.alternatives import read_expression, written
 from clussvc.model.config import Config
 from clussvc.model.properties import find_property
 from clussvc.model.records import HistoryEntry, ValueChange
-from clussvc.model.secrets import MASK
+from clussvc.model.secrets import MARKS, MASK
 
 Key = tuple[str, str]
 """The kind of an object and its name."""
@@ -108,10 +109,13 @@ def _undo(found: Past, change: ValueChange) -> None:
     if change.name in _NAMES:
         _undo_name(found, key, change)
         return
-    if change.old == MASK or change.new == MASK:
+    if change.name == MARKS and change.new is not None:
+        return  # Going back must not reveal what has been marked as secret since.
+    if change.partial and (MASK in str(change.old) or (change.old is None and change.new == MASK)):
         found.secrets.append(f"{change.name.removeprefix(PRIVATE)} of {change.object}")
+        found.values.get(key, {}).pop(change.name, None)
         return
-    if change.partial:
+    if change.partial and (MASK not in str(change.new) or len(str(change.old)) > TEXT_LENGTH_MAX):
         raise NoWayBack(f"{change.name} of {change.object} is longer than what the history holds")
     found.values.setdefault(key, {})[change.name] = None if change.old is None else to_plain(change.old)
 

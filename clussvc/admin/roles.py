@@ -12,12 +12,16 @@ from __future__ import annotations
 import grp
 import os
 import pwd
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
 from enum import IntEnum, unique
 from urllib.parse import unquote
 
 OPERATORS_GROUP = "clussvc"
+LINK_S = 300
+"""How long a console link can be used."""
+SESSION_S = 8 * 3_600
+"""How long a console session lasts at most."""
 
 
 @unique
@@ -55,6 +59,10 @@ class Caller:
     """By which they are known (PEM), if they come from elsewhere."""
     key: str = ""
     """That of their certificate, by which it may be revoked; also for who has entered the console by one."""
+    ends_ms: int = 0
+    """When that certificate expires; 0 without one."""
+    session: str = ""
+    """The console session in which they call."""
 
 
 def caller_by_uid(uid: int, gid: int) -> Caller:
@@ -69,11 +77,13 @@ def caller_by_uid(uid: int, gid: int) -> Caller:
     return Caller(who=name, role=Role.OPERATOR if operators_gid() in groups else None, local=True)
 
 
-def on_behalf(caller: Caller, said: object) -> Caller:
-    """For whom the console of this node asks: name, role, address, key. Only who may do everything here can say so."""
+def on_behalf(caller: Caller, said: object, of_session: Callable[[str], Caller | None]) -> Caller:
+    """For whom a local administrator asks: a name, role, address and key, or a console session and an address."""
     match said:
         case [str(who), str(role), str(address), str(key)] if caller.local and caller.role is Role.ADMINISTRATOR:
             return Caller(who=who, role=find_role(role), address=address[:100], key=key)
+        case [str(session), str(address)] if caller.local and caller.role is Role.ADMINISTRATOR:
+            return replace(of_session(session) or Caller(who="", role=None), address=address[:100], session=session)
     return Caller(who=caller.who, role=None)
 
 

@@ -24,12 +24,14 @@ import inspect
 import logging
 import uuid
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import Any, Final, TypeVar, cast, get_type_hints
 
 import Pyro5.server
 import structlog
 
 from clussvc.admin import dto
+from clussvc.admin.discretion import discreet
 from clussvc.admin.dto import Plain
 from clussvc.admin.names import meant, new_name
 from clussvc.admin.roles import Caller, Role, find_role, on_behalf
@@ -41,8 +43,11 @@ from clussvc.global_update.update import Update
 from clussvc.model import reports
 from clussvc.model.config import Config, Group, Network, Node, Resource
 from clussvc.model.errors import ClusterError
+from clussvc.model.expiry import has_expired
 from clussvc.model.ids import RequestId
+from clussvc.model.log_lines import stamp
 from clussvc.model.records import Author
+from clussvc.model.redaction import USER_TEXT
 from clussvc.model.reports import Report
 from clussvc.model.resource_type import TypeDeclaration
 from clussvc.model.text import harmless
@@ -55,6 +60,8 @@ REQUEST_ID_LENGTH_MAX = 64
 REASON_LENGTH_MAX = 500
 WHO_LENGTH_MAX = 100
 EXECUTE_TIMEOUT_MS = 10_000
+CLOCKS_AGE_MS, CLOCKS_RECENT_MS = 60_000, 2_000
+"""How old the readings of the nodes' clocks may be: in general, and when one of them says that a certificate ended."""
 _IDENTIFIERS: Final = uuid.UUID("6f0c8b1e-6a0f-4b0e-9d55-2f1d7a6f3b10")
 """The name space in which identifiers of new objects are derived from request ids."""
 
@@ -89,8 +96,12 @@ def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
         @functools.wraps(method)
         def call(self: Servant, *args: Any, **kwargs: Any) -> Plain:
             if "behalf" in kwargs:
-                self = type(self)(self.access, on_behalf(self.caller, kwargs.pop("behalf")), self.kinds)
+                caller = on_behalf(self.caller, kwargs.pop("behalf"), self.access.console_sessions().caller_of)
+                self = type(self)(self.access, caller, self.kinds)
             answer = attempt(self, *args, **kwargs)
+            if "report" in answer or (changes and answer["notes"]):
+                by_value = self.caller.role is Role.ADMINISTRATOR
+                answer = discreet(answer, self.access.redactor(), (args, kwargs), by_value=by_value)
             if changes and "report" in answer and not self.among_others:
                 _note_refusal(self.caller, method.__qualname__, args[1:2], answer["report"])
             return answer
@@ -134,7 +145,8 @@ def _note_refusal(caller: Caller, method: str, about: tuple[Any, ...], report: P
     """For ``cluster explain /refusals``."""
     what = " ".join([method.replace("Servant", ""), *(repr(each[:100]) for each in about if isinstance(each, str))])
     if structlog.is_configured():
-        structlog.get_logger().info("admin.refused", message=f"{caller.who} asked for {what}: {report['message']}")
+        message = f"{caller.who} asked for {what}: {report['message']}"
+        structlog.get_logger().info("admin.refused", message=message, **{USER_TEXT: True})
 
 
 _hints_of = functools.cache(get_type_hints)
@@ -195,8 +207,40 @@ class Servant:
                 f"This certificate of {self.caller.who} was revoked; 'cluster admincert' on a node makes a new one."
             )
             raise Refused(Report(code="access-denied", status=5, message=message))
+        if self.caller.session and self.caller.role is None:
+            raise Refused(Report(code="session-ended", status=5, message="Your visit has ended."))
         if self.caller.role is None or self.caller.role < role:
             raise Refused(reports.access_denied(self.caller.who, role.word))
+        if self.caller.ends_ms and not self.among_others:
+            self._require_unexpired(len(self.config.nodes))
+
+    def _require_unexpired(self, nodes: int) -> None:
+        ends_ms = self.caller.ends_ms
+        if all(each <= ends_ms for each in self.access.clocks_ms(CLOCKS_AGE_MS)):
+            return
+        if has_expired(ends_ms, self.access.clocks_ms(CLOCKS_RECENT_MS), nodes):
+            message = (
+                f"The certificate of {self.caller.who} expired on {stamp(ends_ms)[:10]} according to the clocks of"
+                " most nodes. 'cluster admincert' on a node makes a new one."
+            )
+            raise Refused(Report(code="access-denied", status=5, message=message))
+
+    def require_quorum_if_remote(self, what: str) -> None:
+        """Refuse to hand out keys or an identity to another machine unless this node knows every revocation."""
+        if self.caller.local:
+            return
+        refusal = self.access.execute(updates.Batch(updates=()), timeout_ms=EXECUTE_TIMEOUT_MS)
+        if refusal is not None:
+            message = (
+                f"{what} is only given to another machine by a node that has quorum, and"
+                f" {self.config.node_name(self.access.node_id())} cannot confirm that now. Ask another node, or give"
+                " the command on the node itself."
+            )
+            raise Refused(replace(refusal, code="no-quorum", message=message))
+        self.require(Role.READ_ONLY)
+        if self.caller.ends_ms:
+            # A wrong clock costs only this request here, so a single known clock decides.
+            self._require_unexpired(1)
 
     def request_id(self, given: object) -> RequestId:
         """A request id of a client, as far as it can be one."""
@@ -208,7 +252,8 @@ class Servant:
         """What somebody said with /reason, as far as it can be kept."""
         if not isinstance(given, str) or len(given) > REASON_LENGTH_MAX:
             raise Refused(reports.bad_argument(f"A reason is a text of at most {REASON_LENGTH_MAX} characters."))
-        return harmless(" ".join(given.split()))
+        reason, redactor = harmless(" ".join(given.split())), self.access.redactor()
+        return redactor.redact(reason) if self.caller.role is Role.ADMINISTRATOR else redactor.by_form(reason)
 
     @property
     def author(self) -> Author:

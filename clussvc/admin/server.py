@@ -38,10 +38,11 @@ import Pyro5.server
 import Pyro5.socketutil
 
 from clussvc.admin.objects import make_servants
-from clussvc.admin.own_certificate import key_of
+from clussvc.admin.own_certificate import end_ms_of, key_of
 from clussvc.admin.roles import Caller, caller_by_certificate, caller_by_uid, operators_gid
 from clussvc.admin.servant import is_shut_out
 from clussvc.admin.wire import MESSAGE_BYTES_MAX, SERIALIZER, SERIALIZER_ID
+from clussvc.linux.connection_table import ConnectionTable, shut_down
 from clussvc.linux.sockets import bind_early
 from clussvc.model.errors import ClusterError
 from clussvc.ports import ClusterAccess
@@ -50,7 +51,8 @@ from clussvc.tls import load_keys, server_side
 log = logging.getLogger(__name__)
 
 CONNECTIONS_MAX = 64
-"""For each listener; one more is accepted and closed at once."""
+"""For each listener, of callers that are known, and again of those that are not known yet. One more displaces an idle
+one; see :mod:`clussvc.linux.connection_table`."""
 HANDSHAKE_S = 5.0
 """For the TLS handshake and again for the first message."""
 IDLE_S = 600.0
@@ -59,7 +61,7 @@ REFUSALS_MAX = 4
 """Messages that are answered, all with a refusal, on a connection whose caller may do nothing."""
 STOP_S = 1.0
 """How long :meth:`AdminServer.stop` waits for conversations that are under way."""
-BACKLOG = 64
+BACKLOG = 256
 UNIX_PATH_BYTES_MAX = 107
 """The kernel's limit on the path of a Unix socket."""
 
@@ -153,32 +155,37 @@ class AdminServer:
     def __exit__(self, kind: type[BaseException] | None, value: BaseException | None, tb: TracebackType | None) -> None:
         self.stop()
 
-    def _serve_unix(self, plain: socket.socket, counters: Counters) -> None:
+    def _serve_unix(self, plain: socket.socket, seat: _Seat) -> None:
         credentials = plain.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i"))
         _, uid, gid = struct.unpack("3i", credentials)
-        self._serve(plain, caller_by_uid(uid, gid), counters)
+        self._serve(plain, caller_by_uid(uid, gid), seat)
 
-    def _serve_tcp(self, plain: socket.socket, counters: Counters) -> None:
+    def _serve_tcp(self, plain: socket.socket, seat: _Seat) -> None:
         assert self._tls is not None
-        plain_address = plain.getpeername()
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         plain.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         try:
+            if not plain.recv(1, socket.MSG_PEEK):  # A silent connection is not worth reading the keys for.
+                raise ConnectionError("closed before the handshake")
             wrapped = _server_context(self._tls).wrap_socket(plain, server_side=True)
         except (OSError, ValueError) as problem:
-            counters.failed_handshakes += 1
+            seat.counters.failed_handshakes += 1
             log.info("admin.handshake-failed: %s", problem)
             return
         with contextlib.closing(wrapped):
             caller = caller_by_certificate(wrapped.getpeercert(), self._access.config().cluster)
             shown = ssl.DER_cert_to_PEM_cert(wrapped.getpeercert(binary_form=True) or b"")
-            caller = replace(caller, certificate=shown, key=key_of(shown), address=str(plain_address[0]))
+            caller = replace(
+                caller, certificate=shown, key=key_of(shown), ends_ms=end_ms_of(shown), address=seat.address
+            )
             if is_shut_out(self._access.config(), caller):
                 caller = replace(caller, role=None)
-            self._serve(wrapped, caller, counters)
+            self._serve(wrapped, caller, seat)
 
-    def _serve(self, connected: socket.socket, caller: Caller, counters: Counters) -> None:
+    def _serve(self, connected: socket.socket, caller: Caller, seat: _Seat) -> None:
         """Answer requests until the client goes, sends rubbish, or is idle for too long."""
+        if caller.role is not None and not seat.identify(caller.who):
+            return
         daemon = _ConnectionDaemon(caller, connected)
         try:
             for name, servant in make_servants(self._access, caller).items():
@@ -186,14 +193,14 @@ class AdminServer:
             connection = _Connection(connected)
             # Who may do nothing is told so, and then the place is for others.
             for _ in itertools.count() if caller.role is not None else range(REFUSALS_MAX):
-                daemon.answer(connection)
+                daemon.answer(connection, seat)
                 if caller.role is not None:
                     connected.settimeout(IDLE_S)
         except Pyro5.errors.ConnectionClosedError:
             return
         except (Pyro5.errors.ProtocolError, UnicodeDecodeError) as problem:
             # The second is the library's way to say that an annotation has a name that is not ASCII.
-            counters.bad_messages += 1
+            seat.counters.bad_messages += 1
             log.warning("admin.bad-message: %s: %s", caller.who, problem)
         except (OSError, Pyro5.errors.PyroError) as problem:
             log.info("admin.connection-lost: %s: %s", caller.who, problem)
@@ -201,17 +208,63 @@ class AdminServer:
             daemon.close()
 
 
+class _Seat:
+    """The place of one connection: first among unknown callers, by address; then among known ones, by name."""
+
+    def __init__(
+        self,
+        connection: socket.socket,
+        address: str,
+        unknown: ConnectionTable,
+        known: ConnectionTable,
+        counters: Counters,
+    ) -> None:
+        self.address, self.counters = address, counters
+        self._handle = connection.dup()  # TLS takes the descriptor away from the original object.
+        self._table, self._known = unknown, known
+        self._slot = unknown.admit(address, self._displace)
+
+    def identify(self, who: str) -> bool:
+        """Move among the known callers; False if there is no room."""
+        self._release()
+        self._table, self._slot = self._known, self._known.admit(who, self._displace)
+        self.counters.turned_away += self._slot is None
+        return self._slot is not None
+
+    def busy(self) -> contextlib.AbstractContextManager[None]:
+        """Mark the connection as busy during a request. An unknown caller's never is, so there is always room."""
+        return self._table.busy(self._slot) if self._slot and self._table is self._known else contextlib.nullcontext()
+
+    def disconnect(self) -> None:
+        """End the connection from another thread."""
+        shut_down(self._handle)
+
+    def leave(self) -> None:
+        """Free the place."""
+        self._release()
+        self._handle.close()
+
+    def _displace(self) -> None:
+        self.counters.turned_away += 1
+        self.disconnect()
+
+    def _release(self) -> None:
+        if self._slot is not None:
+            self._table.release(self._slot)
+
+
 class _Listener:
     """An accept loop and the connections that came in through it."""
 
-    def __init__(self, name: str, listening: socket.socket, serve: Callable[[socket.socket, Counters], None]) -> None:
+    def __init__(self, name: str, listening: socket.socket, serve: Callable[[socket.socket, _Seat], None]) -> None:
         self.name = name
         self.socket = listening
         self.counters = Counters()
         self._serve = serve
         self._thread = threading.Thread(target=self._accept, name=f"admin-{name}", daemon=True)
         self._lock = threading.Lock()
-        self._open: dict[socket.socket, threading.Thread] = {}
+        self._open: dict[_Seat, threading.Thread] = {}
+        self._unknown, self._known = ConnectionTable(CONNECTIONS_MAX), ConnectionTable(CONNECTIONS_MAX)
         self._stopping = False
 
     def start(self) -> None:
@@ -227,9 +280,8 @@ class _Listener:
         self.socket.close()
         if self._thread.ident is not None:
             self._thread.join(timeout=5)
-        for connection, _ in connections:
-            with contextlib.suppress(OSError):
-                connection.shutdown(socket.SHUT_RDWR)
+        for seat, _ in connections:
+            seat.disconnect()
         # One that is inside a call (a poll, a change) ends with it; it is a daemon thread and holds nothing.
         until = time.monotonic() + STOP_S
         for _, thread in connections:
@@ -238,7 +290,8 @@ class _Listener:
     def _accept(self) -> None:
         while True:
             try:
-                connection, _ = self.socket.accept()
+                connection, peer = self.socket.accept()
+                seat = _Seat(connection, peer[0] if peer else "", self._unknown, self._known, self.counters)
             except OSError as problem:
                 if self._stopping or self.socket.fileno() < 0:
                     return
@@ -247,25 +300,28 @@ class _Listener:
                 threading.Event().wait(0.1)
                 continue
             with self._lock:
-                if self._stopping or len(self._open) >= CONNECTIONS_MAX:
-                    self.counters.turned_away += 1
+                if self._stopping:
+                    seat.leave()
                     connection.close()
                     continue
                 self.counters.accepted += 1
-                thread = threading.Thread(target=self._run, args=(connection,), name=f"admin-{self.name}", daemon=True)
-                self._open[connection] = thread
+                thread = threading.Thread(
+                    target=self._run, args=(connection, seat), name=f"admin-{self.name}", daemon=True
+                )
+                self._open[seat] = thread
             thread.start()
 
-    def _run(self, connection: socket.socket) -> None:
+    def _run(self, connection: socket.socket, seat: _Seat) -> None:
         try:
             connection.settimeout(HANDSHAKE_S)
-            self._serve(connection, self.counters)
+            self._serve(connection, seat)
         except Exception:
             # A defect in one conversation is logged with its place and must not end the thread silently.
             log.exception("admin.connection-defect")
         finally:
             with self._lock:
-                self._open.pop(connection, None)
+                self._open.pop(seat, None)
+            seat.leave()
             connection.close()
 
 
@@ -325,14 +381,15 @@ class _ConnectionDaemon(Pyro5.server.Daemon):  # type: ignore[misc]
         self._caller = caller
         super().__init__(connected_socket=connected, interface=DaemonInterface)
 
-    def answer(self, connection: _Connection) -> None:
+    def answer(self, connection: _Connection, seat: _Seat) -> None:
         """Read one message and answer it."""
         if connection.next_type() == Pyro5.protocol.MSG_CONNECT:
             # Proxies that made the connection themselves begin with this; ours do not.
             if not self._handshake(connection):
                 raise Pyro5.errors.ConnectionClosedError("refused")
         else:
-            self.handleRequest(connection)
+            with seat.busy():
+                self.handleRequest(connection)
 
     def validateHandshake(self, conn: object, data: object) -> str:
         """Refuse who may do nothing; the text reaches the client."""

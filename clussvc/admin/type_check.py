@@ -16,9 +16,9 @@ from clussvc.global_update.update import Batch, CreateResource, SetResourcePrope
 from clussvc.groups.config_checks import check_on, checking_node
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
+from clussvc.model.redaction import without_secrets
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.resource_type import complete_private
-from clussvc.model.secrets import without_secrets
 from clussvc.ports import ClusterAccess
 from clussvc.resources.known_types import check_private, find_type
 

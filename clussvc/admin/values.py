@@ -7,7 +7,7 @@ the declarations are. Whether the value is *allowed* is decided by ``apply``, fo
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 
 from clussvc.model import reports
@@ -16,6 +16,7 @@ from clussvc.model.monitoring import PropertyValue
 from clussvc.model.properties import as_number, find_property, kind_of
 from clussvc.model.reports import Report
 from clussvc.model.resource_type import DWORD_MAX, TypeDeclaration
+from clussvc.model.secrets import MASK, looks_secret, with_secrets_kept
 
 _KINDS = {
     "dword": "D",
@@ -67,8 +68,12 @@ def private_changes(
     info: TypeDeclaration | None,
     assigned: list[Assigned],
     reset: list[str],
+    marked: Collection[str] = (),
 ) -> dict[str, PropertyValue | None] | Report:
-    """Values for private properties, under the spelling that is declared or already there; or what is wrong."""
+    """Values for private properties, under the spelling that is declared or already there; or what is wrong.
+
+    A mask that was copied from a listing keeps the present secret. ``marked``: secret properties, in folded case.
+    """
     changes: dict[str, PropertyValue | None] = {_spelling(name, present, info): None for name in reset}
     # Objects without a type may have any private property, so one that is not there has been reset already.
     there = [*dict.fromkeys((*(one.name for one in info.private), *present))] if info else [*changes]
@@ -98,12 +103,16 @@ def private_changes(
             kind = "D" if isinstance(present[name], int) else "M" if isinstance(present[name], tuple) else "S"
         else:
             kind = "S"
-        value = _value(one, kind)
+        secret = name.casefold() in marked or looks_secret(name, one.text) or bool(declared and declared.secret)
+        value = with_secrets_kept(_value(one, kind), present.get(name), whole=secret)
+        if value is None:
+            return reports.bad_property(owner, name, f"{MASK} stands for a secret that is not stored; give the secret")
+        quoted = "the value" if secret else repr(one.text)
         if declared is not None and isinstance(value, str) and _OTHER_SYSTEMS_PATH.match(value):
-            why = f"{value!r} is a path of another system; give one of this system, such as /usr/local/lib/x"
+            why = f"{quoted} is a path of another system; give one of this system, such as /usr/local/lib/x"
             return reports.bad_property(owner, name, why)
         if kind == "D" and not isinstance(value, int):
-            return reports.bad_property(owner, name, f"it holds a number, and {one.text!r} is none")
+            return reports.bad_property(owner, name, f"it holds a number, and {quoted} is none")
         changes[name] = value
     return changes
 

@@ -111,7 +111,7 @@ class Authority:
         key, name = ec.generate_private_key(ec.SECP256R1()), self._certificate.subject
         return self._certified(self.cluster_id, key, name).pair, _pem(_of_authority(name, key.public_key(), self._key))
 
-    def renew(self, certificate: bytes, former: bytes = b"") -> bytes:
+    def renew(self, certificate: bytes, former: bytes = b"", *, now: datetime.datetime | None = None) -> bytes:
         """The same certificate (PEM) with a later end: for the same key, and for whom it was issued.
 
         Raises ClusterError(``bad-certificate``) for one that neither this authority nor one of the ``former`` issued.
@@ -123,7 +123,7 @@ class Authority:
         if not ours or not isinstance(key, ec.EllipticCurvePublicKey):
             raise ClusterError("bad-certificate", "the certificate is not one of this cluster's authority", remote=True)
         common_name = old.subject.get_attributes_for_oid(NameOID.COMMON_NAME)[0].value
-        return self._issue(key, names.get_values_for_type(x509.UniformResourceIdentifier)[0], str(common_name))
+        return self._issue(key, names.get_values_for_type(x509.UniformResourceIdentifier)[0], str(common_name), now)
 
     def is_succeeded_by(self, certificate: bytes) -> bool:
         """Whether this is a later certificate (PEM) of the same authority. Of two with one end, everybody prefers the
@@ -157,7 +157,7 @@ class Authority:
             raise ClusterError("bad-signing-request", "its signature or the kind of its key is wrong", remote=True)
         return self._issue(key, f"clussvc://{self.cluster_id}/node/{node_id}", node_name)
 
-    def issue_administrator(self, *, name: str, role: str) -> KeyPair:
+    def issue_administrator(self, *, name: str, role: str, now: datetime.datetime | None = None) -> KeyPair:
         """A new key and certificate for an administrator.
 
         Raises ClusterError(``unknown-role``).
@@ -166,11 +166,13 @@ class Authority:
             raise ClusterError("unknown-role", f"there is no role {role!r}; the roles are {', '.join(ROLES)}")
         key = ec.generate_private_key(ec.SECP256R1())
         uri = f"clussvc://{self.cluster_id}/admin/{role}/{quote(name, safe='')}"
-        return KeyPair(certificate=self._issue(key.public_key(), uri, name), key=_key_pem(key))
+        return KeyPair(certificate=self._issue(key.public_key(), uri, name, now), key=_key_pem(key))
 
-    def _issue(self, key: ec.EllipticCurvePublicKey, uri: str, common_name: str) -> bytes:
+    def _issue(
+        self, key: ec.EllipticCurvePublicKey, uri: str, common_name: str, now: datetime.datetime | None = None
+    ) -> bytes:
         builder = (
-            _builder(_name(common_name), self._certificate.subject, key)
+            _builder(_name(common_name), self._certificate.subject, key, now)
             .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
             .add_extension(_usage(signs_certificates=False), critical=True)
             .add_extension(
@@ -302,7 +304,9 @@ def _of_authority(name: x509.Name, key: ec.EllipticCurvePublicKey, by: ec.Ellipt
     )
 
 
-def _builder(subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey) -> x509.CertificateBuilder:
+def _builder(
+    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey, now: datetime.datetime | None = None
+) -> x509.CertificateBuilder:
     return (
         x509.CertificateBuilder()
         .subject_name(subject)
@@ -310,7 +314,7 @@ def _builder(subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicK
         .public_key(key)
         .serial_number(x509.random_serial_number())
         .not_valid_before(BEGIN)
-        .not_valid_after(today() + datetime.timedelta(days=VALID_DAYS))
+        .not_valid_after((max(now, EARLIEST) if now else today()) + datetime.timedelta(days=VALID_DAYS))
     )
 
 

@@ -23,7 +23,7 @@ import sys
 import threading
 import time
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, BinaryIO, Final, Literal
 
@@ -32,6 +32,7 @@ from structlog.typing import EventDict, WrappedLogger
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.records import Record
+from clussvc.model.redaction import STRUCTURAL_FIELDS, USER_TEXT, Redactor
 from clussvc.model.reports import Severity
 
 FILE_BYTES_MAX: Final = 8 * 1024 * 1024
@@ -193,6 +194,7 @@ class EventLog:
         logging.getLogger().removeHandler(self._libraries)
         structlog.reset_defaults()
         _configured.clear()
+        _redactors[:] = [Redactor]
         self._writer.close()
 
 
@@ -233,6 +235,7 @@ def configure(
             structlog.processors.add_log_level,
             _STAMP,
             structlog.processors.format_exc_info,
+            _redacted,
             _RENDERERS[form],
         ],
         wrapper_class=structlog.make_filtering_bound_logger(level),
@@ -253,6 +256,21 @@ def adjust(level: str | None, max_bytes: int) -> None:
             file.max_bytes = max_bytes or first_bytes
 
 
+def redact_with(redactor: Callable[[], Redactor]) -> None:
+    """Remove the secrets that this redactor knows from every line from now on."""
+    _redactors[:] = [redactor]
+
+
+def _redacted(_logger: WrappedLogger, _method: str, line: EventDict) -> EventDict:
+    redactor = _redactors[0]()
+    clean = redactor.by_form if line.get(USER_TEXT) else redactor.redact
+    return {
+        name: value if name in STRUCTURAL_FIELDS or isinstance(value, int | float | None) else clean(str(value))
+        for name, value in line.items()
+    }
+
+
+_redactors: list[Callable[[], Redactor]] = [Redactor]
 _configured: list[tuple[str, CappedFile | None, int]] = []
 
 PAST_MS: Final = 10_000
@@ -269,6 +287,8 @@ def record_to_log(record: Record, *, cursor: int = 0, at_ms: int = 0) -> None:
         said["because"] = record.because
     if record.event_id:
         said["event_id"] = record.event_id
+    if record.author.why:
+        said[USER_TEXT] = True
     if cursor:
         said["cursor"] = cursor
     if at_ms and time.time_ns() // 1_000_000 - at_ms > PAST_MS:

@@ -10,9 +10,9 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.global_update.outcome import Done, Result, note
-from clussvc.global_update.update import ExchangeKeys, NoteCertificate, RevokeCertificate
+from clussvc.global_update.update import ExchangeKeys, NoteCertificate, RecordAudit, RevokeCertificate
 from clussvc.model.config import Certificate, Config
-from clussvc.model.reports import bad_argument, limit_reached
+from clussvc.model.reports import Severity, bad_argument, limit_reached
 
 CERTIFICATES_MAX: Final = 2_000
 """As many names may be revoked beyond it."""
@@ -55,6 +55,15 @@ def exchange_keys(config: Config, update: ExchangeKeys) -> Result:
         return Done(config=config)
     message = f"The keys of the cluster are exchanged (number {update.number})."
     return _done(replace(config, key_exchanges=update.number), config.certificates, message)
+
+
+def record_audit(config: Config, update: RecordAudit) -> Result:
+    """Add the event to the history."""
+    severity = Severity.WARNING if update.warning else Severity.INFORMATION
+    node = config.node_name(update.node)
+    name = f"audit.{update.action}"
+    told = note(name, update.message, kind="cluster", thing=config.name, because="", severity=severity, node=node)
+    return Done(config=config, records=told)
 
 
 def _done(config: Config, after: tuple[Certificate, ...], message: str) -> Done:

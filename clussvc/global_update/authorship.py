@@ -6,15 +6,16 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from clussvc.global_update.object_values import PRIVATE, Thing, secrets_of, values_of
+from clussvc.global_update.object_values import PRIVATE, Thing, values_of
 from clussvc.global_update.outcome import ASKED, note
+from clussvc.global_update.secret_values import wholly_secret
 from clussvc.model.config import Config
 from clussvc.model.index import differing
 from clussvc.model.monitoring import PropertyValue
 from clussvc.model.properties import PROPERTIES, shown
 from clussvc.model.records import NOBODY, Author, Record, ValueChange
 from clussvc.model.resource_type import RegisteredType
-from clussvc.model.secrets import MASK
+from clussvc.model.secrets import MASK, masked_value
 
 TEXT_LENGTH_MAX: Final = 4_000
 """Longer texts are cut in the history; a property may have 64 KiB."""
@@ -95,7 +96,7 @@ def _of_object(kind: str, old: tuple[Config, Thing | None], new: tuple[Config, T
                 yield _told(kind, named.name, known.name, shown(known, then), shown(known, now))
         return
     both = [{} if thing is None else values_of(config, thing) for config, thing in (old, new)]
-    secrets = {name for config, thing in (old, new) if thing is not None for name in secrets_of(config, thing)}
+    secrets = {PRIVATE + name for config, thing in (old, new) if thing for name in wholly_secret(config, thing)}
     for each in dict.fromkeys((*both[0], *both[1])):
         if both[0].get(each) != both[1].get(each):
             yield _told(kind, named.name, each, both[0].get(each), both[1].get(each), secret=each in secrets)
@@ -111,7 +112,10 @@ def _only_common(former: Thing, present: Thing) -> bool:
 def _told(
     kind: str, whose: str, name: str, former: PropertyValue | None, present: PropertyValue | None, secret: bool = False
 ) -> ValueChange:
-    old, new = (MASK if secret and value is not None else _cut(value) for value in (former, present))
+    old, new = (
+        None if value is None else MASK if secret else _cut(masked_value(value) if name.startswith(PRIVATE) else value)
+        for value in (former, present)
+    )
     partial = (former, present) != (old, new)
     return ValueChange(kind=kind, object=whose, name=name, old=old, new=new, partial=partial)
 
@@ -128,12 +132,13 @@ def _with_values(record: Record, changes: Sequence[ValueChange]) -> str:
     """Where a sentence lists the properties that were set, it tells their values as well."""
     if not record.name.endswith(".properties"):
         return record.message
-    told = [_said(each) for each in changes if each.object == record.object and each.kind == record.kind]
+    told = [change_in_words(each) for each in changes if each.object == record.object and each.kind == record.kind]
     head = record.message.partition(" were set: ")[0]
     return f"{head} were set: {', '.join(told)}." if told else record.message
 
 
-def _said(change: ValueChange) -> str:
+def change_in_words(change: ValueChange) -> str:
+    """The change as it stands in the message of its event."""
     name = change.name.removeprefix(PRIVATE)
     if change.new is None:
         return f"{name} removed (it was {_shown(change.old)})"

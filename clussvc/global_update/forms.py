@@ -82,6 +82,7 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
     "ForceLeader": 13,
     "SetCheckpoints": 13,
     "SaveCheckpoint": 13,
+    "RecordAudit": 14,
     "SetResourceWarning": 14,
     "ReportResourceEvent": 14,
     "ReportReloadFailure": 14,
@@ -95,10 +96,29 @@ _NEW_WORDS: Final[Mapping[tuple[str, str, object], int]] = {
 """The form that brought each later word of a field that is older."""
 
 LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
-    "Config": ("level", "types", "checkpoints", "holds", "certificates", "key_exchanges", "changes"),
-    "Node": ("lacking", "unready", "drained"),
-    "Group": ("failback_delay_s", "network_failovers"),
-    "Resource": ("maintenance", "in_step", "term", "standings", "alternatives", "reload_failure", "warnings"),
+    "Config": (
+        "level",
+        "types",
+        "checkpoints",
+        "holds",
+        "certificates",
+        "key_exchanges",
+        "changes",
+        "secret_properties",
+    ),
+    "Node": ("lacking", "unready", "drained", "secret_properties"),
+    "Group": ("failback_delay_s", "network_failovers", "secret_properties"),
+    "Resource": (
+        "maintenance",
+        "in_step",
+        "term",
+        "standings",
+        "alternatives",
+        "reload_failure",
+        "warnings",
+        "secret_properties",
+    ),
+    "FenceDevice": ("secret_properties",),
 }
 """What each class of the configuration has gained since fab5760, by the tag of the class. Such a field has a default
 that means "as before", and keeps it below the level that brought it."""

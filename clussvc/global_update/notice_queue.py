@@ -16,7 +16,7 @@ from clussvc.global_update.update import ReportReloadFailure, ReportResourceEven
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.monitoring import NOTICE_LENGTH_MAX, EventReported, Notice, ReloadFailed, WarningChanged
-from clussvc.model.secrets import without_secrets
+from clussvc.model.redaction import without_secrets
 from clussvc.model.state_properties import is_state
 
 QUEUE_MAX: Final = 1_000

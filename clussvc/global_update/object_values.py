@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
+from clussvc.global_update.secret_values import holding_secrets, texts_to_hide
 from clussvc.model.alternatives import written
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
 from clussvc.model.monitoring import PropertyValue
 from clussvc.model.properties import common_values
 from clussvc.model.resource_type import RegisteredType
-from clussvc.model.secrets import is_secret_parameter, looks_secret
+from clussvc.model.secrets import MARKS
 from clussvc.resources.checkpoints import checkpoints_of
-from clussvc.resources.known_types import find_type
 
 Thing = Config | Node | Group | Resource | FenceDevice | Network | RegisteredType
 Values = dict[str, PropertyValue]
@@ -36,7 +36,8 @@ KEYS: Final = "CryptoCheckpoints"
 def values_of(config: Config, thing: Thing) -> Values:
     """All that administrators can say of an object."""
     common = common_values(thing.effective if isinstance(thing, RegisteredType) else thing)
-    values: Values = {known.name: value for known, value in common}
+    # An empty list of marks is left out, so that an older export does not remove marks that were set later.
+    values: Values = {known.name: value for known, value in common if value or known.name != MARKS}
     values |= {f"{PRIVATE}{name}": value for name, value in thing.private.items()}
     match thing:
         case Group():
@@ -64,25 +65,13 @@ def alternatives_of(config: Config, resource: Resource) -> str:
 
 
 def secrets_of(config: Config, thing: Thing) -> frozenset[str]:
-    """The names among :func:`values_of` whose values are shown to nobody."""
-    if isinstance(thing, FenceDevice):
-        return frozenset(f"{PRIVATE}{name}" for name in thing.private if is_secret_parameter(name))
-    if not isinstance(thing, Resource):
-        return frozenset()
-    info = find_type(config, thing.type)
-    declared = {known.name.casefold() for known in info.private if known.secret} if info else set()
-    return frozenset(f"{PRIVATE}{name}" for name in thing.private if name.casefold() in declared)
+    """The names among :func:`values_of` whose values are a secret or contain one."""
+    return frozenset(f"{PRIVATE}{name}" for name in holding_secrets(config, thing))
 
 
 def secret_texts(config: Config) -> set[str]:
-    """The values that must not leave the cluster with a log: those, and what scripts and agents seem to keep."""
-    found: set[str] = set()
-    for thing in things_of(config).values():
-        declared = secrets_of(config, thing)
-        for name, value in thing.private.items():
-            if f"{PRIVATE}{name}" in declared or looks_secret(name):
-                found.update(value if isinstance(value, tuple) else [value] if isinstance(value, str) else [])
-    return found
+    """The texts that must not appear in any message."""
+    return {text for thing in things_of(config).values() for text in texts_to_hide(config, thing)}
 
 
 def things_of(config: Config) -> Mapping[tuple[str, str], Thing]:

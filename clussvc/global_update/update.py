@@ -379,6 +379,17 @@ class ExchangeKeys:
     number: int
 
 
+@tagged("RecordAudit")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RecordAudit:
+    """Add an event ``audit.ACTION`` about access to the cluster to the history. The configuration stays as it is."""
+
+    action: str
+    message: str
+    node: NodeId
+    warning: bool = False
+
+
 @tagged("RevokeCertificate")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RevokeCertificate:
@@ -858,6 +869,7 @@ Update = (
     | NoteCertificate
     | ExchangeKeys
     | RevokeCertificate
+    | RecordAudit
     | MoveGroup
     | CreateResource
     | DeleteResource

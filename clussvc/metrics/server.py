@@ -24,6 +24,7 @@ from prometheus_client import generate_latest
 from prometheus_client.core import Metric
 
 from clussvc.groups.resilience import Outlook
+from clussvc.linux.connection_table import ConnectionTable
 from clussvc.linux.sockets import bind_early
 from clussvc.metrics import health
 from clussvc.metrics.families import Seen, families
@@ -34,6 +35,7 @@ from clussvc.ports import ClusterAccess
 log = logging.getLogger(__name__)
 
 CONNECTIONS_MAX = 64
+BACKLOG = 256
 REQUEST_BYTES_MAX = 8_192
 ASK_S = 5.0
 """In that time the whole question must be here."""
@@ -57,7 +59,7 @@ class MetricsServer:
         self._access = access
         self._socket = _listen(host, port)
         self.port: int = self._socket.getsockname()[1]
-        self._open = 0
+        self._connections = ConnectionTable(CONNECTIONS_MAX)
         self._loop = asyncio.new_event_loop()
         self._stopping = asyncio.Event()
         self._worker = ThreadPoolExecutor(max_workers=1, thread_name_prefix="metrics-lines")
@@ -79,7 +81,9 @@ class MetricsServer:
             self._loop.run_until_complete(self._serve())
 
     async def _serve(self) -> None:
-        server = await asyncio.start_server(self._talk, sock=self._socket, limit=REQUEST_BYTES_MAX)
+        # asyncio accepts ``backlog`` connections at a time. Few, so that a request is read before a crowd displaces it.
+        server = await asyncio.start_server(self._talk, sock=self._socket, limit=REQUEST_BYTES_MAX, backlog=8)
+        self._socket.listen(BACKLOG)
         await self._stopping.wait()
         server.close()
         left = asyncio.all_tasks() - {asyncio.current_task()}
@@ -90,21 +94,25 @@ class MetricsServer:
         await asyncio.sleep(0)
 
     async def _talk(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self._open += 1
+        peer = writer.get_extra_info("peername")
+        slot = self._connections.admit(peer[0], writer.transport.abort) if peer else None
+        if slot is None:
+            writer.close()
+            return
         try:
-            if self._open <= CONNECTIONS_MAX:
-                async with asyncio.timeout(ASK_S):
-                    head = await reader.readuntil(b"\r\n\r\n")
-                async with asyncio.timeout(ANSWER_S):
+            async with asyncio.timeout(ASK_S):
+                head = await reader.readuntil(b"\r\n\r\n")
+            async with asyncio.timeout(ANSWER_S):
+                with self._connections.busy(slot):
                     writer.write(await self._answer(head))
-                    await writer.drain()
+                await writer.drain()
         except asyncio.LimitOverrunError:
             writer.write(_response("GET", HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE, "The request is too large."))
         except (OSError, EOFError):
             # The client went, or took too long; nobody is left to be told.
             pass
         finally:
-            self._open -= 1
+            self._connections.release(slot)
             writer.close()
 
     async def _answer(self, head: bytes) -> bytes:
@@ -191,7 +199,7 @@ def _listen(host: str, port: int) -> socket.socket:
     try:
         listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         bind_early(listening, (host, port))
-        listening.listen(CONNECTIONS_MAX)
+        listening.listen(BACKLOG)
     except OSError as error:
         listening.close()
         message = f"metrics cannot be served at {host}:{port}: {error.strerror}; set MetricsPort to another port"

@@ -154,6 +154,8 @@ class Node:
     """What was moved away when the node was paused; it comes back when the pause ends."""
     unready: Mapping[ResourceId, str] = field(default_factory=dict)
     """Why it could not bring these resources online, which others have, as it told last: a program is missing, say."""
+    secret_properties: tuple[str, ...] = ()
+    """The private properties that the user has marked as secret."""
 
     @property
     def state(self) -> NodeState:
@@ -237,6 +239,8 @@ class Group:
     """A node that the group prefers to its owner came up, or ended its pause, since the group was placed. This is what
     triggers failback (MSCS: when a node joins); without it a group that failed on its best node would go back there at
     once."""
+    secret_properties: tuple[str, ...] = ()
+    """The private properties that the user has marked as secret."""
 
     @property
     def owned(self) -> NodeId | None:
@@ -314,6 +318,8 @@ class Resource:
     """Kept until an administrator sets private properties again."""
     warnings: Mapping[str, str] = field(default_factory=dict)
     """What the resource has raised during its latest run, by key."""
+    secret_properties: tuple[str, ...] = ()
+    """The private properties that the user has marked as secret."""
 
     @property
     def active_warnings(self) -> tuple[str, ...]:
@@ -366,6 +372,8 @@ class FenceDevice:
     description: str = ""
     private: Mapping[str, PropertyValue] = field(default_factory=dict)
     """The agent's parameters, by the names of its metadata."""
+    secret_properties: tuple[str, ...] = ()
+    """The private properties that the user has marked as secret."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -448,6 +456,8 @@ class Config:
     node has all of it."""
     recent: Mapping[RequestId, Report | None] = field(default_factory=dict)
     """Request ids applied lately with their refusal, oldest first (rule R1: proposed twice, effective once)."""
+    secret_properties: tuple[str, ...] = ()
+    """The private properties that the user has marked as secret."""
 
     # --- questions; each is a plain look-up or a short scan -------------------------------------------------------
 

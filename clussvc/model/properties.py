@@ -20,6 +20,7 @@ from clussvc.model.config import FAILOVER_TYPE, PARALLEL_TYPE, Config, FenceDevi
 from clussvc.model.monitoring import PropertyValue
 from clussvc.model.reports import Report, bad_property, read_only_property, unknown_property
 from clussvc.model.resource_type import TypeDeclaration
+from clussvc.model.secrets import MARKS
 from clussvc.model.settings import INSTANCES_MAX, PROFILES, PROPERTY_BYTES_MAX, QUARANTINE_THRESHOLD_MAX, Timing
 
 DWORD_MAX = 2**32 - 1
@@ -89,6 +90,14 @@ def _name(name: str = "Name") -> PropertyDef:
 
 
 _DESCRIPTION = PropertyDef(name="Description", kind="S", attribute="description", doc="A comment.")
+_SECRETS = PropertyDef(
+    name=MARKS,
+    kind="M",
+    attribute="secret_properties",
+    default=(),
+    level=2,
+    doc="Private properties that are never shown, in addition to those that are secret by type or by name.",
+)
 
 CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
     _name(),
@@ -145,9 +154,10 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         minimum=1,
         doc="Seconds for which a node is kept out.",
     ),
+    _SECRETS,
 )
 
-NODE_PROPERTIES: tuple[PropertyDef, ...] = (_name("NodeName"), _DESCRIPTION)
+NODE_PROPERTIES: tuple[PropertyDef, ...] = (_name("NodeName"), _DESCRIPTION, _SECRETS)
 
 GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
     _name(),
@@ -221,6 +231,7 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         level=1,
         doc="Seconds that a node must have been up before the group fails back to it; more if it was lost repeatedly.",
     ),
+    _SECRETS,
 )
 
 RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
@@ -292,6 +303,7 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         "1: somebody works at it; while it is online its failures count for nothing. Changed by /maint as well.",
         level=1,
     ),
+    _SECRETS,
 )
 
 FENCE_PROPERTIES: tuple[PropertyDef, ...] = (
@@ -324,6 +336,7 @@ FENCE_PROPERTIES: tuple[PropertyDef, ...] = (
         doc="Milliseconds that one run of the agent may take.",
     ),
     _flag("Verify", "verify", "1: believe nothing before the agent's status says that the node is off.", default=1),
+    _SECRETS,
 )
 
 NETWORK_PROPERTIES: tuple[PropertyDef, ...] = (

@@ -39,6 +39,7 @@ from clussvc.actions import (
     Vouch,
     WatchWitness,
 )
+from clussvc.admin.console_sessions import ConsoleSessions
 from clussvc.admin.server import AdminServer, TlsSettings
 from clussvc.balancer.facts import Balancers
 from clussvc.comms.asking import authorities_of
@@ -48,7 +49,7 @@ from clussvc.comms.interfaces import InterfaceWatcher
 from clussvc.comms.key_ring import KeyRing
 from clussvc.comms.stream_tcp import StreamCallbacks, StreamTransport
 from clussvc.configdb.store import SqliteConfigStore
-from clussvc.eventlog.log import record_to_log
+from clussvc.eventlog.log import record_to_log, redact_with
 from clussvc.events import (
     Committed,
     ConfigInstalled,
@@ -76,7 +77,7 @@ from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitoring import MonitorDied, MonitorReport, PropertyValue
 from clussvc.model.quorum import Quorum
-from clussvc.model.records import HistoryEntry
+from clussvc.model.records import Author, HistoryEntry
 from clussvc.model.reports import Report
 from clussvc.model.resource_type import TypeDeclaration
 from clussvc.model.settings import Timing
@@ -93,7 +94,9 @@ from clussvc.resources.monitor.leftovers import monitor_folder, monitors_with_le
 from clussvc.resources.monitors import DEFAULT_MONITOR
 from clussvc.service import config_checks
 from clussvc.service.abilities import AbilityWatcher
+from clussvc.service.audit import AuditTrail
 from clussvc.service.certificates import CertificateKeeper
+from clussvc.service.clocks import NodeClocks
 from clussvc.service.console_keeper import ConsoleKeeper
 from clussvc.service.fences import Fences, with_suspects
 from clussvc.service.folder_watch import FolderWatch
@@ -205,7 +208,12 @@ class Node(Runtime):
         node = NodeId(self._file.node_id)
         self._inspector, self._reserve = TypeInspector(), TypeInspector(patient=True)
         self._types = TypeKeeper(node, installed=self._inspector.installed, config=self.config, execute=self.execute)
-        self._rehearsal = Rehearsal(node, ready=self._reserve.ready, config=self.config, execute=self.execute)
+        self._rehearsal = Rehearsal(
+            node,
+            ready=lambda asked: self._secrets.redactor.within(self._reserve.ready(asked)),
+            config=self.config,
+            execute=self.execute,
+        )
 
     def _open_tie_breakers(self) -> None:
         """What decides between nodes that do not hear each other: fences, and the witness."""
@@ -395,10 +403,13 @@ class Node(Runtime):
         file.socket.parent.mkdir(parents=True, exist_ok=True)
         self._admin = AdminServer(self, file.socket, tls)
         self._metrics = MetricsSwitch(self, file.addresses[0])
+        self._console, self._hooks = ConsoleKeeper(file), Hooks()
         self._inquiries = Inquiries(
             self, file, self._inspector, {"keys": self._keys.answer, "restart": self._succession.answer}
         )
-        self._console, self._hooks = ConsoleKeeper(file), Hooks()
+        redact_with(lambda: self._secrets.redactor)
+        self._audit = AuditTrail(self, self._clock_, record_to_log)
+        self._clocks = NodeClocks(lambda: self.inquire({"topic": "clock"}), self._clock_)
 
     # --- the life of the service ------------------------------------------------------------------------------------
 
@@ -425,6 +436,7 @@ class Node(Runtime):
         if config is not None:
             self._metrics.follow(config)
             self._console.follow(config)
+            self._console.sessions.follow(config)
         if config is not None and NodeId(self._file.node_id) in config.evicted:
             self._evicted_according_to("the log")
         log.info("service.started", pid=os.getpid(), machine_up_ms=machine_up_ms(), local_time=time.strftime("%FT%T%z"))
@@ -636,7 +648,7 @@ class Node(Runtime):
         )
 
     def _said(self, name: str, report: MonitorReport) -> None:
-        self._inbox.put(MonitorSaid(monitor=name, report=report))
+        self._inbox.put(MonitorSaid(monitor=name, report=self._secrets.report(report)))
 
     def _start_monitor(self, action: StartMonitor) -> None:
         try:
@@ -668,6 +680,8 @@ class Node(Runtime):
         self._metrics.follow(event.config)
         self._console.follow(event.config)
         made = event.proposal.update if isinstance(event, Committed) and event.refusal is None else None
+        self._console.sessions.follow(event.config, made)
+        self._audit.follow(event.config)
         if isinstance(made, AddJoinToken) and self._view.phase is NodePhase.MEMBER:
             self._doorkeeper.note(made)
         if NodeId(self._file.node_id) in event.config.evicted:
@@ -703,9 +717,10 @@ class Node(Runtime):
                 self._hooks.take(self._core.config, entry, speaks=self._view.coordinator == self._view.node)
 
     def _note(self, action: Note) -> None:
-        record_to_log(action.record)
+        record = self._secrets.record(action.record)
+        record_to_log(record)
         if self._core.config is not None:
-            entry = HistoryEntry(cursor=0, at_ms=self._clock_.wall_ms(), record=action.record)
+            entry = HistoryEntry(cursor=0, at_ms=self._clock_.wall_ms(), record=record)
             self._hooks.take(self._core.config, entry, speaks=True)
 
     def inquire(self, question: Mapping[str, Any], nodes: Collection[str] = ()) -> Mapping[str, Mapping[str, Any]]:
@@ -720,9 +735,23 @@ class Node(Runtime):
             keys = {name: ring.files[name] for name in KEYS}
         return packed(Backup(config=self.config(), index=self.view().index, at_ms=self._clock_.wall_ms(), keys=keys))
 
-    def console_link(self, who: str, role: str, key: str) -> Mapping[str, str]:
+    def console_link(self, link_id: str, who: str) -> Mapping[str, str]:
         """See ports.ClusterAccess."""
-        return self._console.link(who, role, key)
+        return self._console.link(link_id, who)
+
+    def console_sessions(self) -> ConsoleSessions:
+        """See ports.ClusterAccess."""
+        return self._console.sessions
+
+    def audit(self, action: str, message: str, author: Author, *, warning: bool = False) -> None:
+        """See ports.ClusterAccess."""
+        self._audit.record(action, message, author, warning=warning)
+
+    def clocks_ms(self, max_age_ms: int) -> Sequence[int]:
+        """See ports.ClusterAccess."""
+        config = self.config()
+        names = [node.name for node in config.nodes.values()]
+        return self._clocks.read(config.node_name(self.node_id()), names, max_age_ms)
 
     def _fence_self(self, action: FenceSelf) -> None:
         config = self._core.config
@@ -749,7 +778,8 @@ class Node(Runtime):
 
     def use_fence_device(self, device: FenceDevice, action: str, timeout_ms: int) -> None:
         """See ports.ClusterAccess."""
-        self._fences.use(device, action, self.config().node_name(device.node), timeout_ms=timeout_ms)
+        with self._secrets.hidden_from_errors():
+            self._fences.use(device, action, self.config().node_name(device.node), timeout_ms=timeout_ms)
 
     def _silence_of(self, node: NodeId) -> tuple[int | None, int]:
         peer = self.view().peers.get(node)
@@ -877,7 +907,7 @@ class Node(Runtime):
             "streams_connected_to": ",".join(map(str, streams.connected)),
             **{f"streams_trouble_node_{node}": why for node, why in streams.troubles.items()},
             "log_applied_index": self._logs.applied_index,
-            "quorum_trouble": self._logs.trouble,
+            "quorum_trouble": self._secrets.redactor.redact(self._logs.trouble),
             "default_monitor": str(self._monitors.pid(DEFAULT_MONITOR) or ""),
         }
 

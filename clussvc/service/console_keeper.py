@@ -16,6 +16,7 @@ from typing import Any, Final
 
 import structlog
 
+from clussvc.admin.console_sessions import ConsoleSessions
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.setup.node_file import NodeFile
@@ -31,6 +32,7 @@ class ConsoleKeeper:
     """Of one node."""
 
     def __init__(self, file: NodeFile) -> None:
+        self.sessions = ConsoleSessions()
         self._file = file
         self._lock = threading.Lock()
         self._wanted = self._settings = dict.fromkeys(PROPERTIES, "")
@@ -43,14 +45,14 @@ class ConsoleKeeper:
             self._wanted = wanted
             threading.Thread(target=self._change, name="console", daemon=True).start()
 
-    def link(self, who: str, role: str, key: str) -> Mapping[str, str]:
+    def link(self, link_id: str, who: str) -> Mapping[str, str]:
         """See ports.ClusterAccess."""
         if self._wanted["ConsolePort"] == "0":
             raise ClusterError("console-off", "The console is switched off: cluster /priv:ConsolePort /usedefault")
         ticket = secrets.token_urlsafe(24)
         with self._lock:
             self._have_it()
-            served = self._say({"ticket": ticket, "who": who, "role": role, "key": key})
+            served = self._say({"ticket": ticket, "link": link_id, "who": who})
         return {"link": f"{served['address']}#ticket={ticket}", "fingerprint": served["fingerprint"]}
 
     def stop(self) -> None:
@@ -59,6 +61,7 @@ class ConsoleKeeper:
         if process is not None:
             process.kill()
             process.communicate()
+            self.sessions.end_all(links=False)
 
     def _change(self) -> None:
         with self._lock:

@@ -6,7 +6,9 @@ topic      answer
 machine    what it is, how its disk does, what it lacks, which fence devices do not answer
 release    which one ``runs``, and which is ``installed``
 keys       see :mod:`clussvc.service.key_keeper`
-restart    see :mod:`clussvc.service.succession`; only these two change something
+restart    see :mod:`clussvc.service.succession`
+clock      nothing but ``ahead_ms``
+sessions   its console ``sessions``, or those that it has ended because their id or name is ``end``
 listen     the ``ports`` at which it sends back, for a while, what begins with a ``word``
 ways       how the ``ways`` do to those who are ``listening``
 ready      what keeps it from running the resources of ``groups`` (none: all), and their fingerprints
@@ -35,7 +37,6 @@ from clussvc.comms.asking import ask_member
 from clussvc.comms.sounding import sound, start_echo
 from clussvc.comms.wire import Kind
 from clussvc.eventlog.reading import read_log
-from clussvc.global_update.object_values import secret_texts
 from clussvc.groups.networks import on_this_node
 from clussvc.insight.ways import ways_of
 from clussvc.linux.reserved_disks import tells_reservations
@@ -43,7 +44,6 @@ from clussvc.membership.connectivity import told_of
 from clussvc.model.config import Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.records import GAP
-from clussvc.model.secrets import without_secrets
 from clussvc.model.states import ResourceState
 from clussvc.ports import ClusterAccess
 from clussvc.service import config_checks
@@ -56,6 +56,8 @@ AT_ONCE: Final = 4
 """So many are answered, and four times as many nodes asked."""
 LOG_CHARS_MAX: Final = 300_000
 DEVICE_LIMIT_MS: Final = 8_000
+_QUOTING: Final = frozenset({"problems", "unchecked", "mute_devices", "shortcomings", "silent"})
+"""The parts of answers that may quote property values or the output of programs."""
 
 Said = Mapping[str, Any]
 
@@ -97,6 +99,9 @@ class Inquiries:
             back_ms, answer = _wall_ms(), json.loads(said)
         except (OSError, ValueError, ClusterError) as error:
             return {"silent": f"it does not answer, or has an earlier release ({error})"}
+        if "lines" in answer and not answer.get("redacted"):
+            # An earlier release recognises fewer secrets.
+            answer["lines"] = [*map(self._access.redactor().log_line, answer["lines"])]
         least_ms, most_ms = answer["left_ms"] - back_ms, answer["came_ms"] - sent[0]
         # Clocks that may agree are taken to agree: one of the two ways may have been the slower.
         return {**answer, "ahead_ms": 0 if least_ms <= 0 <= most_ms else (least_ms + most_ms) // 2}
@@ -115,6 +120,8 @@ class Inquiries:
         topics: dict[str, Callable[[Said], Said]] = {
             "release": lambda _: releases(),
             **self._more,
+            "clock": lambda _: {},
+            "sessions": self._access.console_sessions().answer,
             "listen": self._listen,
             "ways": self._ways,
             "machine": self._machine,
@@ -131,6 +138,8 @@ class Inquiries:
                 said = {"silent": f"it cannot answer ({type(error).__name__}: {error})"}
             finally:
                 self._places.release()
+        if quoting := said.keys() & _QUOTING:
+            said |= {name: self._access.redactor().within(said[name]) for name in quoting}
         return json.dumps({**said, "came_ms": came_ms, "left_ms": _wall_ms()}).encode()
 
     def _machine(self, question: Said) -> Said:
@@ -210,8 +219,7 @@ class Inquiries:
             if (room := room - len(line)) < 0:
                 break
             lines.append(line)
-        text = without_secrets("\n".join(lines), secret_texts(self._access.config()))
-        return {"lines": text.split("\n") if lines else [], "more": room < 0}
+        return {"lines": [*map(self._access.redactor().log_line, lines)], "more": room < 0, "redacted": True}
 
     def _history(self, question: Said) -> Said:
         oldest = self._access.history(after=0, limit=1)

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from datetime import UTC, datetime
 
 from clussvc.admin.own_certificate import key_of
 from clussvc.comms.authority import Authority, fingerprint
 from clussvc.comms.key_ring import KeyRing
 from clussvc.comms.token import JoinToken, make_token, new_secret, secret_sha256
 from clussvc.global_update.update import AddJoinToken
+from clussvc.model.expiry import issue_time_ms
 from clussvc.model.reports import Report
 from clussvc.ports import Clock, ClusterAccess
 
 JOIN_CONTACTS_MAX = 8
 """How many members are named in a token."""
+CLOCKS_AGE_MS = 2_000
 
 
 class Issuer:
@@ -53,9 +56,13 @@ class Issuer:
             )
         )
 
+    def _now(self) -> datetime:
+        """The time by the clocks of all nodes, so that a slow clock here does not issue an expired certificate."""
+        return datetime.fromtimestamp(issue_time_ms(self._access.clocks_ms(CLOCKS_AGE_MS)) / 1000, UTC)
+
     def administrator(self, *, name: str, role: str) -> Mapping[str, str]:
         """See ports.ClusterAccess.make_admin_certificate."""
-        pair = self.authority.issue_administrator(name=name, role=role)
+        pair = self.authority.issue_administrator(name=name, role=role, now=self._now())
         return {
             "certificate": pair.certificate.decode(),
             "id": key_of(pair.certificate.decode()),
@@ -66,6 +73,8 @@ class Issuer:
     def renew(self, certificate: str, ring: KeyRing) -> Mapping[str, str]:
         """See ports.ClusterAccess.renew_admin_certificate."""
         return {
-            "certificate": ring.authority.renew(certificate.encode(), ring.files["former.pem"]).decode(),
+            "certificate": ring.authority.renew(
+                certificate.encode(), ring.files["former.pem"], now=self._now()
+            ).decode(),
             "ca": ring.files["ca.pem"].decode(),
         }

@@ -43,10 +43,12 @@ from clussvc.model.records import (
     Record,
     Selection,
 )
+from clussvc.model.redaction import Redactor
 from clussvc.model.reports import Report
 from clussvc.model.view import LiveView
 from clussvc.node import NodeCore
 from clussvc.ports import ConfigStore
+from clussvc.service.known_secrets import KnownSecrets
 from clussvc.service.spare_time import SpareTime
 from clussvc.service.tracing import Tracing
 
@@ -147,7 +149,13 @@ class HistoryWriter:
     again when the log is replayed.
     """
 
-    def __init__(self, store: ConfigStore, fail: Callable[[str], None]) -> None:
+    def __init__(
+        self,
+        store: ConfigStore,
+        fail: Callable[[str], None],
+        redact: Callable[[HistoryEntry], HistoryEntry] = lambda entry: entry,
+    ) -> None:
+        self._redact = redact
         self._store = store
         self._fail = fail
         self._changed = threading.Condition()
@@ -209,7 +217,7 @@ class HistoryWriter:
                 self._entries.clear()
             begun_s = time.thread_time()
             try:
-                self._save(index, config, entries)
+                self._save(index, config, [*map(self._redact, entries)])
             except Exception as error:  # noqa: BLE001 -- whatever it is, the node must not go on without its store
                 self._fail(f"the configuration database cannot be written: {error}")
                 return
@@ -259,7 +267,10 @@ class Runtime:
         self._inbox = inbox
         self._clock = clock
         self._store = store
-        self._writer = HistoryWriter(store, self.die)
+        self._secrets = KnownSecrets(lambda only, limit: store.history(after=0, limit=limit, only=only))
+        if core.config is not None:
+            self._secrets.follow(core.config)
+        self._writer = HistoryWriter(store, self.die, self._secrets.entry)
         self._log_record = log_record
         self._unlogged: deque[HistoryEntry] = deque(maxlen=ENTRIES_WAITING_MAX)
         self._tracing = Tracing()
@@ -325,9 +336,10 @@ class Runtime:
 
     def _log_some(self, most: int) -> None:
         for _ in range(min(most, len(self._unlogged))):
-            self._log_record(self._unlogged.popleft())
+            self._log_record(self._secrets.entry(self._unlogged.popleft()))
 
     def _remember(self, event: Committed | ConfigInstalled) -> None:
+        self._secrets.follow(event.config)
         entries: list[HistoryEntry] = []
         if isinstance(event, Committed):
             entries = [
@@ -420,7 +432,13 @@ class Runtime:
         if not found and wait_ms > 0:
             self._writer.wait(after=after, wait_ms=wait_ms)
             found = self._store.history(after=after, limit=limit, only=only)
-        return found
+        self._secrets.learn_from_history()
+        return [*map(self._secrets.entry, found)]
+
+    def redactor(self) -> Redactor:
+        """See ports.ClusterAccess."""
+        self._secrets.learn_from_history()
+        return self._secrets.redactor
 
     def wait_for_index(self, index: int, timeout_ms: int) -> bool:
         """See ports.ClusterAccess."""

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.log_lines import stamp
-from clussvc.model.secrets import without_secrets
+from clussvc.model.redaction import without_secrets
 from clussvc.model.text import harmless
 from clussvc.setup.node_file import DEFAULT_FILE
 

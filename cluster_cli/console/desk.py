@@ -9,7 +9,8 @@ import shlex
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from clussvc.admin.roles import Caller
+from clussvc.admin.client import connect
+from clussvc.model.secrets import MASK, looks_secret, masked_text
 from cluster_cli import documents, drawings, render
 from cluster_cli.commands import examining
 from cluster_cli.execution import screen_of
@@ -54,13 +55,21 @@ def _as_typed(shown: Mapping[str, Any]) -> dict[str, Any]:
     return {"name": shown["name"], "text": ",".join(parts), "parts": parts}
 
 
-def answer(socket_path: str, caller: Caller, asked: Mapping[str, Any]) -> Any:
+def call_service(socket_path: str, method: str, *args: Any, **kwargs: Any) -> Any:
+    """Call a method of the object Upkeep as the console itself. Raises what commands raise."""
+    with connect(socket_path=socket_path, plain=True) as client:
+        return client.call_once("Upkeep", method, *args, **kwargs)
+
+
+def answer(socket_path: str, session_id: str, address: str, asked: Mapping[str, Any]) -> Any:
     """Raises what commands raise."""
-    assert caller.role is not None
     session = _Guarded(socket_path=socket_path, json=True)
     try:
-        session.client.always = {"behalf": [caller.who, caller.role.word, caller.address, caller.key]}
+        session.client.always = {"behalf": [session_id, address]}
+        session.call("Cluster", "version")  # Refuses an ended session, also where the answer needs no service.
         match asked:
+            case {"leave": _}:
+                return session.call("Upkeep", "sign_out")
             case {"ask": [str(object_), str(method), *arguments]} if method in QUESTIONS.get(object_, "").split():
                 return session.call(object_, method, *arguments)
             case {"words": [*words]}:
@@ -79,6 +88,11 @@ def answer(socket_path: str, caller: Caller, asked: Mapping[str, Any]) -> Any:
         session.close()
 
 
+def _without_secret(word: str) -> str:
+    name, sign, value = word.partition("=")
+    return f"{name}={MASK}" if sign and name.isidentifier() and looks_secret(name, value) else masked_text(word)
+
+
 def _command(session: Session, words: list[str], *, whatif: bool) -> dict[str, Any]:
     invocation = parse(words)
     allowed = {*COMMANDS.get(invocation.object, "").split(), "reason", "wait"}
@@ -88,4 +102,8 @@ def _command(session: Session, words: list[str], *, whatif: bool) -> dict[str, A
         raise Failed(5, "The console goes back to events, and reads no files of the node.", "access-denied")
     session.reason, session.whatif = invocation.argument("reason") or "", whatif
     screen = screen_of(invocation, session)
-    return {"command": shlex.join(["cluster", *words]), "text": render.printable(screen.text), "data": screen.data}
+    return {
+        "command": shlex.join(["cluster", *map(_without_secret, words)]),
+        "text": render.printable(screen.text),
+        "data": screen.data,
+    }

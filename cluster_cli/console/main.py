@@ -15,18 +15,20 @@ import ssl
 import sys
 import threading
 import time
-from collections.abc import Mapping
-from dataclasses import replace
+from collections import Counter
+from collections.abc import Iterator, Mapping
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from typing import Any, Final
 
 from clussvc.admin.client import CommandRefused
-from clussvc.admin.roles import Caller, caller_by_certificate, find_role
+from clussvc.admin.roles import LINK_S, SESSION_S, caller_by_certificate
+from clussvc.linux.connection_table import ConnectionTable, Slot, shut_down
 from clussvc.model.errors import ClusterError
 from clussvc.tls import load_keys, server_side
 from cluster_cli.console import desk
-from cluster_cli.console.doors import LINK_S, VISIT_S, Passes, by_password
+from cluster_cli.console.doors import Pass, Passes
+from cluster_cli.console.passwords import TooManyAttempts, by_password, is_still_allowed
 from cluster_cli.session import Failed
 from cluster_cli.syntax import SyntaxProblem
 
@@ -42,12 +44,23 @@ HEADERS: Final = {
 CONNECTIONS_MAX: Final = 128
 QUESTIONS_MAX: Final = 20
 """At once; each takes some of the connections that the service has for commands."""
+QUESTIONS_OF_ONE_MAX: Final = 12
+BACKLOG: Final = 256
+RECHECK_S: Final = 30
+"""How often PAM is asked whether the account of a session may still be used."""
 BODY_BYTES_MAX: Final = 1 << 20
 SILENCE_S: Final = 20
 UNUSED_S: Final = 3_600
 """One that was started for a link ends after that."""
 
+REPORT_GAP_S: Final = 0.05
+ENDED: Final = "Your visit has ended."
+
 Answer = tuple[int, Mapping[str, Any]]
+Proof = Mapping[str, Any] | str
+"""The arguments of ``Upkeep.sign_in``, or why the caller is not let in."""
+
+_reporting: Final = threading.Lock()
 
 
 class Console:
@@ -55,15 +68,16 @@ class Console:
 
     def __init__(self, settings: Mapping[str, Any]) -> None:
         self._settings = settings
-        self.links, self.visits = Passes(LINK_S), Passes(VISIT_S)
+        self.links, self.visits = Passes(LINK_S), Passes(SESSION_S)
         self.used_s = time.monotonic()
         self.pages = {f"/{each.name}": each for each in PAGES.iterdir()} | {"/": PAGES / "index.html"}
-        self._connections, self._questions = threading.Semaphore(CONNECTIONS_MAX), threading.Semaphore(QUESTIONS_MAX)
+        self.connections = ConnectionTable(CONNECTIONS_MAX)
+        self._asking, self._asking_changed = Counter[str](), threading.Condition()
         self._certificate = Path(settings["ConsoleCertificate"] or f"{settings['keys']}/node.pem")
         self.served()
         self._context()
         family = socket.AF_INET6 if ":" in settings["host"] else socket.AF_INET
-        self._listener = socket.create_server((settings["host"], int(settings["port"])), family=family)
+        self._listener = socket.create_server((settings["host"], int(settings["port"])), family=family, backlog=BACKLOG)
         threading.Thread(target=self._accept, daemon=True).start()
 
     def served(self) -> dict[str, str]:
@@ -82,59 +96,135 @@ class Console:
         return context
 
     def _accept(self) -> None:
-        while self._connections.acquire():
+        while True:
             try:
                 threading.Thread(target=self._attend, args=self._listener.accept(), daemon=True).start()
-            except OSError:
-                self._connections.release()
+            except (OSError, RuntimeError):
                 time.sleep(0.1)
 
     def _attend(self, plain: socket.socket, client: Any) -> None:
+        # The second handle is needed because TLS takes the descriptor away from the first.
+        with plain, contextlib.suppress(OSError), plain.dup() as handle:
+            slot = self.connections.admit(client[0], lambda: shut_down(handle))
+            if slot is None:
+                return
+            try:
+                plain.settimeout(SILENCE_S)
+                if plain.recv(1, socket.MSG_PEEK):
+                    with self._context().wrap_socket(plain, server_side=True) as secure:
+                        _Request(secure, client, self, slot)
+            finally:
+                self.connections.release(slot)
+
+    def enter(self, said: Mapping[str, Any], connection: ssl.SSLSocket, address: str) -> Answer:
+        """Begin a session."""
+        with_password = self._takes_passwords and "account" in said and "ticket" not in said
         try:
-            plain.settimeout(SILENCE_S)
-            with plain, contextlib.suppress(OSError), self._context().wrap_socket(plain, server_side=True) as secure:
-                _Request(secure, client, self)  # type: ignore[arg-type]
-        finally:
-            self._connections.release()
+            if "ticket" in said:
+                proof = self._by_link(str(said["ticket"]), address)
+            elif with_password:
+                proof = self._by_password(str(said["account"]), str(said["password"]), address)
+            else:
+                proof = self._by_certificate(connection)
+            if isinstance(proof, str):
+                return self._shut_out(proof)
+            begun = self._call("sign_in", address, **proof)
+        except TooManyAttempts:
+            return self._shut_out("Too many sign-ins from your address are under way; try again in a moment.")
+        except CommandRefused as refused:
+            return self._shut_out(refused.report.message)
+        except ClusterError as error:
+            return self._shut_out(error.message)
+        word = self.visits.give(Pass(begun["session"], begun["who"], by_password=with_password))
+        return 200, {"ok": {"pass": word, "who": begun["who"], "role": begun["role"]}}
 
-    def enter(self, said: Mapping[str, Any], connection: ssl.SSLSocket) -> Answer:
-        """Begin a visit."""
-        passwords = self._settings["ConsolePasswords"] == "1"
-        if "ticket" in said:
-            caller, why = self.links.whose(str(said["ticket"]), use_up=True), "This link was used, or is too old."
-        elif passwords and "account" in said:
-            caller, why = by_password(str(said["account"]), str(said["password"])), "That does not let you in."
-        else:
-            caller, why = caller_by_certificate(connection.getpeercert(), self._settings["cluster"]), ""
-            if shown := connection.getpeercert(binary_form=True):
-                from clussvc.admin.own_certificate import key_of
+    def _by_link(self, ticket: str, address: str) -> Proof:
+        if link := self.links.whose(ticket, use_up=True):
+            return {"link": link.id}
+        self._report_refusal(address, None)
+        return "This link was used, or is too old."
 
-                caller = replace(caller, key=key_of(ssl.DER_cert_to_PEM_cert(shown)))
-        if caller is None or caller.role is None:
-            return 401, {"error": why, "passwords": passwords}
-        return 200, {"ok": {"pass": self.visits.give(caller), "who": caller.who, "role": caller.role.word}}
+    def _by_password(self, account: str, password: str, address: str) -> Proof:
+        caller = by_password(account, password, address)
+        if caller is not None and caller.role is not None:
+            return {"who": caller.who, "role": caller.role.word}
+        self._report_refusal(address, account[:256])
+        return "That does not let you in."
+
+    def _by_certificate(self, connection: ssl.SSLSocket) -> Proof:
+        caller = caller_by_certificate(connection.getpeercert(), self._settings["cluster"])
+        if caller.role is None:
+            return ""
+        from clussvc.admin.own_certificate import end_ms_of, key_of
+
+        shown = ssl.DER_cert_to_PEM_cert(connection.getpeercert(binary_form=True) or b"")
+        return {"who": caller.who, "role": caller.role.word, "key": key_of(shown), "ends_ms": end_ms_of(shown)}
+
+    def _report_refusal(self, address: str, account: str | None) -> None:
+        """Report one at a time, so that strangers cannot take the service's connections or its processor."""
+        with _reporting:
+            self._call("sign_in_refused", address, account)
+            time.sleep(REPORT_GAP_S)
+
+    def _call(self, method: str, *args: Any, **kwargs: Any) -> Any:
+        return desk.call_service(self._settings["socket"], method, *args, **kwargs)
+
+    @property
+    def _takes_passwords(self) -> bool:
+        return bool(self._settings["ConsolePasswords"] == "1")
+
+    def _shut_out(self, why: str) -> Answer:
+        return 401, {"error": why, "passwords": self._takes_passwords}
 
     def ask(self, word: str, address: str, asked: Mapping[str, Any]) -> Answer:
-        """Within a visit."""
-        caller = self.visits.whose(word, use_up="leave" in asked)
-        if caller is None or "leave" in asked:
-            return 401, {"error": "Your visit has ended.", "passwords": self._settings["ConsolePasswords"] == "1"}
+        """Answer a request within a session."""
+        visit = self.visits.whose(word, use_up="leave" in asked)
+        if visit is None:
+            return self._shut_out(ENDED)
         self.used_s = time.monotonic()
-        if not self._questions.acquire(timeout=10):
-            return 503, {"error": "Too many pages are open on this node; use another."}
         try:
-            return 200, {"ok": desk.answer(self._settings["socket"], replace(caller, address=address), asked)}
+            if visit.by_password and self.used_s >= visit.checked_s + RECHECK_S:
+                if is_still_allowed(visit.who, address):
+                    visit.checked_s = self.used_s
+                else:
+                    asked = {"leave": self.visits.whose(word, use_up=True)}
+            with self._turn_of(visit.who):
+                answer = desk.answer(self._settings["socket"], visit.id, address, asked)
+        except (TimeoutError, TooManyAttempts):
+            return 503, {"error": "Too many pages are open on this node; use another."}
         except (CommandRefused, Failed) as refused:
-            return 200, {"error": refused.report.message}
+            ended = refused.report.code == "session-ended" or "leave" in asked
+            return self._shut_out(ENDED) if ended else (200, {"error": refused.report.message})
         except (ClusterError, SyntaxProblem) as error:
             return 200, {"error": error.message}
+        return self._shut_out(ENDED) if "leave" in asked else (200, {"ok": answer})
+
+    @contextlib.contextmanager
+    def _turn_of(self, who: str) -> Iterator[None]:
+        """Wait until a further request may go to the service. Raises TimeoutError."""
+
+        def has_room() -> bool:
+            return self._asking.total() < QUESTIONS_MAX and self._asking[who] < QUESTIONS_OF_ONE_MAX
+
+        with self._asking_changed:
+            if not self._asking_changed.wait_for(has_room, 10):
+                raise TimeoutError
+            self._asking[who] += 1
+        try:
+            yield
         finally:
-            self._questions.release()
+            with self._asking_changed:
+                self._asking -= Counter([who])
+                self._asking_changed.notify_all()
 
 
 class _Request(BaseHTTPRequestHandler):
     server: Any
     protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
+
+    def __init__(self, connection: ssl.SSLSocket, client: Any, console: Console, slot: Slot) -> None:
+        self._slot = slot
+        super().__init__(connection, client, console)  # type: ignore[arg-type]  # it is no socketserver
 
     def do_GET(self) -> None:
         page = self.server.pages.get(self.path)
@@ -156,9 +246,11 @@ class _Request(BaseHTTPRequestHandler):
         said = {**json.loads(self.rfile.read(length))}
         if self.headers["Origin"] != f"https://{self.headers['Host']}":
             return 403, {"error": "Only the pages of the console may ask it."}
-        if self.path == "/enter":
-            return console.enter(said, self.connection)
-        return console.ask(self.headers.get("Authorization", "").removeprefix("Bearer "), self.client_address[0], said)
+        address, word = self.client_address[0], self.headers.get("Authorization", "").removeprefix("Bearer ")
+        with console.connections.busy(self._slot):
+            if self.path == "/enter":
+                return console.enter(said, self.connection, address)
+            return console.ask(word, address, said)
 
     def _send(self, status: int, kind: str, body: bytes) -> None:
         self.send_response_only(status)
@@ -194,7 +286,7 @@ def main() -> None:
         if select.select([sys.stdin], [], [], 60)[0]:
             if not (said := json.loads(sys.stdin.readline() or "{}")):
                 return
-            console.links.give(Caller(who=said["who"], role=find_role(said["role"]), key=said["key"]), said["ticket"])
+            console.links.give(Pass(said["link"], said["who"]), said["ticket"])
             console.used_s = time.monotonic()
             print(json.dumps(console.served()), flush=True)
 

@@ -11,10 +11,12 @@ from __future__ import annotations
 import hashlib
 import itertools
 import threading
+import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from clussvc.admin.console_sessions import ConsoleSessions
 from clussvc.fencing.agents import AgentMetadata
 from clussvc.global_update.apply import apply
 from clussvc.global_update.eligibility import why_not
@@ -47,12 +49,14 @@ from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.monitoring import PropertyValue
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
+from clussvc.model.redaction import Redactor
 from clussvc.model.reports import Report
 from clussvc.model.resource_type import Claim, PropertyInfo, TypeDeclaration
 from clussvc.model.states import MoveCause, NodePhase, ResourceState
 from clussvc.model.view import LiveView, PeerView
 from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations
 from clussvc.resources.types.trial import run_check
+from clussvc.service.known_secrets import KnownSecrets
 
 START_MS = 1_767_225_600_000
 """2026-01-01 00:00:00 UTC; every entry of the log is a second later than the one before."""
@@ -92,6 +96,9 @@ class FakeAccess:
         self._numbers = itertools.count(1)
         self._history: list[HistoryEntry] = []
         self._config: Config | None = None
+        self._secrets = KnownSecrets(lambda only, limit: self.history(after=0, limit=limit, only=only))
+        self._sessions = ConsoleSessions()
+        self.audited: list[tuple[str, str, str]] = []
         self.hold = False
         self.says = {}
         self.packages: list[TypeDeclaration] = []
@@ -135,6 +142,8 @@ class FakeAccess:
 
     def inquire(self, question, nodes=()):
         """Nodes that are up are well, but for what the story has them say."""
+        if question.get("topic") == "sessions":
+            return {"NODE1": self._sessions.answer(question)}
         well = {
             "ahead_ms": 0,
             "problems": {},
@@ -156,10 +165,23 @@ class FakeAccess:
             if not nodes or node.name in nodes
         }
 
+    def redactor(self) -> Redactor:
+        self._secrets.follow(self.config())
+        return self._secrets.redactor
+
     def backup(self):
         return b"backup" * 400_000
 
-    def console_link(self, who, role, key):
+    def audit(self, action, message, author, *, warning=False):
+        self.audited.append((action, author.who, message))
+
+    def clocks_ms(self, max_age_ms):
+        return [time.time_ns() // 10**6 + said["ahead_ms"] for said in self.inquire({}).values() if "ahead_ms" in said]
+
+    def console_sessions(self):
+        return self._sessions
+
+    def console_link(self, link_id, who):
         return {"link": "https://192.0.2.1:3345/#ticket=once", "fingerprint": "AB:CD"}
 
     def config(self) -> Config:
@@ -192,6 +214,7 @@ class FakeAccess:
             if not self.quorum:
                 return reports.no_quorum("NODE1", "1 of 2 votes needed")
             refusal = self._propose(update, request, sayable(self._config, author))
+            self._sessions.follow(self.config(), None if refusal else update)
             if refusal is None and not self.hold:
                 self.settle()
             if self.unknown_outcomes:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from clussvc.admin.roles import Caller, Role, on_behalf
+from clussvc.admin.roles import LINK_S, SESSION_S, Caller, Role, on_behalf
 from cluster_cli.console import desk, doors
 from cluster_cli.console.main import PAGES
 from cluster_cli.session import Failed
@@ -15,18 +15,18 @@ def test_it_is_small():
     assert sum(each.stat().st_size for each in PAGES.iterdir()) < 300_000
 
 
-@pytest.mark.parametrize("valid_s", [doors.LINK_S, doors.VISIT_S])
+@pytest.mark.parametrize("valid_s", [LINK_S, SESSION_S])
 def test_links_and_visits_end(valid_s, monkeypatch):
-    passes = doors.Passes(valid_s)
-    word, later_s = passes.give(ANN), doors._now_s() + valid_s
-    assert passes.whose(word) == ANN
+    passes, given = doors.Passes(valid_s), doors.Pass("1", "ann")
+    word, later_s = passes.give(given), doors._now_s() + valid_s
+    assert passes.whose(word) == given
     monkeypatch.setattr(doors, "_now_s", lambda: later_s)
     assert passes.whose(word) is None
 
 
 @pytest.mark.parametrize("caller", [ANN, Caller(who="far", role=Role.ADMINISTRATOR)])
 def test_only_the_node_itself_speaks_for_others(caller):
-    assert on_behalf(caller, ["boss", "administrator", "", ""]).role is None
+    assert on_behalf(caller, ["1", ""], lambda _: Caller(who="boss", role=Role.ADMINISTRATOR)).role is None
 
 
 @pytest.mark.parametrize(

@@ -124,7 +124,7 @@ class ClusterServant(Servant):
     @query()
     def private(self) -> list[Plain]:
         """Private properties."""
-        return private_lines(self.config.private)
+        return private_lines(self.config, self.config)
 
     @change(Role.ADMINISTRATOR)
     def set_properties(self, assigned: list[Assigned], reset: list[str]) -> Update:
@@ -212,9 +212,11 @@ class ClusterServant(Servant):
         """A one-time token for a new node; only a hash of it is kept."""
         if not 1 <= valid_s <= TOKEN_VALID_S_MAX:
             raise Refused(reports.bad_argument(f"A token can be valid for 1 to {TOKEN_VALID_S_MAX} seconds."))
+        self.require_quorum_if_remote("A join token")
         made = self.access.make_join_token(node_name=node_name, valid_s=valid_s)
         if isinstance(made, Report):
             raise Refused(made)
+        self.access.audit("join_token", f"A join token for {node_name or 'any node'} was issued.", self.author)
         return made
 
     @query(Role.ADMINISTRATOR)
@@ -226,15 +228,21 @@ class ClusterServant(Servant):
             raise Refused(reports.bad_argument(f"There is no role {role!r}; the roles are: {known}."))
         if not name or len(name) > 64 or not name.isprintable() or "/" in name:
             raise Refused(reports.bad_name("administrator", name, "use 1 to 64 printable characters without '/'"))
+        self.require_quorum_if_remote("A certificate")
         made = dict(self.access.make_admin_certificate(name=name, role=found.word))
-        if self.config.level and self.access.view().holds_quorum:
-            self.execute(updates.NoteCertificate(name=name, key=made["id"], role=found.word), None)
+        if self.config.level and (self.access.view().holds_quorum or not self.caller.local):
+            refusal = self.execute(updates.NoteCertificate(name=name, key=made["id"], role=found.word), None)
+            if refusal is not None and not self.caller.local:
+                raise Refused(refusal)
         if is_revoked(self.config, name, made["id"]):
             raise Refused(
                 reports.bad_argument(
                     f"A certificate of {name} counts only if the cluster notes it, which takes quorum."
                 )
             )
+        if all(each.key != made["id"] for each in self.config.certificates):
+            message = f"Certificate {made['id']} was made for {name} ({found.word}); the cluster could not list it."
+            self.access.audit("certificate", message, self.author)
         nodes = self.config.nodes.values()
         made["addresses"] = "\n".join(
             f"{node.addresses[0]}:{node.admin_port}" for node in nodes if node.admin_port and node.addresses
@@ -246,7 +254,10 @@ class ClusterServant(Servant):
         """A later certificate for the caller, with the same key and the same role."""
         if not self.caller.certificate:
             raise Refused(reports.bad_argument("Who calls on the node itself is known without a certificate."))
-        return dict(self.access.renew_admin_certificate(self.caller.certificate))
+        self.require_quorum_if_remote("A renewed certificate")
+        renewed = dict(self.access.renew_admin_certificate(self.caller.certificate))
+        self.access.audit("certificate", f"Certificate {self.caller.key} was renewed.", self.author)
+        return renewed
 
     @query()
     def what_if(self, kind: str, event: str, name: str, to: str | None = None) -> Any:

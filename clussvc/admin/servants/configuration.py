@@ -8,11 +8,12 @@ import time
 from typing import Any, Final, cast
 
 from clussvc.admin import dto
+from clussvc.admin.discretion import Unprivileged
 from clussvc.admin.document import BadDocument, changes_to, document_of
 from clussvc.admin.dto import Plain
 from clussvc.admin.many import Change, Supposed, prepare
 from clussvc.admin.past import NoWayBack, document_of_past, past, renames
-from clussvc.admin.roles import Role
+from clussvc.admin.roles import Caller, Role
 from clussvc.admin.servant import Derived, Refused, Servant, change, query
 from clussvc.admin.wire import CHANGES_MAX, POLL_EVENTS_MAX
 from clussvc.codec import to_plain
@@ -44,16 +45,17 @@ class ConfigurationServant(Servant):
     @query()
     def suppose(self, changes: list[Change]) -> Plain:
         """What such changes as ``Cluster.change_many`` takes would change, and what would follow; none is made."""
-        return self._supposed(changes)
+        return self._previewer()._supposed(changes)
 
     @query()
     def compare(self, document: dict[str, Any], prune: bool = False, cursor: int | None = None) -> Plain:
         """What :meth:`apply` would change, with the ``digest`` that it takes. ``steps``: how often it must be called,
         as one step of the log holds a limited number of changes. With ``cursor`` the document is left empty: wanted is
         what the configuration was at that event."""
-        changes, notes = self._changes(document, prune=prune, cursor=cursor)
+        previewer = self._previewer()
+        changes, notes = previewer._changes(document, prune=prune, cursor=cursor)
         steps = -(-len(changes) // CHANGES_MAX)
-        found = self._supposed(changes)
+        found = previewer._supposed(changes)
         return {**found, "notes": notes + found["notes"], "digest": _digest(changes), "steps": steps}
 
     @change(Role.ADMINISTRATOR)
@@ -72,6 +74,13 @@ class ConfigurationServant(Servant):
             return batch
 
         return Derived(build)
+
+    def _previewer(self) -> ConfigurationServant:
+        """The object that computes previews. For a lower role it may suppose any change, but knows no secret."""
+        if self.caller.role is Role.ADMINISTRATOR:
+            return self
+        access = cast("ClusterAccess", Unprivileged(self.access))
+        return ConfigurationServant(access, Caller(who=self.caller.who, role=Role.ADMINISTRATOR), self.kinds)
 
     def _supposed(self, changes: list[Change]) -> Plain:
         if not changes:

@@ -9,6 +9,7 @@ from clussvc.admin.dto import Plain
 from clussvc.admin.servant import Refused, Servant, query
 from clussvc.admin.wire import POLL_EVENTS_MAX, POLL_WAIT_MS_MAX
 from clussvc.codec import from_plain
+from clussvc.global_update.secret_events import redacted
 from clussvc.model import reports
 from clussvc.model.records import EVERYTHING, GAP, HistoryEntry, Selection
 
@@ -46,7 +47,9 @@ class EventStreamServant(Servant):
                 if said.get("whole")
             ]
             most: list[object] = max((said["entries"] for said in answers), key=len, default=[])
-            found, lost = from_plain(list[HistoryEntry], most)[:limit], not answers
+            # A node of an earlier release sends events with their secrets.
+            sent, redactor, lost = from_plain(list[HistoryEntry], most)[:limit], self.access.redactor(), not answers
+            found = [replace(each, record=redacted(each.record, redactor, frozenset())) for each in sent]
         return [each for each in found if only.takes(each)], found[-1].cursor if found else gap, lost
 
     @query()

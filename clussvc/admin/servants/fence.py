@@ -10,9 +10,10 @@ from clussvc.admin.dto import Plain
 from clussvc.admin.names import meant
 from clussvc.admin.roles import Role
 from clussvc.admin.servant import Derived, Refused, Servant, change, query
-from clussvc.admin.servants.lines import common_lines, refuse_reports
+from clussvc.admin.servants.lines import common_lines, private_lines, refuse_reports
 from clussvc.admin.values import Assigned, common_changes, private_changes
 from clussvc.global_update import update as updates
+from clussvc.global_update.secret_values import wholly_secret
 from clussvc.global_update.update import Update
 from clussvc.model import reports
 from clussvc.model.config import FenceDevice
@@ -41,7 +42,7 @@ class FenceServant(Servant):
     def private(self, name: str | None = None) -> list[Plain]:
         """The parameters of the agents; secrets are not shown."""
         devices = [self.device(name)] if name else self.config.fence_devices.values()
-        return [line for device in devices for line in fencing.parameter_lines(device)]
+        return [line for device in devices for line in private_lines(self.config, device, device.name)]
 
     @change(Role.ADMINISTRATOR)
     def create(
@@ -101,7 +102,8 @@ class FenceServant(Servant):
         """Change parameters of the agent, whose metadata must know them."""
         device = self.device(name)
         owner, node = f"fence device {device.name!r}", self.config.node_name(device.node)
-        parameters = refuse_reports(private_changes(owner, device.private, None, assigned, reset))
+        hidden = {name.casefold() for name in wholly_secret(self.config, device)}
+        parameters = refuse_reports(private_changes(owner, device.private, None, assigned, reset, hidden))
         known = self.access.fence_agent(device.agent)
         parameters = refuse_reports(fencing.spell_parameters(known, owner, device.agent, node, parameters))
         bad = fencing.check_parameters(self.access, known, device, {**device.private, **parameters})

@@ -50,7 +50,7 @@ class GroupServant(Servant):
     def private(self, name: str | None = None) -> list[Plain]:
         """Private properties of one group or of all."""
         groups = [self.group(name)] if name else no_instances(self.config.groups.values())
-        return [line for group in groups for line in private_lines(group.private, group.name)]
+        return [line for group in groups for line in private_lines(self.config, group, group.name)]
 
     @query()
     def owners(self, name: str) -> list[str]:

@@ -8,11 +8,11 @@ import time
 from collections.abc import Iterator
 from typing import Final
 
+from clussvc.admin.console_sessions import LINK
 from clussvc.admin.dto import Plain
 from clussvc.admin.evidence import Evidence, Parts
 from clussvc.admin.roles import Role
 from clussvc.admin.servant import Refused, Servant, query
-from clussvc.global_update.object_values import secret_texts
 from clussvc.groups.overview import overview
 from clussvc.groups.resilience import against, loss_of_network
 from clussvc.insight import findings, past, patterns, present
@@ -22,10 +22,10 @@ from clussvc.insight.resource_findings import of_resources
 from clussvc.insight.ways import of_ways
 from clussvc.model import reports
 from clussvc.model.config import Group, Network, Node, Resource
+from clussvc.model.errors import ClusterError
 from clussvc.model.log_lines import when
 from clussvc.model.records import Selection
 from clussvc.model.resource_type import claimed
-from clussvc.model.secrets import without_secrets
 from clussvc.model.tags import tag_of
 
 DAY_MS: Final = 86_400_000
@@ -185,13 +185,21 @@ class InsightServant(Servant):
     @query(Role.ADMINISTRATOR)
     def without_secrets(self, text: str) -> str:
         """The text without anything that is a password or a key in this cluster, or looks like one."""
-        return without_secrets(text, secret_texts(self.config))
+        return self.access.redactor().redact(text)
 
     @query()
     def console_link(self) -> Plain:
         """A ``link`` into the web console of this node, for the caller and one use."""
         assert self.caller.role is not None
-        return dict(self.access.console_link(self.caller.who, self.caller.role.word, self.caller.key))
+        sessions = self.access.console_sessions()
+        link = sessions.begin(self.caller, LINK)
+        try:
+            served = dict(self.access.console_link(link.id, self.caller.who))
+        except ClusterError:
+            sessions.end(link.id)
+            raise
+        self.access.audit("console_link", f"Console link {link.id} ({self.caller.role.word}) was issued.", self.author)
+        return served
 
     @property
     def _evidence(self) -> Evidence:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from typing import Any, TypeVar
 
 from clussvc.admin import dto
 from clussvc.admin.dto import Plain
 from clussvc.admin.servant import Refused
 from clussvc.admin.values import Assigned, private_changes
+from clussvc.global_update.secret_values import Holder, shown_private
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
 from clussvc.model.properties import common_values, kind_of
 from clussvc.model.reports import Report
@@ -30,16 +31,21 @@ def common_lines(objects: Iterable[Node | Group | Resource | FenceDevice | Netwo
     ]
 
 
-def private_lines(values: Mapping[str, Any], owner: str = "") -> list[Plain]:
-    """Private properties, one line each; ``owner``: the name of what has them."""
-    return [{**dto.private_of(name, value), "object": owner} for name, value in values.items()]
+def private_lines(config: Config, holder: Holder, owner: str = "") -> list[Plain]:
+    """The private properties of an object without their secrets, one line each; ``owner``: its name in the listing."""
+    return [
+        {**dto.private_of(name, holder.private[name]), "value": dto.value_of(shown), "object": owner}
+        for name, shown in shown_private(config, holder).items()
+    ]
 
 
 def private_changes_of(
     owner: Config | Node | Group | Network, assigned: list[Assigned], reset: list[str]
 ) -> dict[str, Any]:
     """The private properties with these changes. Raises Refused."""
-    return refuse_reports(private_changes(f"{kind_of(owner)} {owner.name!r}", owner.private, None, assigned, reset))
+    marked = [] if isinstance(owner, Network) else [each.casefold() for each in owner.secret_properties]
+    whose = f"{kind_of(owner)} {owner.name!r}"
+    return refuse_reports(private_changes(whose, owner.private, None, assigned, reset, marked))
 
 
 def refuse_reports(changes: dict[str, Any] | Report) -> dict[str, Any]:

@@ -39,7 +39,7 @@ class NetworkServant(Servant):
     @query()
     def private(self, name: str | None = None) -> list[Plain]:
         """Private properties of one network or of all."""
-        return [line for network in self.networks(name) for line in private_lines(network.private, network.name)]
+        return [line for network in self.networks(name) for line in private_lines(self.config, network, network.name)]
 
     @query()
     def priorities(self) -> list[str]:
@@ -101,8 +101,12 @@ class NetInterfaceServant(Servant):
     @query()
     def private(self, node: str | None = None, network: str | None = None) -> list[Plain]:
         """Their private ones."""
-        found = self.found(node, network)
-        return [line for one in found for line in private_lines(self._kept(one, "Private."), one["name"])]
+        return [
+            {**line, "name": line["name"].removeprefix(prefix)}
+            for one in self.found(node, network)
+            for line in private_lines(self.config, self.node(one["node"]), one["name"])
+            if line["name"].startswith(prefix := self._prefix(one["network"], "Private."))
+        ]
 
     @change(Role.ADMINISTRATOR)
     def set_properties(

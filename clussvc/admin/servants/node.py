@@ -49,7 +49,7 @@ class NodeServant(Servant):
     def private(self, name: str | None = None) -> list[Plain]:
         """Private properties of one node or of all."""
         nodes = [self.node(name)] if name else self.config.nodes.values()
-        return [line for node in nodes for line in private_lines(node.private, node.name)]
+        return [line for node in nodes for line in private_lines(self.config, node, node.name)]
 
     @change(Role.ADMINISTRATOR)
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:

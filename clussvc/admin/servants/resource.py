@@ -17,13 +17,13 @@ from clussvc.admin.servant import Derived, Refused, Servant, change, query
 from clussvc.admin.servants.lines import common_lines, no_instances, private_lines, refuse_reports
 from clussvc.admin.values import Assigned, common_changes, private_changes
 from clussvc.global_update import update as updates
+from clussvc.global_update.secret_values import marked_names
 from clussvc.global_update.update import Update
 from clussvc.model.alternatives import read_expression
 from clussvc.model.config import Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitoring import PropertyValue
 from clussvc.model.reports import Report, bad_argument
-from clussvc.model.secrets import MASK
 from clussvc.model.states import ResourceState
 from clussvc.nlb.instance import TYPE_NAME as BALANCING
 from clussvc.resources.checkpoints import checkpoints_of
@@ -61,11 +61,7 @@ class ResourceServant(Servant):
     def private(self, name: str | None = None) -> list[Plain]:
         """Private properties of one resource or of all."""
         resources = [self.resource(name)] if name else no_instances(self.config.resources.values())
-        return [
-            line if line["name"].casefold() not in self._secrets(one) else {**line, "value": MASK}
-            for one in resources
-            for line in private_lines(one.private, one.name)
-        ]
+        return [line for one in resources for line in private_lines(self.config, one, one.name)]
 
     @query()
     def dependencies(self, name: str) -> list[Plain]:
@@ -227,7 +223,8 @@ class ResourceServant(Servant):
         may take them over, or they take effect at the next online."""
         resource = self.resource(name)
         info = self.type_info(resource.type)
-        found = private_changes(f"resource {resource.name!r}", resource.private, info, assigned, reset)
+        marked = marked_names(self.config, resource)
+        found = private_changes(f"resource {resource.name!r}", resource.private, info, assigned, reset, marked)
         changes = refuse_reports(found)
         self._check_place(resource, changes)
         self._tell_effect(resource, changes)
@@ -235,7 +232,7 @@ class ResourceServant(Servant):
             resource=resource.id,
             private=changes,
             expected_private={
-                **refuse_reports(private_changes(resource.name, resource.private, info, expected or [], [])),
+                **refuse_reports(private_changes(resource.name, resource.private, info, expected or [], [], marked)),
                 **dict.fromkeys(expected_absent or []),
             },
         )
@@ -257,10 +254,6 @@ class ResourceServant(Servant):
             f"Resource {resource.name!r} is online: the change takes effect when it is next brought online, unless its"
             " type or script can take it over now; the cluster log says which."
         )
-
-    def _secrets(self, resource: Resource) -> set[str]:
-        """The private properties that are shown to nobody, in folded case."""
-        return {known.name.casefold() for known in self.type_info(resource.type).private if known.secret}
 
     def _check_place(self, resource: Resource, changes: Mapping[str, PropertyValue | None]) -> None:
         """Refuse an address or a name that cannot be one of a resource, as far as the cluster knows."""

@@ -41,7 +41,7 @@ class ResourceTypeServant(Servant):
         """What administrators have noted of one type or of all."""
         known = known_types(self.config)
         names = [self.type_info(name).name] if name else type_names(self.config)
-        return [line for each in names for line in private_lines(known[each.casefold()].private, each)]
+        return [line for each in names for line in private_lines(self.config, known[each.casefold()], each)]
 
     @query()
     def owners(self, name: str) -> list[str]:

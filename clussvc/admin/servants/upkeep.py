@@ -5,12 +5,14 @@ from __future__ import annotations
 import base64
 import time
 from collections.abc import Collection, Mapping
+from dataclasses import replace
 from typing import Final
 
 from clussvc.admin import dto
 from clussvc.admin.dto import Plain
 from clussvc.admin.roles import Role
-from clussvc.admin.servant import WHO_LENGTH_MAX, Refused, Servant, change, query
+from clussvc.admin.servant import WHO_LENGTH_MAX, Refused, change, query
+from clussvc.admin.servants.console_access import ConsoleAccess
 from clussvc.global_update.update import ExchangeKeys, NoteCertificate, RevokeCertificate, SetHold, Update
 from clussvc.insight.updating import next_steps
 from clussvc.membership.rotation import STEPS, Standing, exchange_of, next_step
@@ -23,7 +25,7 @@ ROUNDS_MAX: Final = 12
 PIECE_BYTES: Final = 1 << 20
 
 
-class UpkeepServant(Servant):
+class UpkeepServant(ConsoleAccess):
     """What is done to a cluster now and then."""
 
     _backup = b""
@@ -58,13 +60,17 @@ class UpkeepServant(Servant):
         self.catch_up()
         recent, asked = self.config.recent, self.request_id(request)
         refusal = recent.get(asked)
+        if refusal is not None:
+            refusal = replace(refusal, message=self.access.redactor().by_form(refusal.message))
         return {"known": asked in recent, "refusal": refusal and dto.report_of(refusal), "among": len(recent)}
 
     @query(Role.ADMINISTRATOR)
     def backup(self, offset: int = 0) -> Plain:
         """A ``piece`` (base64) of a backup of ``size`` bytes, with all keys and secrets; offset 0 makes a new one."""
         if offset <= 0:
+            self.require_quorum_if_remote("A backup")
             self._backup = self.access.backup()
+            self.access.audit("backup", "A backup with all keys and secrets was made.", self.author)
         return {"piece": base64.b64encode(self._backup[offset:][:PIECE_BYTES]).decode(), "size": len(self._backup)}
 
     @query()

@@ -262,23 +262,20 @@ def test_a_defect_tells_the_client_where_to_look(
 
 
 def test_connections_are_bounded(place: Place, monkeypatch: pytest.MonkeyPatch) -> None:
-    """One more than allowed is closed at once; when one leaves, there is room again."""
+    """One more than allowed displaces the one that has been idle longest, whose client connects again unnoticed."""
     monkeypatch.setattr(admin_server, "CONNECTIONS_MAX", 2)
-    first, second = connect(socket_path=place.socket), connect(socket_path=place.socket)
-    with pytest.raises(ClusterError, match="closed the connection"):
-        connect(socket_path=place.socket)
-    first.close()
-
-    def room() -> bool:
-        try:
-            connect(socket_path=place.socket).close()
-        except ClusterError:
-            return False
-        return True
-
-    wait_until(room)
-    second.close()
-    assert place.server.statistics()["admin_unix_turned_away"] >= 1
+    path = place.folder / "small.sock"
+    with (
+        AdminServer(place.access, path) as server,
+        connect(socket_path=str(path)) as first,
+        connect(socket_path=str(path)) as second,
+    ):
+        for client in (first, second):
+            client.call("Cluster", "version")
+        with connect(socket_path=str(path)) as third:
+            assert third.call("Cluster", "version")["cluster"] == "DEMO"
+            assert server.statistics()["admin_unix_turned_away"] == 1
+        assert first.call("Cluster", "version")["cluster"] == "DEMO"
 
 
 def test_any_pyro_proxy_can_call(place: Place) -> None:

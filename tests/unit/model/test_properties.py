@@ -127,6 +127,7 @@ def test_group_listing_is_the_classic_one() -> None:
         ("S", "GroupType", "failover"),
         ("D", "MaxInstances", 0),
         ("D", "FailbackDelay", 10),
+        ("M", "SecretProperties", ()),
     ] == [(known.letters, known.name, value) for known, value in common_values(GROUP)]
 
 

@@ -1,0 +1,83 @@
+"""A bound on the connections of a listener that no single client can exhaust.
+
+When the table is full, a new connection displaces one of the client that holds the most: its longest idle connection,
+or a busy one if that client holds more than the newcomer does. So silent connections never keep anybody out.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import socket
+import threading
+from collections import Counter
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+
+
+@dataclass(eq=False, slots=True)
+class Slot:
+    """One connection in a table."""
+
+    client: str
+    disconnect: Callable[[], object]
+    last_active: int
+    is_busy: bool = False
+
+
+class ConnectionTable:
+    """The open connections of one listener. All methods may be called from any thread."""
+
+    def __init__(self, limit: int) -> None:
+        self._limit = limit
+        self._lock = threading.Lock()
+        self._order = itertools.count()
+        self._open: set[Slot] = set()
+        self._displaced: set[Slot] = set()
+        """Busy connections that were closed and whose requests have not ended yet; at most ``limit``."""
+
+    def admit(self, client: str, disconnect: Callable[[], object]) -> Slot | None:
+        """A slot for a new connection, or None if there is no room. ``client`` is its address or its identity;
+        ``disconnect`` closes it without blocking if it is displaced later."""
+        with self._lock:
+            if len(self._open) >= self._limit:
+                victim = self._victim(client)
+                if victim is None:
+                    return None
+                self._open.remove(victim)
+                if victim.is_busy:
+                    self._displaced.add(victim)
+                victim.disconnect()
+            slot = Slot(client, disconnect, next(self._order))
+            self._open.add(slot)
+            return slot
+
+    def _victim(self, client: str) -> Slot | None:
+        held = Counter(each.client for each in self._open)
+        held[client] += 1
+        may_interrupt = len(self._displaced) < self._limit
+        candidates = (
+            each for each in self._open if not each.is_busy or (may_interrupt and held[each.client] > held[client])
+        )
+        return min(candidates, key=lambda each: (-held[each.client], each.is_busy, each.last_active), default=None)
+
+    def release(self, slot: Slot) -> None:
+        """Free the slot. Its ``disconnect`` is not called afterwards."""
+        with self._lock:
+            self._open.discard(slot)
+            self._displaced.discard(slot)
+
+    @contextlib.contextmanager
+    def busy(self, slot: Slot) -> Iterator[None]:
+        """Mark the connection as busy while a complete request is being answered."""
+        slot.is_busy = True
+        try:
+            yield
+        finally:
+            slot.is_busy, slot.last_active = False, next(self._order)
+
+
+def shut_down(connection: socket.socket) -> None:
+    """End a connection that another thread is using, which wakes that thread."""
+    with contextlib.suppress(OSError):
+        connection.shutdown(socket.SHUT_RDWR)
