@@ -17,10 +17,13 @@ from typing import Any, Final
 
 from clussvc import codec
 from clussvc.model.errors import ClusterError
+from clussvc.model.ids import ResourceId
 from clussvc.model.monitoring import PropertyValue
+from clussvc.model.probes import Activity, Evidence, Probe
 from clussvc.model.resource_type import TypeDeclaration
 from clussvc.resources.types.base import ResourceType
 from clussvc.resources.types.catalogue import ENTRY_POINT_GROUP, TypeCatalogue, built_in_declarations
+from clussvc.resources.types.probing import LIMIT_S as PROBE_LIMIT_S
 from clussvc.resources.types.trial import CHECK_LIMIT_S, ConfigCheck, has_checker
 
 ANSWER_S: Final = 10.0
@@ -69,10 +72,24 @@ class TypeInspector:
             raise ClusterError(*said["error"])
         return [str(each) for each in said["problems"]]
 
+    def is_built_in(self, type_name: str) -> bool:
+        """Whether the type comes with the product."""
+        self._built_in = self._built_in or built_in_declarations()
+        return any(each.name.casefold() == type_name.casefold() for each in self._built_in)
+
+    def probe(self, probes: Sequence[Probe], node_name: str) -> dict[ResourceId, Activity]:
+        """Which of these resources are active on this node. Raises ClusterError(``type-stuck``)."""
+        question = {"ask": "probe", "probes": codec.to_plain(probes), "node": node_name}
+        with self._lock:
+            said = self._ask(question, PROBE_LIMIT_S + ANSWER_S / 2)
+            found = codec.from_plain(dict[ResourceId, Activity], said["active"])
+            if any(each.evidence is Evidence.UNKNOWN for each in found.values()):
+                self._close()  # A probe may still be running in it.
+        return found
+
     def _trusted(self, type_name: str) -> type[ResourceType] | None:
         """The class of a built-in type that runs no administrator's code, and so may be called in the service."""
-        self._built_in = self._built_in or built_in_declarations()
-        if all(each.name.casefold() != type_name.casefold() for each in self._built_in):
+        if not self.is_built_in(type_name):
             return None
         found = TypeCatalogue().find(type_name)
         return None if found.runs_foreign_code else found

@@ -18,8 +18,10 @@ from typing import Any, Final
 from clussvc import codec
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import PropertyValue
+from clussvc.model.probes import Probe
 from clussvc.model.resource_type import complete_private, missing_values
 from clussvc.resources.types.catalogue import TypeCatalogue, package_declarations
+from clussvc.resources.types.probing import run_probes
 from clussvc.resources.types.questions import ask_check, ask_ready
 from clussvc.resources.types.trial import ConfigCheck, has_checker, run_check
 from clussvc.service.priority import give_priority_back
@@ -35,6 +37,9 @@ def answer(question: dict[str, Any]) -> dict[str, Any]:
         return {"declared": [codec.to_plain(each) for each in declared], "troubles": dict(troubles)}
     if question["ask"] == "ready":
         return {"problems": _unready(question["resources"], question["limit_s"])}
+    if question["ask"] == "probe":
+        found_active = run_probes(codec.from_plain(list[Probe], question["probes"]), question["node"])
+        return {"active": codec.to_plain(found_active)}
     if question["ask"] == "drill":
         return {"found": [_drill(*each) for each in question["resources"]]}
     values: Mapping[str, PropertyValue] = codec.from_plain(dict[str, PropertyValue], question["values"])

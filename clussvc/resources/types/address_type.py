@@ -104,6 +104,15 @@ class AddressType(ResourceType):
 
     # --- entry points ---------------------------------------------------------------------------------------------
 
+    def find_running(self) -> str:
+        """Whether an interface of this node has the address."""
+        address = self.wanted()[0]
+        for known in rtnetlink.own_addresses():
+            if known.address == address:
+                where = next((link.name for link in rtnetlink.links() if link.index == known.index), "an interface")
+                return f"{address} is configured on {where}"
+        return ""
+
     def online(self) -> None:
         """Check, add, announce."""
         address, typed = self.wanted()

@@ -34,6 +34,7 @@ from clussvc.model.copies import Leader, Standing
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitoring import Journey, PropertyValue
+from clussvc.model.probes import Activity, Evidence
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.type_info import ResourceTypeInfo, check_private, complete_private
 from clussvc.resources.types.signatures import VALUES, takes
@@ -421,6 +422,22 @@ class ResourceType(ABC):
         ClusterError ``cannot-ask``. False, the default, suits types whose processes are all that there is.
         """
         return False
+
+    def find_running(self) -> str | Activity:
+        """The probe: how the service is active on this node, as a clause such as "the unit is running"; or empty.
+
+        Called on every possible owner before an administrator's start and in validation, outside the monitor and
+        without ``open``. It must change nothing: the resource offers only properties, providers and ``run``. Any
+        result refuses the start on other nodes, unless it is an ``Activity`` with weaker evidence. The default uses
+        ``service_runs``.
+        """
+        self.open()
+        try:
+            runs = self.service_runs()
+        finally:
+            self.close()
+        evidence = Evidence.CERTAIN if self.knows_its_service else Evidence.REPORTED
+        return Activity(text="its service is running", evidence=evidence, replaceable=True) if runs else ""
 
     @abstractmethod
     def looks_alive(self) -> bool:

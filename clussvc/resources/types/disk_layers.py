@@ -18,10 +18,11 @@ from __future__ import annotations
 import contextlib
 import os
 import stat
+import time
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from clussvc.linux import loops, reserved_disks, volumes
+from clussvc.linux import holders, loops, reserved_disks, volumes
 from clussvc.linux.file_systems import (
     ENCRYPTED,
     KINDS,
@@ -35,9 +36,11 @@ from clussvc.linux.file_systems import (
     recognise,
     size_of,
 )
+from clussvc.linux.mount_namespaces import describe_process
 from clussvc.linux.mounts import mount_at, mounts
 from clussvc.linux.unmounting import MountedDisk, release
 from clussvc.model.errors import ClusterError
+from clussvc.model.probes import Activity, Evidence
 from clussvc.resources.types.base import Resource, text_property
 
 LOCK_PATIENCE_MS: Final = 100_000
@@ -45,6 +48,9 @@ LOCK_PATIENCE_MS: Final = 100_000
 
 GROWTH_BYTES_MIN: Final = 1 << 20
 """Less is rounding."""
+
+SEARCH_S: Final = 2.0
+"""How long a probe searches for processes that have the device open."""
 
 Note = Callable[..., None]
 """Writes down what is about to be made, by name."""
@@ -170,6 +176,33 @@ def give_back(record: Mapping[str, Any], *, grace_s: float, sync_s: float | None
         volumes.deactivate(*names)
     if reserved := record.get("reserved"):
         reserved_disks.give_back(reserved, record["key"])
+
+
+def find_use(disk: str) -> str | Activity:
+    """How this node uses the disk now; empty if it does not."""
+    names = volumes.split_name(disk)
+    path = volumes.device_of(*names) if names else disk
+    if not os.path.exists(path):
+        return ""
+    for device in loops.devices_of(path) if os.path.isfile(path) else [path]:
+        if points := [mount.point for mount in mounts() if mount.source.startswith("/") and mount.shows(device)]:
+            return f"{disk} is mounted at {points[0]}"
+        number = os.stat(device).st_rdev
+        if users := [*holders.kernel_users(number), *map(describe_process, holders.raw_writers(number, SEARCH_S))]:
+            return f"{disk} is used by {users[0]}"
+        if _stays_claimed(device):
+            text = f"{disk} is in use; it may be mounted in a container, or have been unmounted lazily"
+            return Activity(text=text, evidence=Evidence.REPORTED)
+    return ""
+
+
+def _stays_claimed(device: str) -> bool:
+    """The test for a claim is itself a brief claim, so one refusal may come from a concurrent test."""
+    for _ in range(3):
+        if is_free(device):
+            return False
+        time.sleep(0.02)
+    return True
 
 
 def _use_of(device: str) -> str:

@@ -14,6 +14,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import PropertyValue
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Process, Resource, ResourceType, text_property
+from clussvc.resources.types.foreign_processes import running_command
 from clussvc.resources.types.needs import missing
 from clussvc.resources.value_rules import check_absolute
 
@@ -66,6 +67,11 @@ class GenericApplication(ResourceType):
         """A command line that cannot be read is reported early; a missing one only when it is needed."""
         if text_property(self.resource, "CommandLine"):
             self._words()
+
+    def find_running(self) -> str:
+        """Whether a process outside the cluster has the same command line."""
+        found = running_command(self.resource, self._words(), text_property(self.resource, "CurrentDirectory"))
+        return next((f"{process} has the same command line" for process in found), "")
 
     def online(self) -> None:
         """Start the program."""

@@ -115,6 +115,11 @@ class GenericService(ResourceType):
         """Ask the system."""
         return bool(self._name()) and self._service().runs()
 
+    def find_running(self) -> str:
+        """Whether systemd or the init script reports the service as running."""
+        kind = "systemd unit" if systemctl.SYSTEMD_FOLDER.is_dir() else "service"
+        return f"the {kind} {self._name()} is running" if self.service_runs() else ""
+
     def looks_alive(self) -> bool:
         """Look at the processes of a unit, or ask the init script."""
         service = self._service()

@@ -18,6 +18,7 @@ from clussvc.model.agents import INSTANCE, instance_name
 from clussvc.model.copies import Leader
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import PropertyValue
+from clussvc.model.probes import Activity, Evidence
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types import ocf_program as ocf
 from clussvc.resources.types.base import STILL_RUNNING, Finished, Resource, ResourceType, text_property
@@ -27,6 +28,7 @@ from clussvc.resources.types.ocf_metadata import as_text
 
 CHECK_LIMIT_MS: Final = 7_000
 READY_LIMIT_MS: Final = 1_700
+PROBE_LIMIT_MS: Final = 7_500
 ASK_LIMIT_MS: Final = 9_000
 """How long the state may be asked for where nothing hurries."""
 STOP_LIMIT_MS: Final = 2_500
@@ -187,6 +189,21 @@ class OcfAgent(ResourceType):
             status = self._called().probe(ASK_LIMIT_MS).status
             self._gone = status == ocf.NOT_RUNNING or (status in ocf.CANNOT_RUN and not self._started)
         return not self._gone
+
+    def find_running(self) -> str | Activity:
+        """Run the agent's ``monitor`` as Pacemaker's probe does. An error may only mean that its disk is elsewhere."""
+        agent, given = self._agent(), self._given()
+        if not agent.is_installed():
+            return ""
+        # Without the property, the agent is known by the id of the resource; see AgentCalls.
+        instance = text_property(self.resource, INSTANCE) or instance_name(self.resource.id)
+        said = ask_agent(agent, given, "monitor", PROBE_LIMIT_MS, instance)
+        if said.status in ocf.ALIVE:
+            state = "promoted" if said.status in ocf.PROMOTED else "running"
+            return f"the agent {agent} reports that its service is {state}"
+        if said.status in (ocf.NOT_RUNNING, *ocf.CANNOT_RUN) or _waits_for_a_disk(given):
+            return ""
+        return Activity(text=f"the agent {agent} answers {said_words(said)}", evidence=Evidence.UNKNOWN)
 
     def looks_alive(self) -> bool:
         """The cheapest look that the agent offers."""

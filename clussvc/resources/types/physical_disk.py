@@ -18,6 +18,7 @@ from clussvc.linux import file_systems, mounts, unmounting, volumes
 from clussvc.linux.file_systems import FileSystem
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import PropertyValue
+from clussvc.model.probes import Activity
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.type_info import Claim, PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types import disk_layers, mount_point
@@ -128,6 +129,10 @@ class PhysicalDisk(ResourceType):
             return (f"this node does not reach the disk {disk}", *of_point)
         tools = file_systems.KINDS.get(str(values["FileSystem"]), file_systems.NOTHING_KNOWN)
         return (*missing(programs=("mount", "blkid", *tools.quick[:1])), *of_point)
+
+    def find_running(self) -> str | Activity:
+        """Whether this node uses the disk, at any mount point and under any name."""
+        return disk_layers.find_use(text_property(self.resource, "Disk"))
 
     # --- online ---------------------------------------------------------------------------------------------------
 

@@ -23,6 +23,7 @@ LATER: Final[Mapping[str, tuple[str, ...]]] = {
     "demote": (),
     "follow": ("leader",),
     "fitness": (),
+    "find_running": (),
 }
 """Methods of types and their parameters."""
 

@@ -1,0 +1,139 @@
+"""Decides which resources are probed on which nodes, and what the answers mean (docs/decisions/probes.md)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+
+from clussvc.global_update.instances import copies_of, leaders_of
+from clussvc.groups.providers import providers_of
+from clussvc.model.config import Config, Resource
+from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.probes import Activity, Evidence, Probe
+from clussvc.model.resource_type import complete_private, missing_values
+from clussvc.model.states import ResourceState
+from clussvc.resources.known_types import find_type
+
+Answers = Mapping[NodeId, Mapping[ResourceId, Activity]]
+"""What each node that answered has found."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Conflict:
+    """A service that is, or may be, active outside the cluster."""
+
+    node: str
+    text: str
+    remedy: str
+    blocks: bool
+    """Starting the resource would run the service twice."""
+
+
+def being_started(before: Config, after: Config) -> list[Resource]:
+    """The resources that a change would start. An instance is represented by the resource of its parallel group."""
+    requested = [each for each in after.resources.values() if _is_requested(before.resources.get(each.id), each)]
+    # Dependents that were already meant to be online start together with their provider.
+    waiting = [
+        each
+        for group in dict.fromkeys(each.group for each in requested)
+        for each in after.resources_of(group)
+        if each.persistent_state and each.state is ResourceState.OFFLINE
+    ]
+    stopped = (each for each in (*requested, *waiting) if not _is_active(after, each))
+    return [after.resources[each] for each in dict.fromkeys(each.instance_of or each.id for each in stopped)]
+
+
+def _is_requested(old: Resource | None, new: Resource) -> bool:
+    return new.persistent_state and (old is None or not old.persistent_state or old.online_ticket != new.online_ticket)
+
+
+def _is_active(config: Config, resource: Resource) -> bool:
+    running = resource.state is ResourceState.ONLINE or resource.state.pending
+    return running and config.groups[resource.group].owned is not None
+
+
+def managed_on(config: Config, resource: Resource) -> set[NodeId | None]:
+    """The nodes on which the cluster runs the resource, or is starting or stopping it."""
+    everywhere = (resource, *copies_of(config, resource))
+    return {config.groups[each.group].owned for each in everywhere if _is_active(config, each)}
+
+
+def probed_on(config: Config, resource: Resource) -> list[NodeId]:
+    """The possible owners of the resource."""
+    return [node for node in config.nodes if resource.possible_owners is None or node in resource.possible_owners]
+
+
+def probe_for(config: Config, resource: Resource, node: NodeId) -> Probe | None:
+    """The question about a resource; None if it is incomplete, or if it may run on any number of nodes."""
+    info, group = find_type(config, resource.type), config.groups[resource.group]
+    values = resource.effective_private
+    if info is None or missing_values(info, values):
+        return None
+    if group.parallel and not any(leaders_of(config, resource)):
+        return None
+    return Probe(
+        resource=resource.id,
+        name=resource.name,
+        group_name=group.name,
+        type=info.name,
+        values=complete_private(info, values),
+        providers=providers_of(config, resource, node),
+        copies=len(probed_on(config, resource)) if group.parallel else 0,
+    )
+
+
+def conflicts(config: Config, resources: Iterable[Resource], answers: Answers) -> Iterator[Conflict]:
+    """Interpret the answers. ``config`` is the configuration in which the resources would start."""
+    for resource in resources:
+        managed = managed_on(config, resource)
+        asked = (node for node in probed_on(config, resource) if node in answers and node not in managed)
+        found = {node: answers[node].get(resource.id) for node in asked}
+        reported = [each for each in found.values() if each is not None and each.evidence is Evidence.REPORTED]
+        discriminates = len(reported) <= list(found.values()).count(None)
+        doubtful = []
+        for node, activity in found.items():
+            if activity is None or activity.evidence is Evidence.SKIPPED:
+                continue
+            if activity.evidence is Evidence.REPORTED and not discriminates:
+                doubtful.append((config.node_name(node), activity))
+            else:
+                yield _conflict(config, resource, node, activity)
+        # While the cluster runs the service, a check over the network is expected to succeed from every node.
+        if doubtful and not managed:
+            names = ", ".join(name for name, _ in doubtful)
+            yield Conflict(
+                node=names,
+                text=f"{resource.name!r} may already be active on {names}: {doubtful[0][1].text}.",
+                remedy="Make sure that it does not run outside the cluster.",
+                blocks=False,
+            )
+
+
+def _conflict(config: Config, resource: Resource, node: NodeId, activity: Activity) -> Conflict:
+    name, detail = config.node_name(node), activity.text.rstrip(".")
+    remedy = "Make sure that it does not run there."
+    if activity.evidence is Evidence.UNKNOWN:
+        text = f"{resource.name!r} could not be probed on {name}: {detail}."
+        return Conflict(node=name, text=text, remedy=remedy, blocks=False)
+    if activity.evidence is Evidence.SIMILAR:
+        text = f"{resource.name!r} may already be active on {name}: {detail}."
+        return Conflict(node=name, text=text, remedy="If that is the same service, stop it.", blocks=False)
+    text = f"{resource.name!r} is already active on {name}, outside the cluster: {detail}."
+    adopts = any(key.casefold() == "adoptrunning" and value in (1, "1") for key, value in resource.private.items())
+    if activity.replaceable and node in _targets(config, resource):
+        remedy = f"The cluster {'takes it over' if adopts else 'stops it first'} when the resource starts there."
+        return Conflict(node=name, text=text, remedy=remedy, blocks=False)
+    remedy = f"Stop it on {name} and make sure that it does not start at boot"
+    group = config.groups[resource.group]
+    if activity.replaceable and not group.parallel and not managed_on(config, resource):
+        remedy += f', or start the group on that node: cluster group "{group.name}" /online:{name}'
+    return Conflict(node=name, text=text, remedy=remedy if remedy.endswith(f":{name}") else f"{remedy}.", blocks=True)
+
+
+def _targets(config: Config, resource: Resource) -> set[NodeId | None]:
+    """The nodes on which the resource will start."""
+    group = config.groups[resource.group]
+    if group.parallel and not group.max_instances:
+        return set(probed_on(config, resource))
+    groups = config.instances_of(group.id) if group.parallel else [group]
+    return {each.owned if each.move is None else each.move.to for each in groups}
