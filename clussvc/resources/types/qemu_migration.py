@@ -1,7 +1,8 @@
 """Both ends of the live migration of a virtual machine; docs/decisions/live-migration.md has the steps and the proof.
 
 They speak through the log, by a secret property: ``awaited EPOCH KEY ADDRESS PORT``, then ``sent EPOCH KEY``. The key
-is new with each QEMU that waits, and also encrypts the memory on its way.
+is new with each QEMU that waits, and also encrypts the memory on its way. Its random part is followed by a digest of
+the receiver's virtual hardware, which the sender compares with its own. Release 0.2.0 treats the whole key as opaque.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from clussvc.resources.types.qemu_talk import ask_qemu
 from clussvc.resources.types.server import with_port
 
 WORD: Final = "Migration"
+RANDOM_DIGITS: Final = 64
 AWAITED_LIMIT_MS: Final = 15_000
 BYTES_PER_S: Final = 1 << 30
 PAUSE_MS: Final = 100
@@ -33,15 +35,15 @@ class Migration:
         self._folder = own_run_folder(resource)
         self._key_file = self._folder / "keys.psk"
 
-    def invite(self, epoch: int, address: str, port: int) -> None:
+    def invite(self, epoch: int, address: str, port: int, hardware: str) -> None:
         """Have the QEMU listen that was started for it, and say where."""
-        key = secrets.token_hex(32)
+        key = secrets.token_hex(RANDOM_DIGITS // 2) + hardware
         self._use(key, "server", "late-block-activate")  # It leaves the disks alone until it may run.
         self._ask("migrate-incoming", uri=f"tcp:{with_port(address, port)}")
         port = self._ask("query-migrate")["socket-address"][0]["port"]
         self._resource.properties[WORD] = f"awaited {epoch} {key} {address} {port}"
 
-    def send(self, epoch: int, limit_ms: int) -> None:
+    def send(self, epoch: int, limit_ms: int, hardware: str) -> None:
         """Returns when the guest has stopped here for good. Raises ClusterError; then nobody uses what was sent."""
         try:
             key, address, port = self._resource.wait_until(
@@ -49,6 +51,8 @@ class Migration:
             )
         except ClusterError as error:
             raise ClusterError("not-migrated", "no other node has got ready for it; its events say why") from error
+        if key[RANDOM_DIGITS:] not in ("", hardware):
+            raise ClusterError("not-migrated", "the next owner would run it with other hardware or other disks")
         self._use(key, "client", "auto-converge")
         self._ask("migrate-set-parameters", max_bandwidth=BYTES_PER_S, downtime_limit=PAUSE_MS)
         try:

@@ -6,32 +6,42 @@ There is no libvirt between: its daemon would own the process, which then would 
 from __future__ import annotations
 
 import hashlib
+import json
 import os
 import platform
 import re
 import shlex
 import socket
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
 from typing import Any, ClassVar, Final
 
 from clussvc.linux import rtnetlink
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import Journey
+from clussvc.resources.monitor.kernel import monotonic_ms
 from clussvc.resources.type_info import Claim, PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import Process
+from clussvc.resources.types import qemu_disks
+from clussvc.resources.types.base import Process, Resource
 from clussvc.resources.types.places import on_disk, own_run_folder
 from clussvc.resources.types.qemu_migration import WORD, Migration
+from clussvc.resources.types.qemu_probe import EVENT_SOCKET, ProbeOutage, ResetWatch, Verdict
 from clussvc.resources.types.qemu_talk import SOCKET, ask_qemu
 from clussvc.resources.types.server import Server, Values, items
 
 QEMU: Final = f"qemu-system-{platform.machine()}"
-ASK_LIMIT_S: Final = 10.0
+PROBE_LIMIT_S: Final = 3.0
+PROBE_TIMEOUT_S: Final = 300
 END_GRACE_MS: Final = 5_000
 STOPPED: Final = {
-    "io-error": "a disk of the guest cannot be written, or is full",
+    "internal-error": "QEMU or KVM has stopped the guest after an internal error",
+    "watchdog": "the guest's watchdog has expired",
     "guest-panicked": "the guest's kernel has crashed",
     "shutdown": "the guest has shut itself down; take the resource offline for that",
 }
+"""The run states that are failures. In all others the guest is running, or is paused with its memory intact."""
+HARDWARE: Final = ("Disks", "MemoryMB", "Processors", "Bridges", "Accelerator", "Options")
+RELOADABLE: Final = frozenset(("probe", "probetimeout", "shutdowntimeout", "migrationtimeout", "migrationport"))
 
 
 class VirtualMachine(Server):
@@ -57,6 +67,12 @@ class VirtualMachine(Server):
             ),
             PropertyInfo(name="Options", kind="S", default="", doc="Further options of QEMU, such as -cpu or -vnc."),
             PropertyInfo(name="Probe", kind="S", default="", doc="ADDRESS:PORT at which the guest must listen."),
+            # Without a declared default, which nodes of release 0.2.0 would refuse as an unknown property.
+            PropertyInfo(
+                name="ProbeTimeout",
+                kind="D",
+                doc=f"Seconds for which Probe may fail before the guest is restarted; {PROBE_TIMEOUT_S} if not set.",
+            ),
             PropertyInfo(
                 name="ShutdownTimeout", kind="D", default=120, doc="Seconds from its power button to the end of power."
             ),
@@ -71,9 +87,18 @@ class VirtualMachine(Server):
         ),
         claims=(Claim(kind="disk", properties=("Disks",)),),
         travels=True,
+        version=2,
     )
     programs: ClassVar[Mapping[str, str]] = {QEMU: "qemu-system"}
-    _qemu: Process | None = None
+
+    def __init__(self, resource: Resource) -> None:
+        super().__init__(resource)
+        self._qemu: Process | None = None
+        self._resets: ResetWatch | None = None
+        self._started_with: Values = {}
+        self._disk_identities: dict[Path, tuple[int, ...]] = {}
+        self._outage: ProbeOutage | None = None
+        self._last_status = "running"
 
     @classmethod
     def check(cls, values: Values) -> Sequence[str]:
@@ -82,7 +107,8 @@ class VirtualMachine(Server):
         for each in items(values, "Bridges"):
             if not re.fullmatch(r"[\w.-]{1,15}(=([0-9a-f]{2}[:-]){5}[0-9a-f]{2})?", each, re.IGNORECASE):
                 wrong.append(f"Bridges: {each!r} must be like br0 or br0=52:54:00:12:34:56")
-        if not re.fullmatch(r"(\S+:\d{1,5})?", str(values["Probe"])):
+        probe = re.fullmatch(r"(?:\S+:(\d{1,5}))?", str(values["Probe"]))
+        if probe is None or not 0 < int(probe[1] or 1) < 65_536:
             wrong.append("Probe must be like 192.0.2.7:22")
         try:
             taken = {word.lstrip("-") for word in shlex.split(str(values["Options"]))} & {"daemonize", "incoming"}
@@ -98,13 +124,15 @@ class VirtualMachine(Server):
             lacking.append("this node has no /dev/kvm: switch virtualization on, or set Accelerator=tcg")
         bridges = {each.partition("=")[0] for each in items(values, "Bridges")} - {x.name for x in rtnetlink.links()}
         disks = [each for each in items(values, "Disks") if each.startswith("/") and not os.path.exists(each)]
+        lacking += _format_problems(Path(each) for each in items(values, "Disks") if each.startswith("/"))
         return lacking + [f"there is no {each} on this node" for each in (*sorted(bridges), *disks)]
 
     def expect(self, journey: Journey) -> None:
         """A QEMU whose processors stand still takes the guest's memory."""
         if self._may_travel:
             self._launch("-incoming", "defer")
-            Migration(self.resource).invite(journey.epoch, journey.address, self.number("MigrationPort"))
+            port = self.number("MigrationPort")
+            Migration(self.resource).invite(journey.epoch, journey.address, port, self._hardware_digest())
 
     def start(self) -> None:
         """Go on where the guest has stopped on the last owner, or boot it."""
@@ -123,15 +151,26 @@ class VirtualMachine(Server):
         self._ask("announce-self", initial=20, max=500, rounds=5, step=50)
 
     def _launch(self, *more: str) -> None:
-        if lacking := self.ready(self.values):
+        disks = [on_disk(self.resource, each) for each in items(self.values, "Disks")]
+        if lacking := self.ready(self.values) or _format_problems(disks):
             raise ClusterError("not-ready", "; ".join(lacking))
+        self._started_with = self.values
+        self._disk_identities = {disk: qemu_disks.identity(disk) for disk in disks}
         words, folder = [QEMU, "-S", *self._options(), *more], str(own_run_folder(self.resource))
         qemu = self._qemu = self.resource.start_process(words, folder=folder, essential=False)
         self.resource.wait_until(lambda: qemu.ended is not None or self._ask("query-status"), every_ms=10)
         if qemu.ended is not None:
             raise ClusterError("start-failed", " ".join(self.resource.last_output().splitlines()[-2:]))
+        self.close()
+        self._resets = ResetWatch(Path(folder))
         for tap, bridge, _ in self._cards():
             self.succeed("ip", "link", "set", tap, "master", bridge, "up")
+
+    def close(self) -> None:
+        """Close the connection for QEMU's events."""
+        resets, self._resets = self._resets, None
+        if resets is not None:
+            resets.close()
 
     def _options(self) -> Iterator[str]:
         model = self.text("Machine") or ("q35" if platform.machine() == "x86_64" else "virt")
@@ -139,9 +178,10 @@ class VirtualMachine(Server):
         yield from ("-machine", model, "-accel", self.text("Accelerator"), "-device", "pvpanic-pci")
         yield from ("-m", self.text("MemoryMB"), "-smp", self.text("Processors"))
         yield from ("-qmp", f"unix:{SOCKET},server=on,wait=off")
+        yield from ("-qmp", f"unix:{EVENT_SOCKET},server=on,wait=off")
         for disk in items(self.values, "Disks"):
             # The format is not guessed from what the guest has written; and no node keeps what another one changes.
-            path, form = str(on_disk(self.resource, disk)), "qcow2" if disk.endswith(".qcow2") else "raw"
+            path, form = str(on_disk(self.resource, disk)), qemu_disks.format_of(disk)
             yield from ("-drive", f"file={path.replace(',', ',,')},format={form},if=virtio,cache=none")
         for tap, _, hardware in self._cards():
             yield from ("-netdev", f"tap,id={tap},ifname={tap},script=no,downscript=no")
@@ -156,13 +196,85 @@ class VirtualMachine(Server):
             yield f"vm{own.hex()}", bridge, given or f"52:{own.hex(':')}"
 
     def ask(self) -> bool:
-        """Whether the guest runs, and listens."""
-        if (status := self._status()) != "running":
-            raise ClusterError("not-alive", STOPPED.get(status, f"the guest does not run; QEMU says: {status}"))
+        """Whether the guest has come up: QEMU has not stopped it, and it listens at its Probe address."""
+        if (status := self._status()) in STOPPED:
+            raise ClusterError("not-alive", STOPPED[status])
+        self._probe()
+        return True
+
+    def looks_alive(self) -> bool:
+        """The same as ``is_alive``."""
+        return self.is_alive()
+
+    def is_alive(self) -> bool:
+        """Whether the guest should be left alone. A restart would only harm one that is paused or rebooting."""
+        status, was_reset = self._status(), self._resets is not None and self._resets.was_reset()
+        if status in STOPPED:
+            unreachable = status == "shutdown" and self._outage is not None and self._outage.shutting_down
+            raise ClusterError(
+                "not-alive", f"{self._probe_failure} and was shut down" if unreachable else STOPPED[status]
+            )
+        self._report(status)
+        if status == "io-error":
+            self._ask("cont")  # QEMU retries the write, and pauses the guest again if that still fails.
+        if status != "running":
+            self._outage = None
+            return True
+        try:
+            self._probe()
+        except OSError as error:
+            self._handle_probe_failure(error, was_reset=was_reset)
+        else:
+            self._outage = None
+        return True
+
+    def _report(self, status: str) -> None:
+        previous, self._last_status = self._last_status, status
+        if status == previous:
+            return
+        if status == "running":
+            self.resource.log_information("the guest is running again")
+        elif status == "io-error":
+            self.resource.log_warning(
+                "the guest is paused because a disk is full or failing; it resumes once that is fixed"
+            )
+        else:
+            self.resource.log_warning(f"the guest is not running (QEMU reports {status!r}); it is left as it is")
+
+    def _probe(self) -> None:
         host, _, port = self.text("Probe").rpartition(":")
         if host:
-            socket.create_connection((host.strip("[]"), int(port)), ASK_LIMIT_S).close()
-        return True
+            socket.create_connection((host.strip("[]"), int(port)), PROBE_LIMIT_S).close()
+
+    def _handle_probe_failure(self, error: OSError, *, was_reset: bool) -> None:
+        self._outage = self._outage or ProbeOutage()
+        verdict = self._outage.failed(
+            monotonic_ms(),
+            was_reset=was_reset,
+            timeout_ms=1000 * self._probe_timeout_s,
+            shutdown_ms=1000 * self.number("ShutdownTimeout"),
+        )
+        if verdict is Verdict.WARN:
+            self.resource.log_warning(
+                f"the guest does not answer at {self.text('Probe')} ({error}); it is restarted if that lasts"
+                f" {self._probe_timeout_s} s"
+            )
+        elif verdict is Verdict.SHUT_DOWN:
+            self._ask("system_powerdown")
+        elif verdict is Verdict.FAIL:
+            raise ClusterError("not-alive", f"{self._probe_failure} and did not shut down within its ShutdownTimeout")
+
+    @property
+    def _probe_timeout_s(self) -> int:
+        return int(self.text("ProbeTimeout") or PROBE_TIMEOUT_S)
+
+    @property
+    def _probe_failure(self) -> str:
+        return f"the guest did not answer at {self.text('Probe')} for {self._probe_timeout_s} s (ProbeTimeout)"
+
+    def reload(self, changed: Sequence[str]) -> bool:
+        """The probe and the timeouts apply at once; hardware changes at the next boot."""
+        return RELOADABLE.issuperset(map(str.casefold, changed))
 
     def offline(self) -> None:
         """Send it to the next owner, or else shut it down."""
@@ -178,7 +290,8 @@ class VirtualMachine(Server):
         if journey is None or journey.address or not self._may_travel:
             return False
         try:
-            migration.send(journey.epoch, 1000 * self.number("MigrationTimeout"))
+            self._require_unchanged()
+            migration.send(journey.epoch, 1000 * self.number("MigrationTimeout"), self._hardware_digest())
         except ClusterError as error:
             self.resource.log_warning(f"it cannot be moved while it runs, and is shut down: {error.message}")
             return False
@@ -186,9 +299,29 @@ class VirtualMachine(Server):
             migration.forget()
         return True
 
+    def _require_unchanged(self) -> None:
+        """Refuse to migrate after a change of hardware: the guest's memory would corrupt any disk but its own."""
+        latest = self.resource.properties.latest
+        changed = [name for name in HARDWARE if latest(name) not in (None, self._started_with.get(name))]
+        if changed:
+            raise ClusterError("not-migrated", f"{', '.join(changed)} changed after the guest was started")
+        for disk, identity in self._disk_identities.items():
+            if qemu_disks.identity(disk) != identity:
+                raise ClusterError("not-migrated", f"{disk} was replaced after the guest was started")
+
+    def _hardware_digest(self) -> str:
+        """A digest of the settings with which this QEMU was started, and of the images that it has open now."""
+        media = (each.get("inserted", {}) for each in self._ask("query-block"))
+        images = [(each.get("file"), each.get("drv")) for each in media]
+        model = self._ask("qom-get", path="/machine", property="type")
+        described = json.dumps([model, images, *(self._started_with.get(name) for name in HARDWARE)])
+        return hashlib.sha256(described.encode()).hexdigest()[:32]
+
     def _is_off(self) -> bool:
-        if self._qemu is None or self._qemu.ended is not None or self._status() in STOPPED:
+        if self._qemu is None or self._qemu.ended is not None or (status := self._status()) in STOPPED:
             return True
+        if status != "running":  # A paused guest cannot react to its power button.
+            self._ask("system_wakeup" if status == "suspended" else "cont")
         self._ask("system_powerdown")  # Again and again: a guest that boots does not hear it.
         return False
 
@@ -201,3 +334,7 @@ class VirtualMachine(Server):
 
     def _ask(self, command: str, **arguments: object) -> Any:
         return ask_qemu(own_run_folder(self.resource), command, **arguments)
+
+
+def _format_problems(disks: Iterable[Path]) -> list[str]:
+    return [problem for disk in disks if (problem := qemu_disks.format_problem(disk))]

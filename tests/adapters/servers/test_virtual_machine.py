@@ -5,6 +5,8 @@ import os
 import platform
 import shutil
 import signal
+import socket
+import subprocess
 from dataclasses import replace
 from pathlib import Path
 
@@ -22,6 +24,7 @@ from clussvc.model.monitoring import (
     TerminateEverything,
 )
 from clussvc.model.states import ResourceState
+from clussvc.resources.types.qemu_probe import RESETS_MAX, ProbeOutage, ResetWatch, Verdict
 from clussvc.resources.types.qemu_talk import ask_qemu
 from clussvc.resources.types.virtual_machine import QEMU
 from laboratory.guest import Guest
@@ -170,6 +173,88 @@ def test_the_receiver_cannot_use_what_it_gets(move):
     assert move.assign() == COLD
 
 
+@pytest.mark.parametrize("change", ["the sender knows", "only the receiver knows", "the file is replaced"])
+def test_a_running_guest_never_gets_another_disk(move, change):
+    other = shutil.copy(move.guest.disk, move.guest.disk.with_name("other.img"))
+    before = move.vm.private
+    move.tell(move.new, None)
+    if change == "the file is replaced":
+        other.replace(move.guest.disk)
+    else:
+        move.vm = replace(move.vm, private={**before, "Disks": (str(other),)})
+    move.tell(move.new, COMES)
+    move.store(move.new)
+    if change == "only the receiver knows":
+        move.vm = replace(move.vm, private={**move.vm.private, "Disks": before["Disks"]})
+    move.send()
+    said = move.old.next(lambda each: move.warns(each) or isinstance(each, PropertyChanged))
+    assert "cannot be moved while it runs" in getattr(said, "text", "it was sent")
+    move.released()
+    assert move.assign() == COLD
+
+
+def logged(monitor, text):
+    """Wait for that line of the log; the resource must not fail before."""
+    said = monitor.next(
+        lambda each: text in getattr(each, "text", "") or getattr(each, "state", None) is ResourceState.FAILED
+    )
+    assert isinstance(said, ResourceLogged), said
+
+
+def test_a_paused_guest_is_left_alone_and_shut_down_in_order(move):
+    move.ask(move.old, "stop")
+    logged(move.old, "QEMU reports 'paused'")
+    move.ask(move.old, "cont")
+    logged(move.old, "running again")
+    move.ask(move.old, "stop")
+    move.old.send(TakeOffline(resource=move.vm.resource, epoch=1))
+    move.released()
+    assert move.guest.life() == ["booted", "shut down"]
+
+
+def test_a_closed_probe_is_tolerated_and_then_ends_in_an_orderly_shutdown(two, tmp_path):
+    monitor, guest = two[0], Guest(tmp_path)
+    given = {"Disks": (str(guest.disk),), "MemoryMB": 16, "Accelerator": "tcg", "Options": guest.options}
+    try:
+        with socket.create_server(("127.0.0.1", 0), backlog=1024) as sshd:
+            probe = f"127.0.0.1:{sshd.getsockname()[1]}"
+            vm = spec(tmp_path.name, "Virtual Machine", pending_timeout_ms=60_000, Probe=probe, **given)
+            assert monitor.online(vm).state is ResourceState.ONLINE
+        logged(monitor, "restarted if that lasts 300 s")
+        assert guest.runs() == ["booted"]
+        monitor.send(OpenResource(spec=replace(vm, private={**vm.private, "ProbeTimeout": 1})))
+        assert "(ProbeTimeout) and was shut down" in monitor.wait_state(vm, ResourceState.FAILED).detail
+        assert guest.life() == ["booted", "shut down"]
+    finally:
+        end_all(monitor)
+
+
+def test_a_reboot_restarts_the_probe_timeout_but_a_boot_loop_fails():
+    outage = ProbeOutage()
+
+    def at(seconds, was_reset=False):
+        return outage.failed(1000 * seconds, was_reset=was_reset, timeout_ms=100_000, shutdown_ms=10_000)
+
+    assert at(0) is Verdict.WARN
+    for number in range(1, RESETS_MAX + 1):
+        assert [at(90 * number, was_reset=True), at(90 * number + 80)] == [Verdict.WAIT] * 2
+    end = 90 * RESETS_MAX + 100
+    assert [at(end, was_reset=True), at(end + 9), at(end + 10)] == [Verdict.SHUT_DOWN, Verdict.SHUT_DOWN, Verdict.FAIL]
+
+
+def test_a_reboot_is_noticed(tmp_path):
+    sockets = [word for name in ("qmp", "events") for word in ("-qmp", f"unix:{name}.sock,server=on,wait=off")]
+    with subprocess.Popen([QEMU, "-S", "-nodefaults", "-display", "none", "-m", "16", *sockets], cwd=tmp_path) as qemu:
+        try:
+            wait_until((tmp_path / "events.sock").exists, "QEMU listens")
+            ask_qemu(tmp_path, "query-status")
+            with contextlib.closing(ResetWatch(tmp_path)) as watch:
+                assert not watch.was_reset()
+                wait_until(lambda: ask_qemu(tmp_path, "system_reset") or watch.was_reset(), "the reset is reported")
+        finally:
+            qemu.kill()
+
+
 def test_memory_is_not_used_unless_the_log_says_that_it_was_the_last(move):
     move.send()
     move.released()
@@ -185,7 +270,13 @@ def test_memory_is_not_used_after_another_owner(move):
 
 def test_what_cannot_run_says_why(site):
     disk = (str(Guest(site.disk).disk),)
+    (site.disk / "cloud.img").write_bytes(b"QFI\xfb\0\0\0\3".ljust(1 << 20, b"\0"))
+    (site.disk / "vmware.img").write_bytes(b"KDMV".ljust(1 << 20, b"\0"))
+    (site.disk / "forged.raw").symlink_to("cloud.img")
+    site.kill(site.online(site.resource("Virtual Machine", Accelerator="tcg", MemoryMB=16, Disks=("forged.raw",))))
     for values, said in (
+        ({"Disks": ("cloud.img",)}, "is a qcow2 image, but its name makes it a raw disk: rename it"),
+        ({"Disks": (f"{site.disk}/vmware.img",)}, "qemu-img convert -f vmdk"),
         ({"Disks": ("/dev/none",), "Bridges": ("br9",)}, "there is no br9 on this node; there is no /dev/none"),
         ({"Disks": disk, "Options": "-device toaster"}, "'toaster' is not a valid device"),
     ):
