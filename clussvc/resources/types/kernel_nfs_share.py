@@ -118,8 +118,13 @@ class KernelNFSShare(ResourceType):
         return _serves()
 
     def is_alive(self) -> bool:
-        """Whether it answers a client."""
-        return self.looks_alive() and answers(addresses(self.resource)[0])
+        """Whether it answers a client. An export that 'exportfs -r' has removed is added again."""
+        if not self.looks_alive():
+            return False
+        if "fsid=0" not in self.resource.run(["exportfs", "-v"]).output:
+            self.resource.log_warning("another program has removed the export; it is added again")
+            self._export(self._folder(), self._values())
+        return answers(addresses(self.resource)[0])
 
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:

@@ -41,6 +41,8 @@ def rights_of(values: Mapping[str, PropertyValue]) -> Iterator[tuple[str, str]]:
         kind = RIGHTS.get((verb.casefold(), right.upper()))
         if kind is None:
             raise ValueError(f"{verb},{right} is none of grant,C and grant,R and deny,F")
+        if "%" in who:
+            raise ValueError(f"{who!r} names an interface; give the address or network alone")
         yield "*" if who.casefold() == "everyone" else str(ipaddress.ip_network(who)), kind
 
 

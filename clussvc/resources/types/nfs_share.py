@@ -9,11 +9,15 @@ stands in the state folder, on the disk of the group; when all of them have come
 
 from __future__ import annotations
 
+import contextlib
 import os
+import platform
 import re
 import signal
+import socket
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Set
+from ipaddress import ip_address, ip_network
 from pathlib import Path
 from typing import ClassVar, Final
 
@@ -25,13 +29,17 @@ from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete
 from clussvc.resources.types.base import Process, Resource, ResourceType
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.nfs_clients import PORT, ROOT_ACCESS, STATE_FOLDER, answers, rights_of, server_name
-from clussvc.resources.types.places import addresses, on_disk
+from clussvc.resources.types.nfs_exports import Export, ExportIds
+from clussvc.resources.types.nfs_lookup import exported, source_address
+from clussvc.resources.types.places import addresses, on_disk, own_run_folder
+from clussvc.resources.types.server import SOMEWHERE_LOCAL
 
 PROGRAM: Final = "ganesha.nfsd"
 WITHOUT_BUS: Final = {"DBUS_SYSTEM_BUS_ADDRESS": "unix:path=/dev/null"}
 """On the system's bus there is one name for all servers of the node."""
 STOP_GRACE_MS: Final = 5_000
 LOOK_EVERY_MS: Final = 20
+RELOAD_LIMIT_MS: Final = 8_000
 AT_NEXT_ONLINE: Final = frozenset(("graceperiod", "statefolder"))
 WAY_OUT: Final = (
     "install the package nfs-ganesha-vfs, and end what serves NFS there: another NFS Share, whose FurtherShares can"
@@ -80,6 +88,10 @@ class NFSShare(ResourceType):
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
         self._server: Process | None = None
+        self._exports: tuple[Export, ...] = ()
+        self._configuration = ""
+        self._unsaved: ExportIds | None = None
+        """The table of ids, while a full disk keeps it from being saved."""
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
@@ -97,12 +109,21 @@ class NFSShare(ResourceType):
         taken = missing(programs=(PROGRAM,), ports=(PORT,), address=where)
         if taken:
             raise ClusterError("not-ready", f"{'; '.join(taken)} ({where}): {WAY_OUT}")
-        settings = self._write(where)
-        server = [PROGRAM, "-F", "-L", "STDERR", "-f", str(settings), "-p", str(settings.with_name("pid"))]
-        if ":" not in where:
-            server = [sys.executable, "-I", "-S", without_ipv6.__file__, *server]
-        self._server = self.resource.start_process(server, environment=WITHOUT_BUS)
-        self.resource.wait_until(lambda: answers(where), every_ms=LOOK_EVERY_MS)
+        self._exports = self._assign(self._available_shares())
+        settings = self._write(self._render(self._exports))
+        words = [PROGRAM, "-F", "-L", "STDERR", "-f", str(settings), "-p", str(settings.with_name("pid"))]
+        if ":" not in where and not _maps_to_ipv6(where):
+            words = [sys.executable, "-I", "-S", without_ipv6.__file__, *words]
+        server = self._server = self.resource.start_process(words, environment=WITHOUT_BUS, essential=False)
+        self.resource.wait_until(lambda: server.ended is not None or answers(where), every_ms=LOOK_EVERY_MS)
+        if server.ended is not None:
+            raise ClusterError("start-failed", f"{PROGRAM} {server.describe_end()}: {self._last_error()}")
+        self.resource.need_process(server)
+        if missing(ports=(PORT,), address=SOMEWHERE_LOCAL):
+            problem = f"{PROGRAM} listens at every address of the node instead of {where}"
+            if platform.machine() in without_ipv6.SOCKET_CALLS:
+                raise ClusterError("start-failed", f"{problem}: bring it online again")
+            self.resource.log_warning(f"{problem}: give the node an IPv6 address; a link-local one is enough")
 
     def offline(self) -> None:
         """End the server; clients wait until it is back, here or elsewhere."""
@@ -112,20 +133,32 @@ class NFSShare(ResourceType):
         """Other folders and rights are taken over while it serves."""
         if self._server is None or AT_NEXT_ONLINE & {name.casefold() for name in changed}:
             return False
-        self._write(addresses(self.resource)[0])
-        os.kill(self._server.pid, signal.SIGHUP)
+        self._apply(self._assign(self._available_shares()))
         return True
 
     def looks_alive(self) -> bool:
-        """Whether the folders are there; the end of the server is a failure anyway."""
-        lost = [str(path) for path in self._shares().values() if not path.is_dir()]
-        if lost:
-            self.resource.log_error(f"there is no folder {lost[0]} any more")
-        return not lost
+        """Whether any folder is left. One that a user has removed does not take the other shares away."""
+        shares = self._shares()
+        present = {name: path for name, path in shares.items() if path.is_dir()}
+        if not present:
+            self.resource.log_error(f"there is no folder {next(iter(shares.values()))} any more")
+            return False
+        if present.keys() != {each.name for each in self._exports}:
+            self._apply(self._assign(self._available_shares()))
+        if self._unsaved is not None:
+            with contextlib.suppress(ClusterError):
+                self._unsaved.save()
+                self._unsaved = None
+        return True
 
     def is_alive(self) -> bool:
-        """Whether it answers a client."""
-        return self.looks_alive() and answers(addresses(self.resource)[0])
+        """Whether a client can look up every share."""
+        if not self.looks_alive():
+            return False
+        names = {each.name for each in self._exports}
+        if lost := names - exported(addresses(self.resource)[0], names):
+            raise ClusterError("not-exported", f"Ganesha does not export /{min(lost)}: {self._last_error()}")
+        return True
 
     def _values(self) -> dict[str, PropertyValue]:
         return complete_private(self.info, {name: self.resource.properties[name] for name in self.resource.properties})
@@ -133,36 +166,123 @@ class NFSShare(ResourceType):
     def _shares(self) -> dict[str, Path]:
         return {name: on_disk(self.resource, path) for name, path in _shares(self._values())}
 
-    def _write(self, where: str) -> Path:
-        values, shares = self._values(), self._shares()
-        for path in shares.values():
-            if not path.is_dir():
+    def _state(self) -> Path:
+        return on_disk(self.resource, str(self._values()["StateFolder"]))
+
+    def _available_shares(self) -> dict[str, Path]:
+        """The shares whose folders exist. A missing folder is an error, unless it was served before and others remain."""
+        shares, ids = self._shares(), self._unsaved or ExportIds(self._state())
+        present = {name: path for name, path in shares.items() if path.is_dir()}
+        for name, path in shares.items():
+            if name in present:
+                continue
+            if not present or not ids.knows(name, path):
                 raise ClusterError("folder-not-found", f"there is no folder {path}: create it, or correct the path")
-        state = on_disk(self.resource, str(values["StateFolder"]))
-        state.mkdir(mode=0o700, exist_ok=True)
-        write_whole(
-            state / "ganesha.conf",
-            "\n".join(_settings(where, server_name(self.resource), state, shares, values)).encode(),
-            mode=0o600,
+            self.resource.log_warning(f"the folder {path} is gone; /{name} is exported again when it is back")
+        return present
+
+    def _assign(self, shares: Mapping[str, Path]) -> tuple[Export, ...]:
+        self._state().mkdir(mode=0o700, exist_ok=True)
+        ids = self._unsaved or ExportIds(self._state())
+        exports = ids.assign(shares)
+        try:
+            ids.save()
+        except ClusterError as error:  # Clients must get in to delete files from a full disk.
+            self.resource.log_warning(f"{error.message}; the export ids are saved as soon as there is room")
+            self._unsaved = ids
+        return exports
+
+    def _apply(self, exports: Sequence[Export]) -> None:
+        """Have the running server export exactly these. After an error it has its previous configuration."""
+        before, previous = self._configuration, self._exports
+        kept = [each for each in previous if each in exports]
+        try:
+            # Ganesha adds exports before it removes any, and would refuse a name that is still in use.
+            if len(kept) < len(previous):
+                self._signal(self._render(kept), kept, gone={each.name for each in previous if each not in kept})
+            self._signal(self._render(exports), exports)
+        except ClusterError as error:
+            reason = self._last_error()
+            self._signal(self._render(kept), kept, gone={each.name for each in exports if each not in kept})
+            self._signal(before, previous)
+            raise ClusterError("not-exported", f"Ganesha has not taken the new exports: {reason}") from error
+        self._exports = tuple(exports)
+
+    def _signal(self, configuration: str, exports: Sequence[Export], gone: Set[str] = frozenset()) -> None:
+        assert self._server is not None
+        self._write(configuration)
+        os.kill(self._server.pid, signal.SIGHUP)
+        where, wanted = addresses(self.resource)[0], {each.name for each in exports}
+        self.resource.wait_until(
+            lambda: exported(where, wanted | gone) == wanted, limit_ms=RELOAD_LIMIT_MS, every_ms=LOOK_EVERY_MS
         )
-        return state / "ganesha.conf"
+
+    def _render(self, exports: Sequence[Export]) -> str:
+        where = addresses(self.resource)[0]
+        return "\n".join(_settings(where, server_name(self.resource), self._state(), exports, self._values()))
+
+    def _write(self, configuration: str) -> Path:
+        path = own_run_folder(self.resource) / "ganesha.conf"
+        write_whole(path, configuration.encode(), mode=0o600)
+        self._configuration = configuration
+        return path
+
+    def _last_error(self) -> str:
+        return last_error(self.resource.last_output())
+
+
+def last_error(log: str) -> str:
+    """The lines of Ganesha's log that explain a failure. A backtrace may follow them."""
+    return "; ".join(re.findall(r":(?:FATAL|CRIT) :(.*)", log)[-3:]) or "its log gives no reason"
+
+
+def _maps_to_ipv6(address: str) -> bool:
+    """Whether Ganesha will read an IPv4 Bind_addr as a mapped IPv6 address, as it does if the node has any IPv6 address.
+
+    It binds to that address only if the family of its socket matches, and otherwise to all addresses.
+    """
+    flags = socket.AI_ADDRCONFIG | socket.AI_V4MAPPED | socket.AI_NUMERICHOST
+    try:
+        return bool(socket.getaddrinfo(address, None, socket.AF_INET6, flags=flags))
+    except OSError:
+        return False
+
+
+def _clients(where: str, access: Sequence[tuple[str, str]]) -> Iterator[str]:
+    """The CLIENT blocks of an export. Ganesha drops a whole export if it cannot parse one of them."""
+    yield f"CLIENT {{ Clients = {source_address(where)}; Access_Type = MDONLY_RO; PrivilegedPort = true; }}"
+    for who, kind in access:
+        names = [who] if who == "*" else _networks(where, who)
+        if names:
+            yield f"CLIENT {{ Clients = {', '.join(names)}; Access_Type = {kind}; }}"
+
+
+def _networks(where: str, who: str) -> list[str]:
+    network = ip_network(who)
+    if network.version != ip_address(where).version:
+        return []
+    if network.num_addresses == 1:
+        return [str(network.network_address)]
+    return [str(network) if network.prefixlen else "*"]
 
 
 def _settings(
-    where: str, server: str, state: Path, shares: Mapping[str, Path], values: Mapping[str, PropertyValue]
+    where: str, server: str, state: Path, exports: Sequence[Export], values: Mapping[str, PropertyValue]
 ) -> Iterator[str]:
     grace = int(str(values["GracePeriod"]))
-    yield f"NFS_CORE_PARAM {{ Protocols = 4; Bind_addr = {where}; Enable_NLM = false; Enable_RQUOTA = false; }}"
+    yield f"NFS_CORE_PARAM {{ Protocols = 4; Bind_addr = {where}; Enable_NLM = false; Enable_RQUOTA = false;"
+    # Version 6 exits without this where it lacks CAP_SYS_RESOURCE. Older versions only warn about the unknown name.
+    yield "    Allow_Set_Io_Flusher_Fail = true; }"
     # A lock is lost when its owner was silent for a lease, so it must not be longer than the grace period.
     yield f"NFSV4 {{ Lease_Lifetime = {grace or 10}; Grace_Period = {grace or 10};"
     yield f'    Server_Scope = "{server}"; Server_Owner = "{server}";'
     yield f'    Graceless = {str(not grace).lower()}; RecoveryRoot = "{state}"; Only_Numeric_Owners = true; }}'
     squash = "No_Root_Squash" if values["AllowRootAccess"] else "Root_Squash"
     access = list(rights_of(values))
-    for number, (name, path) in enumerate(shares.items(), 1):
-        yield f'EXPORT {{ Export_Id = {number}; Path = "{path}"; Pseudo = "/{name}"; SecType = sys;'
+    for each in exports:
+        yield f'EXPORT {{ Export_Id = {each.id}; Path = "{each.path}"; Pseudo = "/{each.name}"; SecType = sys;'
         yield f"    Squash = {squash}; Access_Type = {'None' if access else 'RW'}; FSAL {{ Name = VFS; }}"
-        yield from (f"    CLIENT {{ Clients = {who}; Access_Type = {kind}; }}" for who, kind in access)
+        yield from (f"    {block}" for block in _clients(where, access))
         yield "}"
 
 
