@@ -26,7 +26,31 @@ def check(values: Any) -> str:
 
 def ready(values: Any) -> str:
     """What this node lacks."""
-    return "" if shutil.which("haproxy") else "there is no haproxy on this node: install the package haproxy"
+    if not shutil.which("haproxy"):
+        return "there is no haproxy on this node: install the package haproxy"
+    path = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
+    if path.startswith(("/etc/", "/usr/")) and not os.path.exists(path):  # Other paths may be on the group's disk.
+        return f"there is no file {path} on this node: copy it here, or correct ConfigFile"
+    return ""
+
+
+def _config_file(values: Any, trial: Any) -> Any:
+    """The file to check, if any. While the resource is offline, its disk may not be mounted."""
+    name = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
+    path = trial.path_on_disk(name) if name else None
+    return path if path is not None and (trial.online or path.exists()) else None
+
+
+def check_config(values: Any, trial: Any) -> str:
+    """Run 'haproxy -c'."""
+    if (path := _config_file(values, trial)) is None:
+        return ""
+    address = next((str(each.Address).partition("/")[0] for each in trial.providers("IP Address")), "127.0.0.1")
+    done = trial.run(["haproxy", "-c", "-f", path], environment={"CLUSSVC_ADDRESS": address}, folder="/")
+    if not done.status or (not trial.online and "No such file" in done.output):
+        return ""
+    alerts = [line.partition(" : ")[2] for line in done.output.splitlines() if line.startswith("[ALERT]")]
+    return f"HAProxy rejects ConfigFile: {' '.join(alerts) or done.output}"
 
 
 def open(resource: Any) -> None:

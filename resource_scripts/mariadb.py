@@ -2,11 +2,15 @@
 
     Folder      of the data
     ConfigFile  further settings; those in /etc/mysql are the machine's own, and are not read
+                (the character set is utf8mb4 unless this file sets one)
     Initialize  1: an empty folder is filled at the next online; then it becomes 0
 
 A relative path begins at the disk on which the resource depends.
 """
 
+import glob
+import os
+import re
 import shutil
 from typing import Any
 
@@ -23,7 +27,36 @@ def check(values: Any) -> str:
 
 def ready(values: Any) -> str:
     """What this node lacks."""
-    return "" if shutil.which("mariadbd") else "there is no mariadbd on this node: install the package mariadb-server"
+    if not shutil.which("mariadbd"):
+        return "there is no mariadbd on this node: install the package mariadb-server"
+    path = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
+    if path.startswith(("/etc/", "/usr/")) and not os.path.exists(path):  # Other paths may be on the group's disk.
+        return f"there is no file {path} on this node: copy it here, or correct ConfigFile"
+    return ""
+
+
+def _config_file(values: Any, trial: Any) -> Any:
+    """The file to check, if any. While the resource is offline, its disk may not be mounted."""
+    name = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
+    path = trial.path_on_disk(name) if name else None
+    return path if path is not None and (trial.online or path.exists()) else None
+
+
+def check_config(values: Any, trial: Any) -> str:
+    """Have the server parse its options, which it does for '--help --verbose'."""
+    if (path := _config_file(values, trial)) is None:
+        return ""
+    user = str(values.get("User", DEFAULTS["User"]))
+    trial.give_to(user)
+    words = ["mariadbd", f"--defaults-file={path}", f"--datadir={trial.folder}", "--help", "--verbose"]
+    done = trial.run(["sh", "-c", '"$@" >/dev/null', "sh", *words], user=user)
+    # Which plugins are installed is stored in the database, which this check must not open.
+    plugins = [os.path.basename(each)[:-3].removeprefix("ha_") for each in glob.glob("/usr/lib*/m*/plugin/*.so")]
+    unknown = re.search(r"unknown (?:variable|option) '-*([\w-]+)", done.output)
+    if done.status in (0, 127) or (unknown and unknown[1].replace("-", "_").startswith(tuple(plugins))):
+        return ""
+    errors = [line for line in done.output.splitlines() if "[Warning]" not in line and "[Note]" not in line]
+    return f"MariaDB rejects ConfigFile: {' '.join(errors)}"
 
 
 def open(resource: Any) -> None:
@@ -37,6 +70,11 @@ def online(resource: Any) -> None:
     folder = resource.folder_on_disk(resource.Folder, resource.User)
     own = f"--defaults-file={resource.path_on_disk(resource.ConfigFile)}" if resource.ConfigFile else "--no-defaults"
     settings = [own, f"--datadir={folder}", "--skip-name-resolve"]
+    # The command line overrides ConfigFile, so the default is given only if that has no character set.
+    if not re.search(
+        r"--(loose.)?(character.set|collation).server", resource.run(["mariadbd", own, "--print-defaults"]).output
+    ):
+        settings.append("--character-set-server=utf8mb4")
     if int(resource.Initialize):
         if not any(folder.iterdir()):
             made = resource.run(

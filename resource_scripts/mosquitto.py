@@ -6,11 +6,13 @@
 A relative path begins at the disk on which the resource depends.
 """
 
+import os
 import shutil
 import socket
 from typing import Any
 
 DEFAULTS = {"Folder": "mosquitto", "Port": 1883, "ConfigFile": "", "User": "mosquitto"}
+END = "clussvc_end_of_check"
 
 
 def check(values: Any) -> str:
@@ -23,7 +25,38 @@ def check(values: Any) -> str:
 
 def ready(values: Any) -> str:
     """What this node lacks."""
-    return "" if shutil.which("mosquitto") else "there is no mosquitto on this node: install the package mosquitto"
+    if not shutil.which("mosquitto"):
+        return "there is no mosquitto on this node: install the package mosquitto"
+    path = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
+    if path.startswith(("/etc/", "/usr/")) and not os.path.exists(path):  # Other paths may be on the group's disk.
+        return f"there is no file {path} on this node: copy it here, or correct ConfigFile"
+    return ""
+
+
+def _config_file(values: Any, trial: Any) -> Any:
+    """The file to check, if any. While the resource is offline, its disk may not be mounted."""
+    name = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
+    path = trial.path_on_disk(name) if name else None
+    return path if path is not None and (trial.online or path.exists()) else None
+
+
+def check_config(values: Any, trial: Any) -> str:
+    """Have Mosquitto parse the configuration. It has no test mode, so an unknown last line keeps it from starting."""
+    if (path := _config_file(values, trial)) is None:
+        return ""
+    if not path.is_file():
+        return f"there is no file {path}: create it first, or correct ConfigFile"
+    text = _configuration(values.get("Port", DEFAULTS["Port"]), "127.0.0.1", trial.folder, path)
+    written, user = trial.write("mosquitto.conf", f"{text}{END} 1\n"), str(values.get("User", DEFAULTS["User"]))
+    trial.give_to(user)
+    output = trial.run(["mosquitto", "-c", written], user=user).output
+    return "" if END in output else f"Mosquitto rejects ConfigFile: {output.partition('Error found at')[0] or output}"
+
+
+def _configuration(port: Any, address: str, folder: Any, further: Any) -> str:
+    lines = [f"listener {port} {address}", "connection_messages false", "log_type error"]
+    lines += ["persistence true", f"persistence_location {folder}/", "autosave_on_changes true", "autosave_interval 1"]
+    return "\n".join([*lines, further.read_text("utf-8-sig") if further else "", ""])
 
 
 def open(resource: Any) -> None:
@@ -35,13 +68,12 @@ def open(resource: Any) -> None:
 def online(resource: Any) -> None:
     """Start it with settings that are written anew."""
     folder = resource.folder_on_disk(resource.Folder, resource.User)
-    lines = [f"listener {resource.Port} {resource.address_of_group()}", "connection_messages false", "log_type error"]
-    lines += ["persistence true", f"persistence_location {folder}/", "autosave_on_changes true", "autosave_interval 1"]
-    lines += [resource.path_on_disk(resource.ConfigFile).read_text("utf-8-sig")] if resource.ConfigFile else []
-    (folder / "written.conf").unlink(missing_ok=True)
-    with (folder / "written.conf").open("x") as settings:
-        print(*lines, sep="\n", file=settings)
-    resource.start_process(["mosquitto", "-c", settings.name], user=resource.User)
+    further = resource.path_on_disk(resource.ConfigFile) if resource.ConfigFile else None
+    path = resource.runtime_folder(resource.User) / "mosquitto.conf"  # Not on the disk, which may be full.
+    path.unlink(missing_ok=True)
+    with path.open("x") as settings:
+        settings.write(_configuration(resource.Port, resource.address_of_group(), folder, further))
+    resource.start_process(["mosquitto", "-c", path], user=resource.User)
     resource.wait_until(lambda: is_alive(resource), every_ms=20)
 
 

@@ -1,7 +1,8 @@
 """nginx with your own settings, in which it listens at the address of the group.
 
-    ConfigFile  without 'daemon'; each nginx of a node needs a 'pid' of its own in it
-    Port, Path  what is asked for, without TLS; any answer will do but one of 500 or more
+    ConfigFile         without 'daemon'; each nginx of a node needs a 'pid' of its own in it
+    Port, Path         what is asked for, without TLS; a status of 500 or more, or a slow answer, is a warning
+    FailOnServerError  1: these are failures; do not set it for a proxy, which a restart gives no better backend
 
 A relative path begins at the disk on which the resource depends.
 """
@@ -12,7 +13,7 @@ import signal
 import socket
 from typing import Any
 
-DEFAULTS = {"ConfigFile": "/etc/nginx/nginx.conf", "Port": 80, "Path": "/"}
+DEFAULTS = {"ConfigFile": "/etc/nginx/nginx.conf", "Port": 80, "Path": "/", "FailOnServerError": 0}
 masters: list[Any] = []
 
 
@@ -21,12 +22,38 @@ def check(values: Any) -> str:
     port = str(values.get("Port", DEFAULTS["Port"]))
     if not (port.isdecimal() and 0 < int(port) < 65_536):
         return f"Port is {port!r}; it must lie in 1..65535"
+    if str(values.get("FailOnServerError", 0)) not in ("0", "1"):
+        return "FailOnServerError must be 0 or 1"
     return ""
 
 
 def ready(values: Any) -> str:
     """What this node lacks."""
-    return "" if shutil.which("nginx") else "there is no nginx on this node: install the package nginx"
+    if not shutil.which("nginx"):
+        return "there is no nginx on this node: install the package nginx"
+    path = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
+    if path.startswith(("/etc/", "/usr/")) and not os.path.exists(path):  # Other paths may be on the group's disk.
+        return f"there is no file {path} on this node: copy it here, or correct ConfigFile"
+    return ""
+
+
+def _config_file(values: Any, trial: Any) -> Any:
+    """The file to check, if any. While the resource is offline, its disk may not be mounted."""
+    name = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
+    path = trial.path_on_disk(name) if name else None
+    return path if path is not None and (trial.online or path.exists()) else None
+
+
+def check_config(values: Any, trial: Any) -> str:
+    """Run 'nginx -t'."""
+    if (path := _config_file(values, trial)) is None:
+        return ""
+    # Offline, a log that cannot be opened ends the test after parsing, before it creates logs or binds to addresses.
+    directives = "daemon off;" if trial.online else "daemon off; error_log /dev/null/none;"
+    done = trial.run(["nginx", "-t", "-e", "stderr", "-c", path, "-g", directives])
+    if not done.status or (not trial.online and ("syntax is ok" in done.output or "No such file" in done.output)):
+        return ""
+    return f"nginx rejects ConfigFile: {done.output}"
 
 
 def open(resource: Any) -> None:
@@ -50,13 +77,27 @@ def offline(resource: Any) -> None:
 
 
 def is_alive(resource: Any) -> bool:
-    """Whether it answers."""
-    with socket.create_connection((resource.address_of_group(), int(resource.Port)), 10) as asking:
-        asking.sendall(f"HEAD {resource.Path} HTTP/1.0\r\n\r\n".encode())
-        answer = asking.recv(4_096).decode(errors="replace").partition("\r")[0]
-    if not answer.startswith("HTTP/") or answer[9:10] == "5":
-        raise RuntimeError(f"it answers {answer!r} for {resource.Path}")
+    """Whether nginx itself answers. Restarting it for a backend that is down would take its other sites down, too."""
+    strict = int(resource.FailOnServerError)
+    try:
+        answer = _status_line(resource, f"HEAD {resource.Path} HTTP/1.0", 10 if strict else 3)
+    except TimeoutError:
+        answer = ""
+    if answer.startswith("HTTP/") and answer[9:10] != "5":
+        resource.clear_warning("path")
+        return True
+    problem = f"it answers {answer!r} for {resource.Path}" if answer else f"it does not answer for {resource.Path}"
+    # nginx refuses a request of version 1.1 without a Host header by itself.
+    if strict or not (answer or _status_line(resource, "HEAD / HTTP/1.1", 10)).startswith("HTTP/"):
+        raise RuntimeError(problem)
+    resource.raise_warning("path", problem)
     return True
+
+
+def _status_line(resource: Any, request: str, limit_s: int) -> str:
+    with socket.create_connection((resource.address_of_group(), int(resource.Port)), limit_s) as asking:
+        asking.sendall(f"{request}\r\n\r\n".encode())
+        return asking.recv(4_096).decode(errors="replace").partition("\r")[0]
 
 
 looks_alive = is_alive

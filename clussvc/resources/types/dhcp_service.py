@@ -18,12 +18,14 @@ from clussvc.linux import rtnetlink
 from clussvc.linux.files import write_whole
 from clussvc.model.errors import ClusterError
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.places import data_folder, on_disk
+from clussvc.resources.types.places import data_folder, on_disk, runtime_folder
 from clussvc.resources.types.server import Server, Values, items
+from clussvc.resources.types.server_checks import missing_folder, rejection
+from clussvc.resources.types.trial import Trial
 
 ASK_LIMIT_S: Final = 10.0
 ANSWER_BYTES_MAX: Final = 65_536
-FOLDERS: Final = ("KEA_PIDFILE_DIR", "KEA_LOCKFILE_DIR", "KEA_DHCP_DATA_DIR", "KEA_CONTROL_SOCKET_DIR")
+FOLDERS: Final = ("KEA_PIDFILE_DIR", "KEA_LOCKFILE_DIR", "KEA_CONTROL_SOCKET_DIR")
 SCOPE: Final = "192.0.2.0/24 192.0.2.100-192.0.2.199 routers=192.0.2.1"
 
 
@@ -63,21 +65,35 @@ class DHCPService(Server):
             return [str(error)]
         return ()
 
+    @classmethod
+    def check_config(cls, values: Values, trial: Trial) -> Sequence[str]:
+        """Run ``kea-dhcp4 -t``, without an interface, which this node need not have yet."""
+        path = trial.write("kea.json", json.dumps(_configuration(values, [], trial.folder, trial.folder), indent=1))
+        trial.folder.chmod(0o750)  # Kea 2.6.3 and later require that of the directory of the control socket.
+        done = trial.run(["kea-dhcp4", "-t", str(path)], environment=_environment(trial.folder, trial.folder))
+        if done.status:
+            # Positions refer to a file that the administrator never sees.
+            return rejection(trial, "Kea", re.sub(r" ?\(\S*:\d+:\d+\)", "", done.output.rpartition("\n")[2]))
+        return missing_folder(trial, "DatabasePath", str(values["DatabasePath"]), is_created=True)
+
     def start(self) -> None:
         """With settings that are written anew."""
         folder = data_folder(self.resource, self.text("DatabasePath"), mode=0o750)
         if self.resource.run(["chattr", "+S", str(folder), *map(str, folder.glob("leases.csv"))]).status:
             self.resource.log_warning(f"{folder} cannot be marked synchronous: a crash may lose the newest leases")
-        for stale in folder.glob("*.pid"):  # Of another machine, where the number meant something else.
+        # The numbers in these files may mean other processes by now.
+        for stale in (*folder.glob("*.pid"), *runtime_folder(self.resource).glob("*.pid")):
             stale.unlink()
-        words = ["kea-dhcp4", "-c", str(self._write())]
+        words = ["kea-dhcp4", "-c", str(self._write(self._configuration()))]
         self.resource.start_process(words, environment=self._environment)
 
     def reload(self, changed: Sequence[str]) -> bool:
         """Other scopes and reservations count at once, if Kea has nothing against them."""
         if "databasepath" in map(str.casefold, changed):
             return False
-        self._command("config-test", json.loads(self._write().read_text()))
+        configuration = self._configuration()
+        self._command("config-test", configuration)
+        self._write(configuration)
         return self._command("config-reload")
 
     def ask(self) -> bool:
@@ -87,23 +103,20 @@ class DHCPService(Server):
     def _command(self, name: str, arguments: object = None) -> bool:
         with socket.socket(socket.AF_UNIX) as asking, asking.makefile("rb") as answers:
             asking.settimeout(ASK_LIMIT_S)
-            asking.connect(str(self._folder / "kea.sock"))
+            asking.connect(str(runtime_folder(self.resource) / "kea.sock"))
             asking.sendall(json.dumps({"command": name, "arguments": arguments or {}}).encode())
             answer = json.loads(answers.read(ANSWER_BYTES_MAX))
         if answer["result"]:
             raise ClusterError("command-failed", f"Kea says: {answer.get('text')}")
         return True
 
-    def _write(self) -> Path:
-        settings = {
-            "loggers": [{"name": "kea-dhcp4", "severity": "WARN", "output_options": [{"output": "stderr"}]}],
-            **_served(self.values),
-            "interfaces-config": {"interfaces": [self._card()], "service-sockets-require-all": True},
-            "control-socket": {"socket-type": "unix", "socket-name": str(self._folder / "kea.sock")},
-            "lease-database": {"type": "memfile", "persist": True, "name": str(self._folder / "leases.csv")},
-        }
-        write_whole(self._folder / "kea.json", json.dumps({"Dhcp4": settings}, indent=1).encode(), mode=0o600)
-        return self._folder / "kea.json"
+    def _configuration(self) -> dict[str, Any]:
+        return _configuration(self.values, [self._card()], self._folder, runtime_folder(self.resource))
+
+    def _write(self, configuration: Mapping[str, Any]) -> Path:
+        path = runtime_folder(self.resource) / "kea.json"
+        write_whole(path, json.dumps(configuration, indent=1).encode(), mode=0o600)
+        return path
 
     def _card(self) -> str:
         having = {each.index for each in rtnetlink.addresses() if str(each.address) == self.address}
@@ -118,7 +131,23 @@ class DHCPService(Server):
 
     @property
     def _environment(self) -> dict[str, str]:
-        return dict.fromkeys(FOLDERS, str(self._folder))
+        return _environment(self._folder, runtime_folder(self.resource))
+
+
+def _environment(data: Path, runtime: Path) -> dict[str, str]:
+    return {**dict.fromkeys(FOLDERS, str(runtime)), "KEA_DHCP_DATA_DIR": str(data)}
+
+
+def _configuration(values: Values, interfaces: Sequence[str], data: Path, runtime: Path) -> dict[str, Any]:
+    return {
+        "Dhcp4": {
+            "loggers": [{"name": "kea-dhcp4", "severity": "WARN", "output_options": [{"output": "stderr"}]}],
+            **_served(values),
+            "interfaces-config": {"interfaces": list(interfaces), "service-sockets-require-all": True},
+            "control-socket": {"socket-type": "unix", "socket-name": str(runtime / "kea.sock")},
+            "lease-database": {"type": "memfile", "persist": True, "name": str(data / "leases.csv")},
+        }
+    }
 
 
 def _served(values: Values) -> dict[str, Any]:

@@ -19,6 +19,7 @@ from clussvc.resources.type_info import ResourceTypeInfo
 from clussvc.resources.types.base import Resource, ResourceType
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.places import addresses
+from clussvc.resources.types.server_checks import missing_folder
 from clussvc.resources.types.smb_conf import problem_with_path
 from clussvc.resources.types.smb_server import (
     PORT,
@@ -29,6 +30,7 @@ from clussvc.resources.types.smb_server import (
     answers,
     server_at,
 )
+from clussvc.resources.types.trial import Trial
 
 STOP_GRACE_MS: Final = 2_000
 """Samba ends in a few hundredths of a second; a process that waits for a dead disk never does."""
@@ -58,6 +60,11 @@ class FileServer(ResourceType):
         """Whether Samba is there, and no server of the node itself has the port at every address."""
         found = missing(programs=PROGRAMS, ports=(PORT,), address="127.0.0.1")
         return tuple(f"{why}: {WAY_OUT}" for why in found)
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Whether a running server could start again with this state folder."""
+        return missing_folder(trial, "StateFolder", str(values["StateFolder"]), is_created=True)
 
     def online(self) -> None:
         """Start it at the addresses of the group."""

@@ -21,9 +21,13 @@ from clussvc.resources.types.base import Resource, ResourceType, text_property
 from clussvc.resources.types.file_server import STOP_GRACE_MS, FileServer
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.places import addresses, on_disk
-from clussvc.resources.types.smb_server import STATE_FOLDER, SmbServer, answers, server_at, tell_without_resource
+from clussvc.resources.types.server_checks import missing_folder, rejection
+from clussvc.resources.types.smb_server import PORT, STATE_FOLDER, SmbServer, answers, server_at, tell_without_resource
+from clussvc.resources.types.trial import Trial
 
 CONTROL_LIMIT_MS: Final = 3_000
+NAME_TAKEN: Final = "another share has that name"
+WARNINGS_MAX: Final = 5
 NOT_SHARED: Final = frozenset(("lost+found",))
 """Subfolders that are nobody's; neither are those whose names begin with a dot."""
 SERVER_ENDS_TOO: Final = frozenset(
@@ -92,6 +96,8 @@ class FileShare(ResourceType):
         self._runs_it = False
         self._shown: tuple[str, ...] = ()
         """The subfolders that are shares."""
+        self._refused: list[str] = []
+        """Why some of them cannot be."""
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
@@ -103,11 +109,29 @@ class FileShare(ResourceType):
         """Whether Samba is there, and knows the users of the access list."""
         return (*FileServer.ready(values), *_unknown(values))
 
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Run ``testparm``. A running share must also have its folder, its users and a name of its own."""
+        name, path = str(values.get("ShareName") or ""), str(values.get("Path") or "")
+        folder = trial.path_on_disk(path)
+        if why := smb_conf.problem_with_path(str(folder or "")):
+            return [f"Path is {str(folder)!r}: {why}"]
+        if trial.online:
+            problems = [*missing_folder(trial, "Path", path), *(f"Security: {each}" for each in _unknown(values))]
+            if problems := problems or _name_conflict(trial, name, folder):
+                return problems
+        settings = smb_conf.global_section("check", ["127.0.0.1"], PORT, str(trial.folder), str(trial.folder))
+        file = trial.write("smb.conf", settings + smb_conf.section(name, str(folder or "/"), values))
+        done = trial.run(["testparm", "--suppress-prompt", "--skip-logic-checks", str(file)])
+        return rejection(trial, "Samba", done.output) if done.status else ()
+
     def online(self) -> None:
         """Add the share to its server, and start that first if it is its own."""
         folder, unknown = self._folder(), _unknown(self._values())
         if not folder.is_dir():
             raise ClusterError("folder-not-found", f"there is no folder {folder}: create it, or correct Path")
+        if why := smb_conf.problem_with_path(str(folder)):  # The mount point is a part of it.
+            raise ClusterError("bad-property", f"Path is {str(folder)!r}: {why}")
         if unknown:
             raise ClusterError("user-not-found", f"Security: {'; '.join(unknown)}")
         server, runs_it = server_at(self.resource), not self.resource.providers("File Server")
@@ -138,14 +162,26 @@ class FileShare(ResourceType):
 
     def looks_alive(self) -> bool:
         """Whether the share and its folder are there; new subfolders become shares now."""
-        if self._server is None or not self._server.has(self.resource.id):
+        server = self._server
+        if server is None or not server.has(self.resource.id):
             return False
         if not self._folder().is_dir():
             self.resource.log_error(f"the folder {self._folder()} is gone")
             return False
         if self._subfolders() != self._shown:
             self._put()
+        self._warn_of_unshared(server)
         return True
+
+    def _warn_of_unshared(self, server: SmbServer) -> None:
+        displaced = server.displaced(self.resource.id) if self._shown else []
+        conflicts = [f"the folder for {name!r} is not shared: {NAME_TAKEN}" for name in displaced]
+        for key, problems in (("refused-subfolders", self._refused), ("displaced-subfolders", conflicts)):
+            more = f"; and {len(problems) - WARNINGS_MAX} more" if len(problems) > WARNINGS_MAX else ""
+            if problems:
+                self.resource.raise_warning(key, "; ".join(problems[:WARNINGS_MAX]) + more)
+            else:
+                self.resource.clear_warning(key)
 
     def is_alive(self) -> bool:
         """Whether the folder can be read, and a server of its own answers; a File Server is asked by itself."""
@@ -174,12 +210,15 @@ class FileShare(ResourceType):
         values, folder = self._values(), self._folder()
         names = self._subfolders()
         sections = {str(values["ShareName"]): folder}
+        taken, self._refused = {name.casefold() for name in sections}, []
         for name in names:
             shown = f"{name}$" if values.get("HideSubDirShares") else name
-            if why := smb_conf.problem_with_name(shown):
-                self.resource.log_warning(f"the folder {name!r} is not shared: {why}")
-            elif shown.casefold() not in {known.casefold() for known in sections}:
+            why = smb_conf.problem_with_name(shown) or smb_conf.problem_with_path(str(folder / name))
+            if why or shown.casefold() in taken:
+                self._refused.append(f"the folder {name!r} is not shared: {why or NAME_TAKEN}")
+            else:
                 sections[shown] = folder / name
+                taken.add(shown.casefold())
         written = {name: smb_conf.section(name, str(path), values) for name, path in sections.items()}
         server.put(self.resource.id, written)
         self._shown = names
@@ -203,10 +242,22 @@ class FileShare(ResourceType):
         return self.resource.run(words, limit_ms=CONTROL_LIMIT_MS)
 
 
+def _name_conflict(trial: Trial, name: str, folder: Path | None) -> list[str]:
+    """A problem if a running share is renamed to the name of another. It would fail at its next start."""
+    for provider in trial.providers("File Server")[:1] if "ShareName" in trial.changed else ():
+        state = trial.path_on_disk(str(provider.properties.get("StateFolder") or STATE_FOLDER.default))
+        server = SmbServer((state / "smb.conf").resolve().parent) if state is not None else None
+        found = server.configured().get(name.casefold()) if server is not None and server.exists else None
+        if found is not None and f" path = {folder}\n" not in found[1]:  # With the same folder it is its own.
+            return [f"ShareName: the server has a share {name!r} already; choose another name"]
+    return []
+
+
 def _folders_in(folder: Path) -> Iterator[str]:
     with os.scandir(folder) as found:
         for each in found:
-            if each.is_dir() and not each.name.startswith(".") and each.name not in NOT_SHARED:
+            # A symbolic link, which users can make, could lead anywhere on the node.
+            if each.is_dir(follow_symlinks=False) and not each.name.startswith(".") and each.name not in NOT_SHARED:
                 yield each.name
 
 

@@ -81,6 +81,10 @@ class ScriptResource:
         """The same for a folder, which is made for that user if it is missing."""
         return places.data_folder(self._resource, path, user=user)
 
+    def runtime_folder(self, user: str = "") -> Path:
+        """A directory on this node for generated configuration, which that user can read. It is removed at close."""
+        return places.runtime_folder(self._resource, user=user)
+
     def __getattr__(self, name: str) -> Any:
         if name in self._resource.properties:
             return self._resource.properties[name]
@@ -215,6 +219,7 @@ class GenericScript(ResourceType):
             self._succeed("close")
         finally:
             self._functions = {}
+            places.remove_runtime_folder(self.resource)
 
     def online(self) -> None:
         """Call the script's ``online``."""

@@ -22,6 +22,8 @@ from clussvc.resources.types.base import STILL_RUNNING, ResourceType
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.nfs_clients import PORT, ROOT_ACCESS, STATE_FOLDER, answers, rights_of, server_name
 from clussvc.resources.types.places import addresses, on_disk
+from clussvc.resources.types.server_checks import missing_folder
+from clussvc.resources.types.trial import Trial
 
 PROGRAMS: Final = ("rpc.nfsd", "rpc.mountd", "nfsdcld", "exportfs")
 CONTROL: Final = Path("/proc/fs/nfsd")
@@ -80,6 +82,12 @@ class KernelNFSShare(ResourceType):
         if lacking := missing(programs=PROGRAMS):
             return (f"{lacking[0]}: install the package nfs-kernel-server",)
         return (TAKEN,) if _serves() else ()
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Whether the folders of a running resource exist."""
+        state = missing_folder(trial, "StateFolder", str(values["StateFolder"]), is_created=True)
+        return [*missing_folder(trial, "Path", str(values.get("Path") or "")), *state]
 
     def online(self) -> None:
         """Export the folder, start the helpers and then the server, and return when it answers."""

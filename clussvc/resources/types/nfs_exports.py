@@ -48,7 +48,7 @@ class ExportIds:
         except (OSError, ValueError, TypeError) as error:
             raise ClusterError(
                 "data-unusable",
-                f"the export ids in {state / TABLE} cannot be read ({error}): remove the file; clients then mount again",
+                f"the export ids in {state / TABLE} cannot be read ({error}): remove it; clients then mount again",
             ) from error
         for number, path, name in _OLD_EXPORT.findall(old):
             key = self._key(name, Path(path))

@@ -33,6 +33,8 @@ from clussvc.resources.types.nfs_exports import Export, ExportIds
 from clussvc.resources.types.nfs_lookup import exported, source_address
 from clussvc.resources.types.places import addresses, on_disk, own_run_folder
 from clussvc.resources.types.server import SOMEWHERE_LOCAL
+from clussvc.resources.types.server_checks import missing_folder
+from clussvc.resources.types.trial import Trial
 
 PROGRAM: Final = "ganesha.nfsd"
 WITHOUT_BUS: Final = {"DBUS_SYSTEM_BUS_ADDRESS": "unix:path=/dev/null"}
@@ -103,6 +105,16 @@ class NFSShare(ResourceType):
         """Whether the server is there, and no other one has the port at every address."""
         return tuple(f"{why}: {WAY_OUT}" for why in missing(programs=(PROGRAM,), ports=(PORT,), address="127.0.0.1"))
 
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Whether the folders of a running resource exist. Ganesha has no checker; ``reload`` verifies the rest."""
+        problems = missing_folder(trial, "StateFolder", str(values["StateFolder"]), is_created=True)
+        for index, (_, path) in enumerate(_shares(values)):
+            name = "FurtherShares" if index else "Path"
+            if not trial.changed or name in trial.changed:
+                problems += missing_folder(trial, name, path)
+        return problems
+
     def online(self) -> None:
         """Start the server, and return when it answers. Clients with locks have their grace period then."""
         where = addresses(self.resource)[0]
@@ -170,7 +182,7 @@ class NFSShare(ResourceType):
         return on_disk(self.resource, str(self._values()["StateFolder"]))
 
     def _available_shares(self) -> dict[str, Path]:
-        """The shares whose folders exist. A missing folder is an error, unless it was served before and others remain."""
+        """The shares whose folders exist. A missing one is an error, unless it was served before and others remain."""
         shares, ids = self._shares(), self._unsaved or ExportIds(self._state())
         present = {name: path for name, path in shares.items() if path.is_dir()}
         for name, path in shares.items():
@@ -178,7 +190,10 @@ class NFSShare(ResourceType):
                 continue
             if not present or not ids.knows(name, path):
                 raise ClusterError("folder-not-found", f"there is no folder {path}: create it, or correct the path")
-            self.resource.log_warning(f"the folder {path} is gone; /{name} is exported again when it is back")
+        if gone := [f"{path} (/{name})" for name, path in shares.items() if name not in present]:
+            self.resource.raise_warning("folders", f"these folders are gone, and exported when back: {', '.join(gone)}")
+        else:
+            self.resource.clear_warning("folders")
         return present
 
     def _assign(self, shares: Mapping[str, Path]) -> tuple[Export, ...]:
@@ -237,7 +252,7 @@ def last_error(log: str) -> str:
 
 
 def _maps_to_ipv6(address: str) -> bool:
-    """Whether Ganesha will read an IPv4 Bind_addr as a mapped IPv6 address, as it does if the node has any IPv6 address.
+    """Whether Ganesha will read an IPv4 Bind_addr as a mapped IPv6 address, as it does on a node with IPv6.
 
     It binds to that address only if the family of its socket matches, and otherwise to all addresses.
     """

@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+import contextlib
+import hashlib
 import os
 import pwd
+import shutil
 from pathlib import Path
+from typing import Final
 from urllib.parse import quote
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resource_type import ADDRESS_TYPE
 from clussvc.resources.types.base import Resource
+
+RUNTIME_ROOT: Final = Path("/run/clussvc-servers")
 
 
 def on_disk(resource: Resource, path: str) -> Path:
@@ -55,6 +61,44 @@ def own_run_folder(resource: Resource) -> Path:
     folder = resource.run_folder / "own" / quote(resource.id, safe="")
     folder.mkdir(0o700, parents=True, exist_ok=True)
     return folder
+
+
+def runtime_folder(resource: Resource, *, user: str = "") -> Path:
+    """A directory on this node for a server's generated configuration and sockets, safe from a full shared disk.
+
+    Unlike ``own_run_folder`` it has a short path, the same on every node, that the server's ``user`` can reach.
+    """
+    folder = _runtime_path(resource)
+    if not folder.parent.is_dir():
+        folder.parent.mkdir(exist_ok=True)
+        folder.parent.chmod(0o755)
+    folder.mkdir(0o750, exist_ok=True)
+    if user:
+        account = pwd.getpwnam(user)
+        os.chown(folder, account.pw_uid, account.pw_gid)
+    return folder
+
+
+def remove_runtime_folder(resource: Resource) -> None:
+    """Remove that directory."""
+    shutil.rmtree(_runtime_path(resource), ignore_errors=True)
+
+
+def _runtime_path(resource: Resource) -> Path:
+    root = RUNTIME_ROOT if os.access(RUNTIME_ROOT.parent, os.W_OK) else resource.run_folder
+    return root / hashlib.sha256(resource.id.encode()).hexdigest()[:16]
+
+
+def link_from_disk(resource: Resource, link: Path, target: Path) -> None:
+    """Make a symbolic link for administrators on the group's disk. A link that is right already needs no free space."""
+    with contextlib.suppress(OSError):
+        if link.readlink() == target:
+            return
+    try:
+        link.unlink(missing_ok=True)
+        link.symlink_to(target)
+    except OSError as error:
+        resource.log_warning(f"the link {link} cannot be made ({error.strerror}); use {target} instead")
 
 
 def addresses(resource: Resource, *, or_local: bool = False) -> tuple[str, ...]:

@@ -11,7 +11,7 @@ from clussvc.model.monitoring import PropertyValue
 from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.base import ResourceType
 from clussvc.resources.types.needs import missing
-from clussvc.resources.types.places import addresses
+from clussvc.resources.types.places import addresses, remove_runtime_folder
 
 LOOK_EVERY_MS: Final = 25
 SOMEWHERE_LOCAL: Final = "127.0.0.2"
@@ -59,6 +59,10 @@ class Server(ResourceType):
     def offline(self) -> None:
         """Ask it to end; it is killed before this call takes too long."""
         self.resource.stop_processes(self.resource.pending_timeout_ms * 3 // 4)
+
+    def close(self) -> None:
+        """Remove its generated configuration, which may hold passwords."""
+        remove_runtime_folder(self.resource)
 
     def looks_alive(self) -> bool:
         """Whether it answers."""

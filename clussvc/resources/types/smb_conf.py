@@ -22,6 +22,8 @@ CACHING: Final = {0x00: "manual", 0x10: "documents", 0x20: "programs", 0x30: "di
 EVERYONE: Final = "everyone"
 RIGHTS: Final = {"F": "write", "C": "write", "R": "read"}
 _RESERVED: Final = frozenset(("global", "homes", "printers", "print$", "ipc$", "pipe", "mailslot"))
+_GLOBAL: Final = frozenset(("global", "globals"))
+"""Samba takes a section of such a name, with blanks anywhere in it, for the settings of the whole server."""
 _JOINER: Final = "\N{WORD JOINER}"
 
 
@@ -29,7 +31,7 @@ def problem_with_name(name: str) -> str:
     """Why no share can have that name; empty: one can."""
     if not 0 < len(name) <= SHARE_NAME_MAX:
         return f"a share has a name of 1 to {SHARE_NAME_MAX} characters"
-    if name.casefold() in _RESERVED:
+    if name.casefold() in _RESERVED or name.casefold().replace(" ", "") in _GLOBAL:
         return "the server itself uses that name"
     found = re.search(r'[][%"/\\:|<>+=;,*?]', name)
     if found or not name.isprintable():
@@ -41,6 +43,8 @@ def problem_with_path(path: str) -> str:
     """Why Samba cannot be told that path; empty: it can."""
     if re.search(r'[%"]', path) or not path.isprintable():
         return 'Samba cannot be told of a path with % or " or a line break in it'
+    if "  " in path:
+        return "Samba reads two blanks in a row as one, and would use another folder"
     return (
         "a path cannot begin or end with a blank, or end with a backslash" if path != path.strip().rstrip("\\") else ""
     )
@@ -48,7 +52,7 @@ def problem_with_path(path: str) -> str:
 
 def remark(text: str) -> str:
     """A text that people see as it was typed."""
-    return re.sub(r"%(?=\S)|\\$", lambda found: found[0] + _JOINER, text.strip())
+    return re.sub(r"%(?=\S)|\\$| (?= )", lambda found: found[0] + _JOINER, text.strip())
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -97,7 +101,7 @@ def read_access(words: Sequence[str]) -> Access:
         raise ValueError("it consists of WHO,grant,RIGHT and WHO,deny,F, one after the other")
     found: dict[str, list[str]] = {"read": [], "write": [], "deny": []}
     for who, verb, right in zip(words[::3], words[1::3], words[2::3], strict=True):
-        if not re.fullmatch(r"@?[^\s@+&%\",][^%\",]*", who) or not who.isprintable() or who != who.strip():
+        if not re.fullmatch(r"@?[^\s@+&%\",][^%\",]*", who) or not who.isprintable() or who != " ".join(who.split()):
             raise ValueError(f"{who!r} cannot be a user, or a group such as @staff")
         if right.upper() not in RIGHTS:
             raise ValueError(f"{right!r} is no right: F and C mean to read and write, R to read")

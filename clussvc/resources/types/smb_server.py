@@ -27,14 +27,14 @@ import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import Process, Resource, text_property
 from clussvc.resources.types.needs import missing
-from clussvc.resources.types.places import addresses, on_disk, run_folder_of_node
+from clussvc.resources.types.places import addresses, link_from_disk, on_disk, run_folder_of_node
 from clussvc.resources.types.smb_conf import global_section, problem_with_path
 
 PORT: Final = 445
@@ -93,9 +93,7 @@ class SmbServer:
         name = str(names[0].Name) if names else resource.name
         (self.folder / "global").write_text(global_section(name, where, PORT, str(state), str(self.folder)))
         self._compose()
-        with contextlib.suppress(OSError):
-            (state / "smb.conf").unlink(missing_ok=True)
-            (state / "smb.conf").symlink_to(self.settings)
+        link_from_disk(resource, state / "smb.conf", self.settings)
         try:
             # It ends its whole process group when it ends, and has one of its own here.
             self._process = resource.start_process(
@@ -165,22 +163,33 @@ class SmbServer:
     # --- for the shares -----------------------------------------------------------------------------------------------
 
     def put(self, resource: ResourceId, sections: Mapping[str, str]) -> None:
-        """Let these be the shares of that resource, by their names.
+        """Let these be the shares of that resource, by their names: its own first, then those of subfolders.
 
         Raises ClusterError(``share-exists``), and FileNotFoundError when the server has ended meanwhile.
         """
         with self._locked():
-            for other in (self.folder / "shares").iterdir():
-                theirs = {name.casefold() for name in re.findall(r"^\[(.*)\]$", other.read_text(), re.MULTILINE)}
-                twice = [name for name in sections if name.casefold() in theirs and other.name != _file_name(resource)]
-                if twice:
-                    raise ClusterError(
-                        "share-exists",
-                        f"the server has a share {twice[0]!r} already, of another File Share: give this one another"
-                        " ShareName, or a File Server with an address of its own",
-                    )
+            name = next(iter(sections))
+            if self.configured().get(name.casefold(), (resource, ""))[0] != resource:
+                raise ClusterError(
+                    "share-exists",
+                    f"the server has a share {name!r} already, of another File Share: give this one another"
+                    " ShareName, or a File Server with an address of its own",
+                )
             (self.folder / "shares" / _file_name(resource)).write_text("".join(sections.values()))
             self._compose()
+
+    def configured(self) -> dict[str, tuple[str, str]]:
+        """The resource id and the section of each ShareName, by that name in folded case."""
+        files = (self.folder / "shares").iterdir()
+        firsts = ((file, each) for file in files for each in list(_sections(file).items())[:1])
+        return {name.casefold(): (unquote(file.name), text) for file, (name, text) in firsts}
+
+    def displaced(self, resource: ResourceId) -> list[str]:
+        """The subfolder shares of that resource which are not served, because another share has the name."""
+        with self._locked():
+            served = _sections(self.settings)
+            own = _sections(self.folder / "shares" / _file_name(resource))
+        return [name for name, text in own.items() if served.get(name) != text]
 
     def has(self, resource: ResourceId) -> bool:
         """Whether the shares of that resource are there."""
@@ -191,7 +200,8 @@ class SmbServer:
         file = self.folder / "shares" / _file_name(resource)
         try:
             with self._locked():
-                names = re.findall(r"^\[(.*)\]$", file.read_text(), re.MULTILINE)
+                served = _sections(self.settings)
+                names = [name for name, text in _sections(file).items() if served.get(name) == text]
                 file.unlink()
                 self._compose()
         except FileNotFoundError:
@@ -214,9 +224,16 @@ class SmbServer:
             yield
 
     def _compose(self) -> None:
+        """Write smb.conf. Users name the subfolders, so their shares yield to configured ones and to older ones."""
+        files = [list(_sections(file).items()) for file in sorted((self.folder / "shares").iterdir())]
+        served = _sections(self.settings) if self.exists else {}
+        subfolders = [each for sections in files for each in sections[1:]]
+        subfolders.sort(key=lambda each: served.get(each[0]) != each[1])
+        chosen: dict[str, str] = {}
+        for name, text in [each for sections in files for each in sections[:1]] + subfolders:
+            chosen.setdefault(name.casefold(), text)
         new = self.folder / "smb.conf.new"
-        parts = [self.folder / "global", *sorted((self.folder / "shares").iterdir())]
-        new.write_text("\n".join(part.read_text() for part in parts))
+        new.write_text("".join([(self.folder / "global").read_text(), *chosen.values()]))
         new.replace(self.settings)
 
 
@@ -240,6 +257,11 @@ def tell_without_resource(words: Sequence[str]) -> None:
     """For ``clean``. A server that does not listen has no clients either."""
     with contextlib.suppress(OSError, subprocess.SubprocessError):
         subprocess.run(words, timeout=CONTROL_LIMIT_S, check=False, capture_output=True, stdin=subprocess.DEVNULL)
+
+
+def _sections(file: Path) -> dict[str, str]:
+    """The text of each section by its name, in their order."""
+    return {found[1]: found[0] for found in re.finditer(r"^\[(.*)\]\n(?: .*\n)*", file.read_text(), re.MULTILINE)}
 
 
 def _file_name(resource: ResourceId) -> str:

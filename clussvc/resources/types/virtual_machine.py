@@ -6,6 +6,7 @@ There is no libvirt between: its daemon would own the process, which then would 
 from __future__ import annotations
 
 import hashlib
+import itertools
 import json
 import os
 import platform
@@ -28,6 +29,8 @@ from clussvc.resources.types.qemu_migration import WORD, Migration
 from clussvc.resources.types.qemu_probe import EVENT_SOCKET, ProbeOutage, ResetWatch, Verdict
 from clussvc.resources.types.qemu_talk import SOCKET, ask_qemu
 from clussvc.resources.types.server import Server, Values, items
+from clussvc.resources.types.server_checks import rejection
+from clussvc.resources.types.trial import CANNOT_CHECK, Trial
 
 QEMU: Final = f"qemu-system-{platform.machine()}"
 PROBE_LIMIT_S: Final = 3.0
@@ -41,6 +44,8 @@ STOPPED: Final = {
 }
 """The run states that are failures. In all others the guest is running, or is paused with its memory intact."""
 HARDWARE: Final = ("Disks", "MemoryMB", "Processors", "Bridges", "Accelerator", "Options")
+TRIED_OPTIONS: Final = frozenset(("-cpu", "-smp"))
+NOT_FOUND_STATUS: Final = 127
 RELOADABLE: Final = frozenset(("probe", "probetimeout", "shutdowntimeout", "migrationtimeout", "migrationport"))
 
 
@@ -98,7 +103,6 @@ class VirtualMachine(Server):
         self._started_with: Values = {}
         self._disk_identities: dict[Path, tuple[int, ...]] = {}
         self._outage: ProbeOutage | None = None
-        self._last_status = "running"
 
     @classmethod
     def check(cls, values: Values) -> Sequence[str]:
@@ -122,10 +126,36 @@ class VirtualMachine(Server):
         lacking = list(super().ready(values))
         if values["Accelerator"] == "kvm" and not os.path.exists("/dev/kvm"):
             lacking.append("this node has no /dev/kvm: switch virtualization on, or set Accelerator=tcg")
-        bridges = {each.partition("=")[0] for each in items(values, "Bridges")} - {x.name for x in rtnetlink.links()}
         disks = [each for each in items(values, "Disks") if each.startswith("/") and not os.path.exists(each)]
         lacking += _format_problems(Path(each) for each in items(values, "Disks") if each.startswith("/"))
-        return lacking + [f"there is no {each} on this node" for each in (*sorted(bridges), *disks)]
+        return lacking + [f"there is no {each} on this node" for each in (*_missing_bridges(values), *disks)]
+
+    @classmethod
+    def check_config(cls, values: Values, trial: Trial) -> Sequence[str]:
+        """Inspect the disks, and have QEMU build the machine without them; it quits before the guest runs.
+
+        Options may name files and ports that the running guest uses, so only those that are free of effects are tried.
+        """
+        disks = [path for each in items(values, "Disks") if (path := trial.path_on_disk(each)) is not None]
+        problems = _format_problems(disks)
+        if trial.online:
+            problems += [f"Disks: there is no {each}" for each in disks if not each.exists()]
+            problems += [f"Bridges: there is no {each} on this node" for each in _missing_bridges(values)]
+        if problems:
+            return problems
+        options = shlex.split(str(values["Options"]))
+        words = ["-nodefaults", "-no-user-config", "-display", "none", "-S", "-machine", _model(values), "-m", "16"]
+        words += ["-accel", str(values["Accelerator"]) if os.path.exists("/dev/kvm") else "tcg"]
+        if values["Accelerator"] == "tcg" or os.path.exists("/dev/kvm"):
+            words += ["-smp", str(values["Processors"])]
+            words += [word for pair in itertools.pairwise(options) if pair[0] in TRIED_OPTIONS for word in pair]
+        # QEMU checks the names of all options first, and then stops at -version before it acts on any other.
+        done = trial.run([QEMU, "-version", *options]) if options else None
+        if done is None or not done.status:
+            done = trial.run(["sh", "-c", 'echo quit | "$@" -monitor stdio >/dev/null', "sh", QEMU, *words])
+        if done.status == NOT_FOUND_STATUS:
+            raise ClusterError(CANNOT_CHECK, f"{QEMU} is not installed")
+        return rejection(trial, "QEMU", done.output) if done.status else ()
 
     def expect(self, journey: Journey) -> None:
         """A QEMU whose processors stand still takes the guest's memory."""
@@ -173,9 +203,8 @@ class VirtualMachine(Server):
             resets.close()
 
     def _options(self) -> Iterator[str]:
-        model = self.text("Machine") or ("q35" if platform.machine() == "x86_64" else "virt")
         yield from ("-nodefaults", "-no-user-config", "-no-shutdown", "-display", "none", "-sandbox", "on")
-        yield from ("-machine", model, "-accel", self.text("Accelerator"), "-device", "pvpanic-pci")
+        yield from ("-machine", _model(self.values), "-accel", self.text("Accelerator"), "-device", "pvpanic-pci")
         yield from ("-m", self.text("MemoryMB"), "-smp", self.text("Processors"))
         yield from ("-qmp", f"unix:{SOCKET},server=on,wait=off")
         yield from ("-qmp", f"unix:{EVENT_SOCKET},server=on,wait=off")
@@ -226,20 +255,16 @@ class VirtualMachine(Server):
             self._handle_probe_failure(error, was_reset=was_reset)
         else:
             self._outage = None
+            self.resource.clear_warning("probe")
         return True
 
     def _report(self, status: str) -> None:
-        previous, self._last_status = self._last_status, status
-        if status == previous:
-            return
         if status == "running":
-            self.resource.log_information("the guest is running again")
+            self.resource.clear_warning("paused")
         elif status == "io-error":
-            self.resource.log_warning(
-                "the guest is paused because a disk is full or failing; it resumes once that is fixed"
-            )
+            self.resource.raise_warning("paused", "the guest is paused until a full or failing disk can be written")
         else:
-            self.resource.log_warning(f"the guest is not running (QEMU reports {status!r}); it is left as it is")
+            self.resource.raise_warning("paused", f"the guest is not running (QEMU reports {status!r})")
 
     def _probe(self) -> None:
         host, _, port = self.text("Probe").rpartition(":")
@@ -255,9 +280,10 @@ class VirtualMachine(Server):
             shutdown_ms=1000 * self.number("ShutdownTimeout"),
         )
         if verdict is Verdict.WARN:
-            self.resource.log_warning(
+            self.resource.raise_warning(
+                "probe",
                 f"the guest does not answer at {self.text('Probe')} ({error}); it is restarted if that lasts"
-                f" {self._probe_timeout_s} s"
+                f" {self._probe_timeout_s} s",
             )
         elif verdict is Verdict.SHUT_DOWN:
             self._ask("system_powerdown")
@@ -334,6 +360,14 @@ class VirtualMachine(Server):
 
     def _ask(self, command: str, **arguments: object) -> Any:
         return ask_qemu(own_run_folder(self.resource), command, **arguments)
+
+
+def _model(values: Values) -> str:
+    return str(values["Machine"]) or ("q35" if platform.machine() == "x86_64" else "virt")
+
+
+def _missing_bridges(values: Values) -> list[str]:
+    return sorted({each.partition("=")[0] for each in items(values, "Bridges")} - {x.name for x in rtnetlink.links()})
 
 
 def _format_problems(disks: Iterable[Path]) -> list[str]:

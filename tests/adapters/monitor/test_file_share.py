@@ -29,6 +29,7 @@ from clussvc.resources.types.file_share import FileShare
 from clussvc.resources.types.questions import ask_check, ask_ready
 from clussvc.resources.types.smb_server import SmbServer
 from tests.adapters.monitor.conftest import COMMAND, Driver, alive, spec, wait_until
+from tests.adapters.servers.conftest import rejected
 
 pytestmark = [
     pytest.mark.namespaces,
@@ -229,6 +230,32 @@ def test_subfolders_become_shares(site: Site) -> None:
     wait_until(lambda: "BAD_NETWORK_NAME" in site.client("anna$", "ls"), "the removed one is not")
 
 
+@pytest.mark.parametrize("homes_first", [False, True])
+def test_no_name_of_a_subfolder_harms_the_server(site: Site, homes_first: bool) -> None:
+    """A configured share keeps its name in either order, and neither a link nor a name for [global] becomes a share."""
+    for name in ("Data", "anna", "globals", "Glo bal"):
+        (site.disk / "homes" / name).mkdir(parents=True)
+    (site.disk / "homes" / "link").symlink_to(site.disk)
+    (site.disk / "data" / "real").touch()
+    homes, data = site.share("all", Path="homes", ShareSubDirs=1, Remark="two  blanks"), site.share("data")
+    online(site, site.server(), *((homes, data) if homes_first else (data, homes)))
+    site.add_user("games")
+    (site.disk / "homes" / "otto").mkdir()
+    wait_until(lambda: "otto" in site.listed(), "the new folder is shared")
+
+    listed = {name: remark.replace("\N{WORD JOINER}", "") for name, remark in site.listed().items()}
+    assert {"data": "", **dict.fromkeys(("all", "anna", "otto"), "two  blanks")} == listed
+    assert "real" in site.client("data", "ls")
+    assert "globals" not in (site.disk / f".samba-{FIRST}" / "smb.conf").read_text()
+    if not any("'Data' is not shared: another share" in getattr(each, "text", "") for each in site.driver.seen):
+        site.driver.wait(ResourceLogged, lambda each: "'Data' is not shared: another share" in each.text)
+
+    running = {"disk": site.disk, "online": True, "Path": "data"}
+    server = replace(SERVER, private={"StateFolder": f".samba-{FIRST}"})
+    assert "has a share 'ALL' already" in rejected("File Share", upon=(server,), ShareName="ALL", **running)
+    assert "" == rejected("File Share", upon=(server,), ShareName="anna", **running)
+
+
 def test_a_dfs_root_leads_to_another_server(site: Site) -> None:
     """Two servers on one node; the client asks the root and reads what is on the other."""
     (site.disk / "data" / "there").write_text("x")
@@ -332,6 +359,8 @@ WRONG = {
     "a name of blanks": {"ShareName": " "},
     "a name that is too long": {"ShareName": "x" * 81},
     "a percent sign in the path": {"Path": "/srv/%u"},
+    "two blanks in the path": {"Path": "/srv/a  b"},
+    "a name for the global section": {"ShareName": "Globals"},
     "a line break in the path": {"Path": "/srv/a\nguest ok = yes"},
     "a line break in the remark": {"Remark": "a\nguest ok = yes"},
     "half an access list": {"Security": ("games", "grant")},

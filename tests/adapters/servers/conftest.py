@@ -16,6 +16,7 @@ from clussvc.model.states import ResourceState
 from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.resources.types.questions import ask_check
+from clussvc.resources.types.trial import ConfigCheck, run_check
 from clussvc.service.driven_monitor import COMMAND, DrivenMonitor
 from laboratory.lab import Holder
 from tests.adapters.monitor.conftest import Driver, spec
@@ -40,6 +41,21 @@ def refusal(type_name, **values):
     """What is said to who types these values."""
     found = TypeCatalogue().find(type_name)
     return "; ".join(ask_check(found, complete_private(found.info, values)))
+
+
+def rejected(type_name, *, disk=None, online=False, upon=(), **values):
+    """What the server's own checker reports when these values are typed."""
+    found = TypeCatalogue().find(type_name)
+    below = (ProviderSpec(name="D", type="Physical Disk", private={"MountPoint": str(disk)}),) if disk else ()
+    check = ConfigCheck(
+        type=type_name,
+        name="R",
+        values=complete_private(found.info, values),
+        changed=tuple(values),
+        providers=(*upon, *below),
+        online=online,
+    )
+    return "; ".join(run_check(found, check, limit_s=LIMIT_S))
 
 
 @dataclass

@@ -1,8 +1,9 @@
 """Message Queuing and Message Trigger with the real RabbitMQ; in one story, since each start takes seconds."""
 
 import sys
+from dataclasses import replace
 
-from clussvc.model.monitoring import ProviderSpec
+from clussvc.model.monitoring import OpenResource, ProviderSpec, ResourceLogged
 from tests.adapters.servers.conftest import FIRST, SECOND, needs, refusal
 from tests.waiting import wait_until
 
@@ -33,9 +34,11 @@ def test_messages_outlive_a_kill_and_start_a_program(site):
     site.kill(broker)
     site.online(broker)
 
-    # A second one beside it, which is full, fails and ends alone.
+    # A second one beside it, which is full. That is a warning, since readers must get in, unless FailIfFull is set.
     full = {"Folder": "other", "Settings": ("disk_free_limit.absolute = 900000GB",), "is_alive_interval_ms": 500}
     other = site.online(site.resource("Message Queuing", at=SECOND, Password="x", **full))
+    assert "(Free disk space alarm" in site.driver.wait(ResourceLogged, lambda each: "is full" in each.text).text
+    site.driver.send(OpenResource(spec=replace(other, private={**other.private, "FailIfFull": 1})))
     assert "it is full and takes no messages (Free disk space alarm" in site.failure(other)
     site.kill(other)
 

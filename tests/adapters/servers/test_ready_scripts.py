@@ -1,5 +1,7 @@
 """The scripts that come with the product, each with its real server."""
 
+import shutil
+import sys
 from dataclasses import replace
 
 import pytest
@@ -18,6 +20,10 @@ def script(site, name, settings="", **values):
     return site.resource("Generic Script", ScriptFilepath=f"{SCRIPTS}/{name}.py", **values)
 
 
+def is_of(report, resource):
+    return isinstance(report, ResourceLogged) and report.resource == resource.resource
+
+
 @pytest.mark.parametrize("name", ["nginx", "haproxy", "redis", "mariadb", "mosquitto", "synced_folder"])
 def test_check_and_ready(name, monkeypatch):
     path = f"{SCRIPTS}/{name}.py"
@@ -32,8 +38,9 @@ def test_nginx_behind_haproxy(site):
     assert 'unknown directive "evnts"' in site.fails(script(site, "nginx", "evnts {}"))
     assert "frontent" in site.fails(script(site, "haproxy", "frontent web\n"))
     server = f"listen {SECOND}:80; if (-f {site.disk}/ill) {{ return 503; }} return 200 hello;"
+    server += f" }} server {{ listen {SECOND}:81; location / {{ proxy_pass http://{SECOND}:82; }}"
     settings = f"pid /run/nginx.pid; error_log stderr; events {{}} http {{ access_log off; server {{ {server} }} }}"
-    web = site.online(script(site, "nginx", settings, at=SECOND, is_alive_interval_ms=200))
+    web = site.online(script(site, "nginx", settings, at=SECOND, is_alive_interval_ms=200, FailOnServerError=1))
     proxy = site.online(
         script(site, "haproxy", f'listen web\n bind "${{CLUSSVC_ADDRESS}}:80"\n server a {SECOND}:80\n')
     )
@@ -44,6 +51,17 @@ def test_nginx_behind_haproxy(site):
     site.online(web)
     (site.disk / "ill").touch()
     assert "503" in site.failure(web)
+    site.kill(web)
+
+    # A backend that is down, or that hangs, is no failure of nginx.
+    for problem in ("502", "does not answer"):
+        proxy = site.online(script(site, "nginx", settings, at=SECOND, Port=81))
+        assert any(problem in getattr(each, "text", "") for each in site.driver.seen if is_of(each, proxy))
+        site.kill(proxy)
+        if problem == "502":
+            code = f"import socket, signal; s = socket.create_server(('{SECOND}', 82)); signal.pause()"
+            site.online(site.resource("Generic Application", CommandLine=f'{sys.executable} -c "{code}"'))
+            wait_until(lambda: ":82 " in site.run("ss", "-ltn"), "the backend listens")
 
 
 @needs(redis_server="redis-server")
@@ -60,6 +78,36 @@ def test_redis(site):
     assert "Address already in use" in site.fails(redis)
 
 
+@needs(redis_server="redis-server")
+@pytest.mark.parametrize("name", ["dump.rdb", "my shop.rdb"])
+def test_redis_never_destroys_a_snapshot(site, name):
+    client, folder = ("redis-cli", "-h", FIRST), site.disk / "redis"
+    (site.disk / "names.conf").write_text(f'# "\nDBfilename "{name}"\n')
+    redis = site.online(script(site, "redis", f"protected-mode no\ninclude {site.disk}/names.conf"))
+    site.run(*client, "mset", "a", "1", "b", "2", "c", "3")
+    site.offline(redis)
+    three_keys = (folder / name).read_bytes()
+    shutil.rmtree(folder / "appendonlydir")
+
+    (folder / name).rename(folder / "6379.rdb")
+    assert f"rename it to {name}" in site.fails(redis)
+    (folder / "6379.rdb").rename(folder / name)
+    site.online(redis)
+    assert site.run(*client, "dbsize") == "3"
+    site.run(*client, "set", "d", "4")
+    site.kill(redis)
+    site.online(redis)
+    assert site.run(*client, "dbsize") == "4"
+    site.offline(redis)
+    site.offline(site.online(redis))
+    assert not list(folder.glob("*.ignored-*"))
+
+    (folder / name).write_bytes(three_keys)  # A backup is copied in beside the append-only file.
+    site.offline(site.online(redis))
+    assert [each.read_bytes() for each in folder.glob("*.ignored-*")] == [three_keys]
+    assert any("To load it" in each.text for each in site.driver.seen if is_of(each, redis))
+
+
 @needs(mariadbd="mariadb-server")
 def test_mariadb(site):
     assert "Initialize=1" in site.fails(script(site, "mariadb"))
@@ -69,7 +117,10 @@ def test_mariadb(site):
     site.kill(server)
     site.online(server)
     assert site.run(*client, "select c, @@bind_address from d.t").split() == ["kept", FIRST]
+    assert site.run(*client, "select @@character_set_server") == "utf8mb4"
     site.offline(server)
+    site.online(script(site, "mariadb", "[mysqld]\ninnodb_log_file_size=8M\ncharacter_set_server=latin2\n"))
+    assert site.run(*client, "select @@character_set_server") == "latin2"
 
 
 @needs(mosquitto="mosquitto mosquitto-clients")

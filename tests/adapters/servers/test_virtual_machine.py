@@ -205,7 +205,7 @@ def test_a_paused_guest_is_left_alone_and_shut_down_in_order(move):
     move.ask(move.old, "stop")
     logged(move.old, "QEMU reports 'paused'")
     move.ask(move.old, "cont")
-    logged(move.old, "running again")
+    assert move.guest.runs() == ["booted"]
     move.ask(move.old, "stop")
     move.old.send(TakeOffline(resource=move.vm.resource, epoch=1))
     move.released()
