@@ -17,7 +17,8 @@ from typing import Final, Protocol, cast
 from clussvc.admin.client import CommandRefused, certificate_folder
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
-from cluster_cli import render, streams
+from clussvc.model.secrets import masked_text
+from cluster_cli import render, secret_options, streams
 from cluster_cli.objects import OBJECT_WORDS
 from cluster_cli.session import Enough, Failed, Session, report_of_error
 from cluster_cli.syntax import Invocation, SyntaxProblem, nearest, parse, split_list, usage
@@ -53,6 +54,7 @@ _AT_ONCE: Final = {
     ("cluster", "join"),
     ("cluster", "addnodes"),
     ("cluster", "console"),
+    ("cluster", "endsession"),
     ("cluster", "backup"),
     ("cluster", "recover"),
     ("node", "start"),
@@ -88,7 +90,9 @@ def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = Non
     except SyntaxProblem as problem:
         where = "" if problem.object == "cluster" else f" {problem.object}"
         hint = f"'cluster{where} /?' shows the syntax."
-        return _show(Report(code="bad-syntax", status=BAD_SYNTAX, message=f"{problem.message}\n{hint}"), written)
+        return _show(
+            Report(code="bad-syntax", status=BAD_SYNTAX, message=f"{masked_text(problem.message)}\n{hint}"), written
+        )
     for warning in invocation.warnings:
         streams.complain(f"Warning: {warning}")
     sessions = [Session(target=each, socket_path=socket_path, json=json) for each in _clusters(invocation)]
@@ -98,7 +102,10 @@ def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = Non
             general = invocation.object == "cluster" and not only
             streams.say(usage(None) if not words else _general_usage() if general else usage(invocation.object, only))
             return 0
+        invocation = secret_options.with_files_read(invocation)
         return _show(_of_several(invocation, sessions) if sessions[1:] else _outcome(invocation, *sessions), written)
+    except Failed as failed:
+        return _show(failed.report, written)
     except BrokenPipeError:
         # The reader (head, less) has seen enough; that is no failure, and nothing more can be written.
         sys.stdout = None
@@ -164,7 +171,7 @@ def screen_of(invocation: Invocation, session: Session) -> render.Screen:
         raise Failed(BAD_SYNTAX, message, "cannot-suppose")
     commands = cast(_Commands, importlib.import_module(f"cluster_cli.commands.{_MODULES[invocation.object]}"))
     try:
-        screen = commands.run(invocation, session)
+        screen = commands.run(secret_options.with_marks(invocation, session), session)
     except Enough:
         pass
     else:

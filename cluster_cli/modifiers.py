@@ -54,7 +54,7 @@ def belongs_to(option: OptionSpec, action: OptionSpec) -> bool:
 def _changes(spec: ObjectSpec, action: str, given: Mapping[str, bool]) -> bool:
     """Whether the command changes the cluster. /prop without values only lists them, and so does a bare /quorum."""
     if action in ("properties", "privproperties"):
-        return given[action]
+        return given[action] or "secret" in given or "secretfile" in given
     if action == "quorumresource":
         return any(given[name] or name == "renewlog" for name in given if name != "reason")
     found = spec.option(action)

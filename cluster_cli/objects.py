@@ -155,6 +155,16 @@ def _does(name: str, shown: str, help_: str, *aliases: str, needs_name: bool = F
     return _with(name, shown, help_)._replace(modifier=False, aliases=aliases, needs_name=needs_name)
 
 
+def _secrets(*actions: str) -> tuple[OptionSpec, ...]:
+    """The options for secrets, which set private properties by themselves or together with these actions."""
+    marks = _with("secret", ":NAME[,NAME...]", "Mark private properties as secret, so that they are never shown.")
+    files = _with("secretfile", ":NAME=FILE[,...]", "Set secret private properties from files; - is standard input.")
+    return (
+        marks.of("secret", "secretfile", "privproperties", *(each for each in actions if each == "create")),
+        files.of("secretfile", "secret", "privproperties", *actions),
+    )
+
+
 def _idle(names: str, shown: str, help_: str, *, modifier: bool = True) -> OptionSpec:
     name, *aliases = names.split()
     return _with(name, shown, help_)._replace(modifier=modifier, aliases=tuple(aliases), idle=True, may_be_empty=True)
@@ -278,6 +288,8 @@ CLUSTER = ObjectSpec(
             help="Let the nodes use what this release brings, once each of them runs it; there is no way back.",
         ),
         OptionSpec(name="console", help="Show a link that lets you into the web console of the node, once."),
+        _does("sessions", "", "Show who is signed in to the web console, on all nodes.")._replace(reads=True),
+        _does("endsession", ":ID|NAME", "End a console session, or all sessions and links of a person."),
         _does("list", "[:DOMAIN]", "List the clusters that this account can reach, whatever the domain.")._replace(
             reads=True
         ),
@@ -376,6 +388,7 @@ CLUSTER = ObjectSpec(
         OptionSpec(name="yes", modifier=True, help="With /apply and /restore: make the change without a question.").of(
             "apply", "restore", harmless=True
         ),
+        *_secrets("quorumresource"),
         *(each._replace(aliases=("test",)) if each is _WHAT_IF else each for each in _COMMON),
         *_OF_WINDOWS,
     ),
@@ -412,6 +425,7 @@ _NODE = ObjectSpec(
             name="listinterfaces", aliases=("listint", "listinterface"), help="Show the node's addresses.", reads=True
         ),
         _WAIT.of("drain", "pause", "resume", "start", "stop", "forcecleanup"),
+        *_secrets(),
         *_COMMON,
     ),
 )
@@ -471,6 +485,7 @@ _GROUP = ObjectSpec(
         _HOLD._replace(needs_name=True),
         OptionSpec(name="clearfailures", needs_name=True, help="Forget its failures, and try again what has given up."),
         _WAIT.of("moveto", "online", "offline"),
+        *_secrets("create"),
         *_COMMON,
     ),
 )
@@ -576,6 +591,7 @@ _RESOURCE = ObjectSpec(
         _idle("registerdns", "", "A name is published when it comes online or is changed, and daily.", modifier=False),
         *_CHECKPOINTS,
         _WAIT.of("online", "offline"),
+        *_secrets("create"),
         *_COMMON,
     ),
 )
@@ -605,6 +621,7 @@ _FENCE = ObjectSpec(
         OptionSpec(
             name="test", needs_name=True, help="See whether the device answers; nothing is switched.", reads=True
         ),
+        *_secrets("create"),
         *_COMMON,
     ),
 )

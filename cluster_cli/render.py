@@ -73,6 +73,9 @@ RESOURCES: Final = _table(("Resource", 20), ("Group", 20), ("Node", 15), ("Statu
 CHECKPOINTS: Final = _table(("Path", 40), ("Saved On", 15), ("Bytes", 7))
 FENCES: Final = _table(("Fence Device", 20), ("Node", 15), ("Agent", 20), ("Action", 8), ("Order", 6))
 CERTIFICATES: Final = _table(("Name", 24), ("Key", 16), ("Role", 14), ("Status", 7))
+SESSIONS: Final = _table(
+    ("Session", 12), ("Name", 16), ("Role", 13), ("Node", 10), ("From", 15), ("By", 11), ("Since", 20)
+)
 RELEASES: Final = _table(("Node", 15), ("Runs", 15), ("Installed", 15))
 TRIAL: Final = _table(("Step", 22), ("Took", 10), ("Result", 40))
 RESOURCE_TYPES: Final = _table(("Resource Type", 20), ("Class", 10), ("Description", 40))

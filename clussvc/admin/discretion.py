@@ -45,12 +45,14 @@ def discreet(answer: Plain, known: Redactor, arguments: object, *, by_value: boo
 
 
 def _assignments(arguments: object) -> Iterator[tuple[str, PropertyValue]]:
-    """The names and values in the arguments of a call: lists of assignments, and documents."""
+    """The names and values in the arguments of a call: lists of assignments, documents, and quorum paths."""
     pending = [arguments]
     while pending:
         one = pending.pop()
         if isinstance(one, list | tuple):
             pending += one
+        elif isinstance(one, str) and "://" in one:
+            yield from (each.partition("=")[::2] for each in one.partition("?")[2].split("&"))
         elif isinstance(one, dict) and isinstance(one.get("name"), str) and isinstance(one.get("text"), str):
             yield one["name"], one["text"]
             yield one["name"], _items(one.get("parts"))

@@ -11,6 +11,7 @@ from dataclasses import asdict
 from typing import Any, Final
 
 from clussvc.global_update.object_values import alternatives_of
+from clussvc.global_update.secret_values import shown_quorum_path
 from clussvc.groups.standing import GroupStanding, alone, detail_of
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.errors import ClusterError
@@ -110,7 +111,7 @@ def quorum_of(config: Config, view: LiveView) -> Plain:
     quorum = config.quorum
     return {
         "type": _quorum_type(quorum),
-        "device": masked_text(quorum.device),
+        "device": shown_quorum_path(config),
         "max_log_kb": quorum.max_log_kb,
         "reservations": quorum.reservations,
         "hold_ms": disk_timing(PROFILES[config.timing.profile], quorum.hold_ms).hold_ms if quorum.on_disk else 0,

@@ -6,6 +6,7 @@ may have a secret inside it, such as the password in a URL.
 
 from __future__ import annotations
 
+import re
 import zlib
 from collections.abc import Mapping
 from dataclasses import replace
@@ -61,8 +62,26 @@ def texts_to_hide(config: Config, holder: Holder) -> set[str]:
     for name, value in holder.private.items():
         found.update(texts_of_secret(value) if name in whole else embedded_secrets(value))
     if isinstance(holder, Config):
-        found.update(embedded_secrets(holder.quorum.device))
+        found.update(embedded_secrets(holder.quorum.device), _declared_in_quorum_path(config))
     return found
+
+
+def shown_quorum_path(config: Config, mask: str = MASK) -> str:
+    """The path of the quorum disk without its secrets."""
+    path = config.quorum.device
+    for secret in _declared_in_quorum_path(config):
+        path = re.sub(rf"(?<==){re.escape(secret)}(?=&|$)", mask, path)
+    return masked_text(path, mask)
+
+
+def _declared_in_quorum_path(config: Config) -> list[str]:
+    """The values in ``TYPE://ARGUMENT?Name=value&...`` that the quorum type declares as secret."""
+    scheme, _, rest = config.quorum.device.partition("://")
+    types = known_types(config)
+    known = types.get(scheme.casefold()) or types.get(scheme.casefold().replace("-", " "))
+    declared = {each.name.casefold() for each in known.declaration.private if each.secret} if known else set()
+    pairs = (each.partition("=") for each in rest.partition("?")[2].split("&"))
+    return [value for name, _, value in pairs if value and name.casefold() in declared]
 
 
 def blinded(config: Config, token: str) -> Config:
@@ -90,7 +109,7 @@ def blinded(config: Config, token: str) -> Config:
         fence_devices=section(config.fence_devices),
         networks=section(config.networks),
         types=section(config.types),
-        quorum=replace(config.quorum, device=masked_text(config.quorum.device, token)),
+        quorum=replace(config.quorum, device=shown_quorum_path(config, token)),
     )
 
 

@@ -56,8 +56,13 @@ class ConnectionTable:
         held = Counter(each.client for each in self._open)
         held[client] += 1
         may_interrupt = len(self._displaced) < self._limit
+        # A client that holds many busy connections must not displace others before they can send a request.
+        is_modest = held[client] <= self._limit // 8
         candidates = (
-            each for each in self._open if not each.is_busy or (may_interrupt and held[each.client] > held[client])
+            each
+            for each in self._open
+            if (may_interrupt and held[each.client] > held[client])
+            or (not each.is_busy and (is_modest or held[each.client] >= held[client]))
         )
         return min(candidates, key=lambda each: (-held[each.client], each.is_busy, each.last_active), default=None)
 

@@ -55,7 +55,7 @@ _POSITIONAL: Final = tuple(
     for each in (
         r"://(?P<name>[^\s/:@\[]{0,99}):(?P<secret>[^\s/]{1,999}|(?!\d+[/?,])[^\s@]{1,999})@",
         r"://(?P<name>[^\s/:@\[]{0,99}):(?!\d+\b)(?P<secret>[^\s@]{1,99}?)['\"]?\.\.\.",  # Cut off before the @.
-        r"iscsi://(?P<name>[^\s/:@%]{1,99})%(?P<secret>[^\s/]{1,999})@",
+        r"iscsi://(?P<name>[^\s/:@%]{1,99})%(?P<secret>\S{1,999})@",
         r"(?P<name>https?)://(?P<secret>[^\s/:@]{20,999}|\*\*\*)@",
         r"(?<!\w)(?P<name>\w{1,99}):(?P<secret>\S{1,200})@(?:tcp|unix)\(",
         r"[?&](?P<name>sig|signature|auth)=(?P<secret>[^\s&\"']+)",

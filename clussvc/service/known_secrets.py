@@ -62,6 +62,8 @@ class KnownSecrets:
                 for key, resource in config.resources.items():
                     if resource.type.casefold() in redeclared:
                         self._note(config, ("resource", key), resource)
+                self._note(config, ("cluster", ""), config)
+                self._current = None
 
     def _note(self, config: Config, key: tuple[str, object], holder: Holder | None) -> None:
         before = self._held.pop(key, None)
@@ -107,7 +109,8 @@ class KnownSecrets:
                 held = self._held.items()
                 marked = marked | {(kind, each.name, name) for (kind, _), each in held for name in each.marks}
                 values = former.union(self._former, *(each.texts for _, each in held)) - _public_words(self._config)
-                self._current = Redactor(values, (name for _, _, name in marked)), frozenset(marked)
+                names = {name for _, _, name in marked} | _declared_names(self._config)
+                self._current = Redactor(values, names), frozenset(marked)
             return self._current
 
     @property
@@ -158,6 +161,12 @@ def _inputs(holder: Holder | None) -> object:
         return None
     device = holder.quorum.device if isinstance(holder, Config) else ""
     return holder.name, holder.private, getattr(holder, "secret_properties", ()), device
+
+
+def _declared_names(config: Config | None) -> set[str]:
+    """The properties that any type declares as secret; a refusal may be about a resource that does not exist."""
+    types = config.types.values() if config is not None else ()
+    return {each.name for known in types for each in known.declaration.private if each.secret}
 
 
 def _public_words(config: Config | None) -> set[str]:

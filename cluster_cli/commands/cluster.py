@@ -48,6 +48,10 @@ def run(invocation: Invocation, session: Session) -> Screen:
             made = session.call("Insight", "console_link")
             session.remark(f"It works once, within five minutes. The certificate has the SHA-256 {made['fingerprint']}")
             return Screen(text=made["link"], data=made)
+        case "sessions" | "endsession":
+            from cluster_cli.commands import sessions
+
+            return sessions.run(invocation, session)
         case "upgrade":
             return _upgrade(session)
         case "list":

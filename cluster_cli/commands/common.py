@@ -8,7 +8,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from clussvc.model.errors import ClusterError
-from cluster_cli import polling, render
+from clussvc.model.secrets import MARKS
+from cluster_cli import polling, render, secret_options
 from cluster_cli.render import Screen
 from cluster_cli.session import STATUS_PENDING, STATUS_RESOURCE_FAILED, Failed, Progress, Session, wait_limit
 from cluster_cli.syntax import Assignment, Invocation, Option
@@ -68,6 +69,8 @@ def properties(
     private = option.name == "privproperties"
     served = OBJECT_OF_KIND[kind]
     name = () if kind == "cluster" else (invocation.name,)
+    if private and (marks := secret_options.secret_names(invocation)):
+        return _change_secrets(option, session, served, name, marks)
     if option.assignments or option.names:
         return change(option, session, served, name, private=private)
     lines = session.call(served, "private" if private else "properties", *name)
@@ -87,6 +90,20 @@ def change(option: Option, session: Session, served: str, name: tuple[str | None
     session.change(served, method, *name, sent(option.assignments), list(option.names))
     changed = [one.name for one in option.assignments] or list(option.names)
     return Screen(text="", data={"changed": changed})
+
+
+def _change_secrets(
+    option: Option, session: Session, served: str, name: tuple[str | None, ...], marks: list[str]
+) -> Screen:
+    """Mark private properties and set them in one step, so that no event shows a value before its mark."""
+    present = next(line["value"] for line in session.call(served, "properties", *name) if line["name"] == MARKS)
+    changes: list[Sequence[Any]] = [
+        (served, "set_properties", *name, sent([secret_options.marks_assignment([*present, *marks])]), [])
+    ]
+    if option.assignments or option.names:
+        changes.append((served, "set_private", *name, sent(option.assignments), list(option.names)))
+    session.change_many(changes)
+    return Screen(text="", data={"changed": [*dict.fromkeys((*(one.name for one in option.assignments), *marks))]})
 
 
 def limit_of(invocation: Invocation, default_s: float | None) -> float | None:

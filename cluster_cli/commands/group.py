@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict
 from typing import Any
 
-from cluster_cli import render
+from cluster_cli import render, secret_options
 from cluster_cli.commands import common
 from cluster_cli.render import Screen
 from cluster_cli.session import Failed, Session
@@ -85,7 +85,13 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
     changes: list[Sequence[Any]] = [("Group", "create", name, node)]
     if chosen is not None:
         said = {one.name: one.text for one in chosen.assignments}
-        changes += templates.find(chosen.argument or "").resources_for(name, said)
+        secret = [each.casefold() for each in secret_options.secret_names(invocation)]
+        if not all(said.get(each) for each in secret):
+            raise Failed(
+                87, f"With /template, /secret names values that were given: {', '.join(said)}.", "bad-argument"
+            )
+        made = templates.find(chosen.argument or "").resources_for(name, said)
+        changes += secret_options.marked_by_value(made, [said[each] for each in secret])
     session.progress(f"Creating resource group '{name}'...\n")
     for kind, method in (("properties", "set_properties"), ("privproperties", "set_private")):
         option = invocation.find(kind)

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import time
 import zipfile
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc.admin.client import CommandRefused
 from clussvc.model.log_lines import LogLine, lines_of
-from clussvc.model.secrets import MASK, looks_secret
+from clussvc.model.redaction import without_secrets
+from clussvc.model.secrets import MARKS, MASK, looks_secret
 from clussvc.model.tracing import COMPONENTS, LOG_LEVELS
 from cluster_cli import documents, render
 from cluster_cli.commands import common, examining
@@ -24,6 +26,7 @@ SIZE_MB_MAX: Final = 1_024
 PARTS_MAX: Final = 10_000
 PART_LINES: Final = 500
 LEVELS: Final = {"debug": "DBG", "info": "INFO", "warning": "WARN"}
+_LISTS_OF_NAMES: Final = (MARKS, "SecretsLeftOut")
 
 Logs = Mapping[str, list[LogLine]]
 
@@ -88,7 +91,8 @@ def _archive(session: Session, path: Path, files: dict[str, str]) -> Screen:
     found = [*session.call("Insight", "diagnose"), *session.call("Insight", "validate")]
     events = session.call("EventStream", "newest", 1_000)["events"]
     states = {kind: session.call(kind, "status") for kind in ("Cluster", "Node", "Group", "Resource", "NetInterface")}
-    clean = [{**each, "text": session.call("Insight", "without_secrets", each["text"])} for each in found]
+    redact = _redaction(session)
+    clean = [{**each, "text": redact(each["text"])} for each in found]
     files["report.html"] = examining.page(session, "Report", clean)
     for name, content in {
         "configuration.json": render.as_json(_masked(session.call("Configuration", "export"))),
@@ -97,7 +101,7 @@ def _archive(session: Session, path: Path, files: dict[str, str]) -> Screen:
     }.items():
         lines = content.splitlines(keepends=True)
         parts = ("".join(lines[at : at + PART_LINES]) for at in range(0, len(lines), PART_LINES))
-        files[name] = "".join(session.call("Insight", "without_secrets", part) for part in parts)
+        files[name] = "".join(map(redact, parts))
     with zipfile.ZipFile(path, "x", zipfile.ZIP_DEFLATED) as archive:
         for name, content in files.items():
             archive.writestr(name, content)
@@ -105,9 +109,25 @@ def _archive(session: Session, path: Path, files: dict[str, str]) -> Screen:
     return Screen(text=said, data={"file": str(path), "files": list(files)})
 
 
+def _redaction(session: Session) -> Callable[[str], str]:
+    """A second pass over what the service has already redacted. Only an administrator may have texts compared with the
+    secrets, because the result would confirm a guess; nodes of earlier releases rely on that pass."""
+    try:
+        session.call("Insight", "without_secrets", "")
+    except CommandRefused as refused:
+        if refused.report.code != "access-denied" or session.call("Cluster", "version")["level_max"] < 2:
+            raise
+        return without_secrets
+    return lambda text: str(session.call("Insight", "without_secrets", text))
+
+
 def _masked(document: Mapping[str, Any]) -> dict[str, Any]:
     return {
-        name: _masked(value) if isinstance(value, dict) else MASK if looks_secret(name) else value
+        name: _masked(value)
+        if isinstance(value, dict)
+        else MASK
+        if name not in _LISTS_OF_NAMES and looks_secret(name, value)
+        else value
         for name, value in document.items()
     }
 

@@ -80,6 +80,16 @@ class Console:
         self._listener = socket.create_server((settings["host"], int(settings["port"])), family=family, backlog=BACKLOG)
         threading.Thread(target=self._accept, daemon=True).start()
 
+    @property
+    def port(self) -> int:
+        """The port at which it listens."""
+        return int(self._listener.getsockname()[1])
+
+    def close(self) -> None:
+        """Stop accepting connections."""
+        shut_down(self._listener)
+        self._listener.close()
+
     def served(self) -> dict[str, str]:
         """Where, and by what it is recognised."""
         host, text = self._settings["host"], self._certificate.read_text()
@@ -100,6 +110,8 @@ class Console:
             try:
                 threading.Thread(target=self._attend, args=self._listener.accept(), daemon=True).start()
             except (OSError, RuntimeError):
+                if self._listener.fileno() < 0:
+                    return
                 time.sleep(0.1)
 
     def _attend(self, plain: socket.socket, client: Any) -> None:

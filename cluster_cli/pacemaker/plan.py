@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from clussvc.model.secrets import MASK, looks_secret, masked_text
 from cluster_cli.pacemaker.cib import INFINITY, added
 
 
@@ -131,11 +132,23 @@ class Plan:
 
 def _plain(part: Part) -> dict[str, Any]:
     needs = [each.name for each in part.needs]
-    return {"name": part.name, "type": part.type, "private": part.private, "common": part.common, "needs": needs}
+    return {
+        "name": part.name,
+        "type": part.type,
+        "private": _without_secrets(part.private),
+        "common": part.common,
+        "needs": needs,
+    }
+
+
+def _without_secrets(values: dict[str, str]) -> dict[str, str]:
+    return {
+        name: MASK if looks_secret(name, text) else masked_text(text, is_value=True) for name, text in values.items()
+    }
 
 
 def _shown(values: dict[str, str]) -> str:
-    return " ".join(f"{name}={text}" for name, text in values.items())
+    return " ".join(f"{name}={text}" for name, text in _without_secrets(values).items())
 
 
 def _assigned(values: dict[str, str]) -> list[dict[str, Any]]:

@@ -15,7 +15,7 @@ export function edit(resource) {
     for (const line of lines) known.set(line.name, { ...known.get(line.name), ...line });
     const all = [...known.values()].map((each) => ({
       ...each,
-      input: h("input", { value: written(each.value), placeholder: written(each.default), type: each.secret ? "password" : "text" }),
+      input: h("input", { value: written(each.value), placeholder: written(each.default), type: each.secret || each.value === MASK ? "password" : "text" }),
     }));
     const review = () => {
       const changed = all.filter((each) => each.input.value !== written(each.value));

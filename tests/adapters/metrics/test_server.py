@@ -176,8 +176,9 @@ def test_bad_questions(node, sent, answer, monkeypatch):
 def test_many_that_say_nothing(node):
     idle = [socket.create_connection(("127.0.0.1", node.port), timeout=10) for _ in range(80)]
     try:
-        # The last ones are turned away at once.
-        assert idle[-1].recv(1) == b""
+        assert [ask(node, "/health")[0] for _ in range(3)] == [200] * 3
+        idle[0].settimeout(metrics_server.ASK_S / 2)
+        assert idle[0].recv(1) == b"", "the oldest has made room"
     finally:
         for each in idle:
             each.close()

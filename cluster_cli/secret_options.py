@@ -1,0 +1,147 @@
+"""The options ``/secretfile``, which reads values from files or standard input, and ``/secret``, which marks them."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Final
+
+from clussvc.model.secrets import MARKS, looks_secret
+from clussvc.model.settings import PROPERTY_BYTES_MAX
+from cluster_cli.session import Failed, Session
+from cluster_cli.syntax import Assignment, Invocation, Option, split_list
+
+MARKS_LEVEL: Final = 2
+_PRIVATE: Final = "privproperties"
+
+
+def with_files_read(invocation: Invocation) -> Invocation:
+    """The command as if the values of ``/secretfile`` had been typed and marked with ``/secret``. Raises Failed."""
+    if not invocation.has("secretfile"):
+        return invocation
+    sources = [each.partition("=")[::2] for each in split_list(invocation.argument("secretfile") or "")]
+    if not all(name and source for name, source in sources):
+        raise _bad("/secretfile takes NAME=FILE, or NAME=- for standard input.")
+    if sum(source == "-" for _, source in sources) > 1 and not sys.stdin.isatty():
+        raise _bad("/secretfile can read only one value from standard input; give files for the others.")
+    left = replace(invocation, options=tuple(each for each in invocation.options if each.name != "secretfile"))
+    if invocation.has("quorumresource"):
+        if [name.casefold() for name, _ in sources] != ["path"] or invocation.has("path"):
+            raise _bad("With /quorum, /secretfile:path=FILE takes the place of /path.")
+        return _with_option(left, Option(name="path", argument=_read(*sources[0])))
+    option = invocation.find("template") or invocation.find(_PRIVATE) or Option(name=_PRIVATE)
+    names = [*option.names, *(each.name for each in option.assignments), *(name for name, _ in sources)]
+    if option.names or len({each.casefold() for each in names}) < len(names):
+        raise _bad("/secretfile cannot be combined with /usedefault, or with a second value for the same property.")
+    texts = {name.casefold() if option.name == "template" else name: _read(name, source) for name, source in sources}
+    read = (Assignment(name=name, text=text, parts=tuple(text.splitlines())) for name, text in texts.items())
+    left = _with_option(left, replace(option, assignments=(*option.assignments, *read)))
+    return _with_option(left, Option(name="secret", argument=",".join([*secret_names(invocation), *texts])))
+
+
+def _read(name: str, source: str) -> str:
+    """The content without its final line break. Errors do not quote the source, which may be the secret by mistake."""
+    if source == "-" and sys.stdin.isatty():
+        import getpass
+
+        try:
+            text = getpass.getpass(f"{name}: ")
+        except EOFError:
+            text = ""
+    else:
+        try:
+            with Path(source).expanduser().open("rb") if source != "-" else sys.stdin.buffer as file:
+                content = file.read(PROPERTY_BYTES_MAX + 1)
+            if len(content) > PROPERTY_BYTES_MAX:
+                raise _bad(f"The value for {name} is longer than {PROPERTY_BYTES_MAX} bytes; check the file name.")
+            text = content.decode("utf-8-sig").removesuffix("\n").removesuffix("\r")
+        except (OSError, RuntimeError) as error:
+            why = getattr(error, "strerror", "no such home directory")
+            raise Failed(
+                2, f"The file for {name} cannot be read: {why}. Write /secretfile:{name}=FILE.", "no-file"
+            ) from None
+        except UnicodeDecodeError:
+            raise _bad(f"The value for {name} is not UTF-8 text; encode a binary key first, as base64.") from None
+    if not text:
+        raise _bad(f"The value for {name} is empty; nothing was changed.")
+    return text
+
+
+def secret_names(invocation: Invocation) -> list[str]:
+    """The names that ``/secret`` lists."""
+    return [each for each in split_list(invocation.argument("secret") or "") if each]
+
+
+def with_marks(invocation: Invocation, session: Session) -> Invocation:
+    """The command with ``/secret`` turned into an action and the properties that it has to set. Raises Failed."""
+    names = secret_names(invocation)
+    if not names or invocation.has("template"):
+        return invocation
+    if any("=" in each for each in names):
+        raise _bad("/secret takes only names; give the value with /priv NAME=VALUE or /secretfile:NAME=FILE.")
+    if invocation.object != "cluster" and invocation.name is None:
+        raise _bad(f"/secret and /secretfile need the name of one {invocation.object}.")
+    private = invocation.find(_PRIVATE) or Option(name=_PRIVATE)
+    _require_properties(invocation, session, names, private)
+    if session.call("Cluster", "version").get("level", 0) < MARKS_LEVEL:
+        _require_recognised(invocation, session, names, private)
+        return _with_option(_with_option(invocation, private), Option(name="secret"))
+    if not invocation.has("create"):
+        return _with_option(invocation, private)
+    common = invocation.find("properties") or Option(name="properties")
+    typed = [each for each in common.assignments if each.name.casefold() == MARKS.casefold()]
+    marks = marks_assignment([*(name for each in typed for name in each.parts), *names])
+    others = (each for each in common.assignments if each not in typed)
+    return _with_option(invocation, replace(common, assignments=(*others, marks)))
+
+
+def _require_properties(invocation: Invocation, session: Session, names: Sequence[str], private: Option) -> None:
+    """Refuse a misspelled name, which would leave the real property visible."""
+    known = [each.name for each in private.assignments]
+    if not invocation.has("create"):
+        subject = () if invocation.object == "cluster" else (invocation.name,)
+        known += [line["name"] for line in session.call(invocation.object.capitalize(), "private", *subject)]
+    for name in names:
+        if name.casefold() not in map(str.casefold, known):
+            raise _bad(f"/secret names {name}, which is not set; the properties are: {', '.join(known) or 'none'}.")
+
+
+def _require_recognised(invocation: Invocation, session: Session, names: Sequence[str], private: Option) -> None:
+    """Refuse what would stay visible in a cluster that cannot store marks."""
+    declared = set()
+    if invocation.object == "resource":
+        type_ = invocation.argument("type") or session.call("Resource", "status", invocation.name)[0]["type"]
+        (info,) = session.call("ResourceType", "types", type_)
+        declared = {each["name"].casefold() for each in info["private"] if each["secret"]}
+    values = {each.name.casefold(): each.text for each in private.assignments}
+    for name in names:
+        if name.casefold() not in declared and not looks_secret(name, values.get(name.casefold(), "")):
+            raise _bad(f"{name} can only be marked as secret at functional level 2; run 'cluster /upgrade' first.")
+
+
+def marks_assignment(names: Iterable[str]) -> Assignment:
+    """The common property that marks these names, each once."""
+    parts = tuple({name.casefold(): name for name in names}.values())
+    return Assignment(name=MARKS, text=",".join(parts), parts=parts)
+
+
+def marked_by_value(changes: Sequence[Sequence[Any]], values: Sequence[str]) -> list[Sequence[Any]]:
+    """The changes of a template, with a mark on each property that has received one of these values."""
+    marked: list[Sequence[Any]] = []
+    for change in changes:
+        given = change[-1] if tuple(change[:2]) == ("Resource", "create") else ()
+        holding = (each for each in given if any(value in each["text"] for value in values))
+        names = [each["name"] for each in holding if not looks_secret(each["name"], each["text"])]
+        marks = {"name": MARKS, "text": ",".join(names), "parts": names, "format": None}
+        marked.append((*change[:-2], [*change[-2], marks], given) if names else change)
+    return marked
+
+
+def _with_option(invocation: Invocation, option: Option) -> Invocation:
+    return replace(invocation, options=(*(each for each in invocation.options if each.name != option.name), option))
+
+
+def _bad(message: str) -> Failed:
+    return Failed(87, message, "bad-argument")
