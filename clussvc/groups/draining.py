@@ -2,17 +2,22 @@
 
 Only what another node can take is moved: a group that would come back for want of a place would have been down for
 nothing. So the targets are chosen here, by the rules of placement, and named in the moves.
+
+A load-balancing host is the exception, because the other hosts take its clients. Without a spare node its instance is
+released, and has no owner until the pause ends.
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from clussvc.global_update.update import Batch, MoveGroup, PauseNode, ResumeNode
 from clussvc.groups.placement import Hosting, choose_target
-from clussvc.model.config import Config, Node
+from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import GroupId
 from clussvc.model.states import MoveCause
+from clussvc.resources.balancing import has_balancer, is_last_host
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -40,10 +45,14 @@ def drain(config: Config, node: Node) -> Drain:
             hosting=hosting,
             exclude=frozenset((node.id,)),
         )
-        if choice.node is None:
+        if choice.node is not None:
+            hosting.put(group, choice.node)
+        elif group.instance_of is None or not has_balancer(resources[group.id]):
             stay.append((group.id, choice.because))
             continue
-        hosting.put(group, choice.node)
+        elif is_last_host(config, group):
+            stay.append((group.id, "it is the last load-balancing host that serves clients"))
+            continue
         moves.append(
             MoveGroup(
                 group=group.id,
@@ -56,6 +65,13 @@ def drain(config: Config, node: Node) -> Drain:
     # Before the level that keeps the memory the groups are moved all the same.
     drained = tuple(move.group for move in moves) if config.level else ()
     return Drain(update=Batch(updates=(PauseNode(node=node.id, drained=drained), *moves)), stay=tuple(stay))
+
+
+def waits_for_resume(config: Config, group: Group, resources: Sequence[Resource]) -> bool:
+    """Return whether a load-balancing instance was drained from its last owner, which is still paused."""
+    drained = group.instance_of is not None and group.move is not None and group.move.cause is MoveCause.NODE_STOPPING
+    owner = config.nodes.get(group.owner) if drained and group.owner is not None else None
+    return owner is not None and owner.paused and has_balancer(resources)
 
 
 def resume(config: Config, node: Node) -> Batch:

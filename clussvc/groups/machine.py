@@ -21,6 +21,7 @@ from clussvc.model.config import Group, Resource
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitoring import BringOnline, ResourceReported, TakeOffline, TerminateResource
 from clussvc.model.states import ResourceState, StateChangeReason
+from clussvc.resources.balancing import drains_connections
 from clussvc.resources.dependency import above, lacks
 from clussvc.resources.machine import LocalResource
 from clussvc.resources.restart_policy import Streak
@@ -117,6 +118,7 @@ class GroupMachine:
         # monitor has cleaned up. Nothing is started upon it; what stands on it already waits for that word.
         uncertain = above(going | unready, resources) if unready else unsupported
         coming, dependents = wanted & offline, _dependents(resources, wanted - unsupported)
+        stop_order = self._drains_first(resources, wanted, dependents)
         for resource in resources:
             if resource.id in unready:
                 continue
@@ -130,7 +132,7 @@ class GroupMachine:
                 self._towards_online(resource, local, now_ms, step, dependents, support)
             else:
                 reason = why_it_stops(group, resource, local)
-                self._towards_offline(resource, local, step, dependents, reason)
+                self._towards_offline(resource, local, step, stop_order, reason)
         self._sweep_deleted(resources, now_ms, step, ready)
         if group.move is not None and all(local.stopped for local in self.locals.values()):
             self.released = step.released = True
@@ -201,6 +203,27 @@ class GroupMachine:
             if resource.persistent_state and not self.locals[resource.id].stays_failed
         }
         return wanted - above({resource.id for resource in resources} - wanted, resources)
+
+    def _drains_first(
+        self, resources: Sequence[Resource], wanted: set[ResourceId], dependents: dict[ResourceId, list[ResourceId]]
+    ) -> dict[ResourceId, list[ResourceId]]:
+        """Return what has to stop before each resource, with draining load-balancing hosts ahead of all others.
+
+        Open connections need their server until the host has drained, whichever of the two depends on the other.
+        """
+        draining = [
+            each.id
+            for each in resources
+            if each.id not in wanted
+            and drains_connections(each)
+            and self.locals[each.id].state in (ResourceState.ONLINE, ResourceState.OFFLINE_PENDING)
+        ]
+        if not draining:
+            return dependents
+        running = (each.id for each in resources if self.locals[each.id].state is ResourceState.ONLINE)
+        return dependents | {
+            each: [] if each in draining else [*dependents.get(each, ()), *draining] for each in running
+        }
 
     def _awaits_others(self, resource: Resource, coming: set[ResourceId]) -> bool:
         """It begins with all its alternatives that come at their first attempt, since it may not look again."""

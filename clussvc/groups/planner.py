@@ -27,6 +27,7 @@ from itertools import takewhile
 from clussvc.global_update.apply_resource import online_resource
 from clussvc.global_update.outcome import Done
 from clussvc.global_update.update import AssignGroup, DenyFailover, MoveGroup, OnlineResource, SetHold
+from clussvc.groups.draining import waits_for_resume
 from clussvc.groups.failover_policy import failback, may_fail_over
 from clussvc.groups.journeys import travellers
 from clussvc.groups.leadership import owner_obstacle
@@ -193,6 +194,8 @@ def _kept_back(draft: _Draft, group: Group) -> Choice | None:
 def _may_return(draft: _Draft, group: Group) -> bool:
     """Whether the last owner could have it again; a pause does not matter, since it keeps what it had."""
     owner = group.owner
+    if waits_for_resume(draft.config, group, draft.resources[group.id]):
+        return False
     return owner is not None and _obstacle(draft, group, owner, although_paused=True) is None
 
 

@@ -10,6 +10,7 @@ from clussvc.admin import dto, instances
 from clussvc.admin.addresses import address_notes, address_refusal
 from clussvc.admin.agent_instances import instance_refusal, with_instance
 from clussvc.admin.dto import Plain
+from clussvc.admin.followed_resources import deleting, renaming
 from clussvc.admin.leadership import force_refusal, placed_anew, possible_owners
 from clussvc.admin.network_names import name_notes, name_refusal
 from clussvc.admin.roles import Role
@@ -111,12 +112,12 @@ class ResourceServant(Servant):
     @change(Role.ADMINISTRATOR)
     def delete(self, name: str) -> Update:
         """Delete the resource."""
-        return updates.DeleteResource(resource=self.resource(name).id)
+        return deleting(self.config, self.resource(name))
 
     @change(Role.ADMINISTRATOR)
     def rename(self, name: str, new_name: str) -> Update:
         """Give the resource another name."""
-        return updates.Rename(kind="resource", id=self.resource(name).id, name=self.new_name("resource", new_name))
+        return renaming(self.config, self.resource(name), self.new_name("resource", new_name))
 
     @change(Role.ADMINISTRATOR)
     def move(self, name: str, group: str) -> Update:
