@@ -14,7 +14,7 @@ from dataclasses import replace
 from ipaddress import ip_address
 from typing import Any
 
-from clussvc.admin.balancing_findings import differences
+from clussvc.admin.balancing_findings import differences, failed_hosts, host_findings
 from clussvc.admin.balancing_rows import dip_text, host_row, parameter_rows, rule_row
 from clussvc.admin.dto import Plain
 from clussvc.admin.roles import Role
@@ -287,11 +287,24 @@ class NlbServant(Servant):
         if instance is not None:
             findings += differences(self.config, resource, instance)
         live, detail = self._ask(resource, {"ask": "status"})
-        findings += live.get("findings", ())
-        findings += [f"{trouble}." for trouble in (live.get("parameters_trouble"),) if trouble]
+        findings += host_findings(live)
         if detail and instance is not None and instance.host(self.node(None).name) is not None:
             findings.append(detail)
+        if instance is not None:
+            for node, status in self._other_hosts(resource, instance).items():
+                findings += [f"{node}: {each}" for each in host_findings(status) if each not in findings]
+            findings += failed_hosts(self.config, resource)
         return {"cluster": resource.name, "findings": findings}
+
+    def _other_hosts(self, resource: Resource, instance: Instance) -> dict[str, Mapping[str, Any]]:
+        """Ask the hosts on all other nodes that are up for their status. Earlier releases give none."""
+        here = self.node(None)
+        nodes = [
+            each.name for each in self.config.nodes.values() if each.up and each != here and instance.host(each.name)
+        ]
+        question = {"topic": "nlb", "resource": resource.id, "question": {"ask": "status"}}
+        answers = self.access.inquire(question, nodes) if nodes else {}
+        return {node: answer.get("status", {}) for node, answer in answers.items()}
 
     @query()
     def host_list(self) -> list[str]:

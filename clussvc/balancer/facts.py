@@ -4,6 +4,7 @@ A host process decides by facts that only the service knows: the properties as t
 administrators commanded), which nodes are up, which resources are online on this node. One thread pushes these facts
 whenever they change, from the moment the resource's group is here. A host that has been told nothing takes no traffic,
 and one whose node loses quorum is ended by its monitor like everything else, so nothing here is needed for safety.
+Claims between hosts that cannot hear each other are relayed by :mod:`clussvc.balancer.claims`.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from typing import Any, Final
 
 import structlog
 
+from clussvc.balancer.claims import ClaimRelay, verdict_of_local_host
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
@@ -27,6 +29,7 @@ from clussvc.model.resource_type import complete_private
 from clussvc.model.states import ResourceState
 from clussvc.nlb.instance import TYPE_NAME, claimed_addresses, team_id, with_profile
 from clussvc.nlb.mac import address_octets
+from clussvc.nlb.messages import Verdict
 from clussvc.ports import ClusterAccess
 from clussvc.resources.known_types import find_type
 from clussvc.resources.types.balancer_socket import Connection
@@ -138,6 +141,7 @@ class Balancers:
         self._telling = threading.Lock()
         self._stopping = threading.Event()
         self._told: dict[ResourceId, _Told] = {}
+        self._relays: dict[ResourceId, ClaimRelay] = {}
         self._thread = threading.Thread(target=self._run, name="balancers", daemon=True)
 
     def start(self) -> None:
@@ -152,6 +156,8 @@ class Balancers:
         for told in self._told.values():
             told.connection.close()
         self._told.clear()
+        for relay in self._relays.values():
+            relay.stop()
 
     def use_secrets(self, secret: bytes, other: bytes) -> None:
         """Returns when the hosts send by the one, and accept the other too, if there is one. Raises ClusterError."""
@@ -172,6 +178,20 @@ class Balancers:
                     connection.close()
         name = config.resources[resource].name if resource in config.resources else resource
         raise ClusterError("balancer-not-here", f"{name!r} is not online on {config.node_name(node)}")
+
+    def answer(self, inquiry: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Answer another node's inquiry to a host of this node: a claim, or a request for its status."""
+        resource, question = ResourceId(inquiry["resource"]), inquiry["question"]
+        if question["ask"] != "claim":
+            try:
+                status = self.ask(resource, {"ask": "status"})
+                return {"status": {key: value for key, value in status.items() if key not in ("events", "history")}}
+            except ClusterError as error:
+                return {"status": {}, "detail": error.message}
+        here = balanced_here(self._access.config(), self._access.node_id())
+        own = next((each for each in here if resource in (each.id, each.instance_of)), None)
+        verdict = Verdict.GRANTED if own is None else verdict_of_local_host(self._folder, own.id, question)
+        return {"verdict": verdict.value}
 
     def _run(self) -> None:
         seen: Config | None = None
@@ -214,6 +234,10 @@ class Balancers:
         wanted = {each.id: each for each in balanced_here(config, node)}
         for gone in self._told.keys() - wanted.keys():
             self._told.pop(gone).connection.close()
+        for gone in self._relays.keys() - wanted.keys():
+            self._relays.pop(gone).stop()
+        for new in wanted.keys() - self._relays.keys():
+            self._relays[new] = ClaimRelay(self._access, self._folder, new, _pattern_of(config, wanted[new]).id)
         told = [self._tell_one(config, resource, node) for resource in wanted.values()]
         return all(told)
 
@@ -221,6 +245,7 @@ class Balancers:
         pattern = _pattern_of(config, resource)
         secret, other = self._secrets
         facts = facts_of(config, resource, node) | {
+            "relays_claims": True,
             "key": _derived(secret, pattern.id),
             "other_key": _derived(other, pattern.id) if other else "",
             # The members of a team must hash alike.

@@ -18,9 +18,11 @@ from typing import Any, Final, assert_never
 
 from clussvc.balancer.attach import ASIDE_MS, attach
 from clussvc.balancer.life import next_life
+from clussvc.balancer.outbox import Outbox, read_claim
 from clussvc.balancer.probes import Probes
 from clussvc.balancer.team import Partner, write_table
 from clussvc.linux import rtnetlink
+from clussvc.linux.mtu import require_mtu
 from clussvc.linux.rtnetlink import Link
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import HostId, ResourceId
@@ -44,15 +46,15 @@ from clussvc.nlb.filter_table import (
 )
 from clussvc.nlb.frames import read_question
 from clussvc.nlb.heartbeat import (
-    EXTENDED,
+    MTU_MIN,
     NO_ADDRESS,
     HostName,
     MembershipHeartbeat,
     Refused,
     TeamWord,
-    decode,
-    decode_extended,
+    decode_any,
     encode,
+    encode_compact,
     encode_maps,
     encode_name,
     frame,
@@ -67,6 +69,7 @@ from clussvc.nlb.messages import (
     Event,
     HeartbeatHeard,
     HeartbeatRefused,
+    HostsConfigured,
     HostsOnline,
     LinkChanged,
     MapsHeard,
@@ -78,6 +81,7 @@ from clussvc.nlb.messages import (
     PeerView,
     ProbesAnswered,
     ResourcesOnline,
+    SendClaim,
     SendHeartbeat,
     SendMaps,
     SlotTable,
@@ -153,6 +157,11 @@ class Host:
         self._known_links = frozenset((each.index, each.name) for each in rtnetlink.links())
         self._link_up = True
         self._boot = next_life(folder, resource)
+        self.outbox = Outbox(self._boot)
+        self._last_heard: tuple[int, int, int] | None = None
+        """Host code, boot and sequence number of the last heartbeat, which may arrive again in the other form."""
+        self._mtu_trouble = ""
+        self._online: frozenset[str] = frozenset()
         self._names: dict[HostId, str] = {}
         self._identity_ms = 0
         self._identity_seq = 0
@@ -209,6 +218,9 @@ class Host:
         self._probes.watch(instance.cluster.rules, instance.address, now_ms())
         # The machine goes from the former rules to the new ones knowing of both what is served.
         self._tell(ProbesAnswered(titles=served | self._probes.answering))
+        online_before, self._online = self._online, frozenset(map(str, facts["online"]))
+        # Likewise for a renamed resource: neither the former rules nor the new ones may miss it.
+        self._tell(ResourcesOnline(names=online_before | self._online))
         if former != instance:
             if _card_of(former) != _card_of(instance):
                 self._close_card()
@@ -220,11 +232,14 @@ class Host:
             self._filter.load(self._filter_table(self._machine.table))
         self._tell(ProbesAnswered(titles=self._probes.answering))
         self._drain_s = int(_private(facts).get("DrainSeconds", 0))  # type: ignore[arg-type]  # the type's table says so
+        # A service of an earlier release does not relay claims.
+        relayed = instance.hosts if facts.get("relays_claims") else ()
+        self._tell(HostsConfigured(hosts=frozenset(one.host for one in relayed)))
         up = {str(name).casefold() for name in facts["up"]}
         self._tell(NodesUp(hosts=frozenset(one.host for one in instance.hosts if one.node.casefold() in up)))
         sharing = {str(name).casefold() for name in facts["sharing"]} if "sharing" in facts else None
         self._tell(HostsOnline(hosts=self._started_among(sharing) if sharing is not None else None))
-        self._tell(ResourcesOnline(names=frozenset(map(str, facts["online"]))))
+        self._tell(ResourcesOnline(names=self._online))
         self._meet_team(facts.get("team"))
         self._obey(instance.wishes_for(host.node))
 
@@ -339,6 +354,29 @@ class Host:
         """Leave: the others are told at the next ticks."""
         self._control(Control.STOP)
 
+    # --- arbitration ------------------------------------------------------------------------------------------------
+
+    @property
+    def isolation(self) -> str:
+        """Why lost heartbeats keep this host from serving; empty if they do not."""
+        return self._machine.isolation
+
+    def judge(self, question: Mapping[str, Any]) -> str:
+        """Return the verdict on another host's claim. The filter already obeys it. Raises ClusterError."""
+        claim = read_claim(question)
+        self._hear()
+        self._listen_ms = 0
+        self._listen_for_clients(now_ms())
+        verdict, actions = self._machine.answer_claim(claim, now_ms())
+        self._do(actions)
+        return verdict.value
+
+    def take_verdict(self, said: Mapping[str, Any]) -> None:
+        """Act on the answer to a claim of this host. Raises ClusterError."""
+        answer = self.outbox.read_verdict(said)
+        if answer is not None:
+            self._tell(answer)
+
     # --- what happens -----------------------------------------------------------------------------------------------
 
     @property
@@ -393,8 +431,14 @@ class Host:
             match action:
                 case SendHeartbeat(heartbeat=heartbeat, valid_until_ms=valid_until_ms):
                     # Those who hear it wait so long before they take this host's share.
-                    if self._segment_send(encode(heartbeat, self._key)):
+                    forms = (encode(heartbeat, self._key), encode_compact(heartbeat, self._key))
+                    sent = [self._segment_send(payload) for payload in forms]
+                    if any(sent):
                         self._filter.keep_until(valid_until_ms)
+                case SendClaim(to=to):
+                    for one in self._instance.hosts:
+                        if one.host == to:
+                            self.outbox.put(one.node, action, self._machine.deadman_ms)
                 case SendMaps(part=part):
                     for payload in encode_maps(part, self._key):
                         self._segment_send(payload)
@@ -415,15 +459,15 @@ class Host:
     def _hear(self) -> None:
         octets = address_octets(self._instance.address)
         for payload, source in self._segment.receive():
-            said: MembershipHeartbeat | HostName | Any
-            read = decode_extended if payload[:4] == EXTENDED.to_bytes(4, "little") else decode
-            said = read(payload, self._key, octets)
+            said = decode_any(payload, self._key, octets)
             if isinstance(said, Refused) and self._other_key:
-                said = read(payload, self._other_key, octets)
+                said = decode_any(payload, self._other_key, octets)
             if isinstance(said, Refused):
                 self._tell(HeartbeatRefused(reason=said))
             elif isinstance(said, MembershipHeartbeat):
-                self._tell(HeartbeatHeard(heartbeat=said, source=source))
+                before, self._last_heard = self._last_heard, (said.host_code, said.boot, said.seq)
+                if before != self._last_heard:
+                    self._tell(HeartbeatHeard(heartbeat=said, source=source))
             elif isinstance(said, HostName):
                 self._tell(NameHeard(name=said))
             else:
@@ -437,11 +481,20 @@ class Host:
         if up != self._link_up:
             self._link_up = up
             self._tell(LinkChanged(up=up))
+        self._look_at_mtu()
         names = frozenset((each.index, each.name) for each in links)
         if names - self._known_links:
             # A new card may be on the same segment, and must not answer for the cluster either.
             self._hold_settings(links)
         self._known_links = names
+
+    def _look_at_mtu(self) -> None:
+        self._mtu_trouble = ""
+        try:
+            with contextlib.suppress(OSError):
+                require_mtu(self._link.name, MTU_MIN, "load balancing")
+        except ClusterError as error:
+            self._mtu_trouble = error.message
 
     def _hold_settings(self, links: list[Link]) -> None:
         try:
@@ -617,7 +670,7 @@ class Host:
 
     def health(self) -> dict[str, Any]:
         """Whether the host is ready, and what is wrong."""
-        trouble = self._failed
+        trouble = self._failed or self._mtu_trouble
         if not trouble and self._aside_ms == NEVER_MS and not self._filter.attached():
             trouble = f"the packet filter is not on {self._link.name} any more"
         view = self._machine.view(now_ms())
@@ -653,11 +706,12 @@ class Host:
             "findings": [
                 *(finding.message for finding in view.findings),
                 *view.hindrances,
+                *((self.isolation,) if self.isolation else ()),
                 *(self._unserved(rule) for rule in self._instance.cluster.rules if self._probes.trouble(rule.title)),
                 *(() if self._team_complete else (self._missing(now_ms()),)),
             ],
             "parameters_digest": self._digest,
-            "trouble": self._failed,
+            "trouble": self._failed or self._mtu_trouble,
         }
 
     def _own_line(self, view: View) -> dict[str, Any]:

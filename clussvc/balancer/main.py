@@ -31,13 +31,16 @@ from clussvc.balancer.host import Host, now_ms
 from clussvc.linux import rtnetlink
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
+from clussvc.nlb.messages import Verdict
 from clussvc.resources.types.balancer_socket import LINE_BYTES_MAX, listen, socket_name
 
-CONNECTIONS_MAX: Final = 16
-"""On the socket at once; the service and the monitor hold one or two each."""
+CONNECTIONS_MAX: Final = 80
+"""On the socket at once: a few of the service and the monitor, and a claim and a verdict for each other host."""
 GOODBYE_LIMIT_S: Final = 1.0
 EVENTS_MAX: Final = 64
 IDLE_S: Final = 1.0
+OUTBOX_WAIT_MS: Final = 250
+"""How long the answer to ``outbox`` is held back while there is no claim."""
 
 
 class Balancer:
@@ -63,6 +66,8 @@ class Balancer:
         self._events_seen = 0
         self._host: Host | None = None
         self._trouble = ""
+        self._waiting: dict[socket.socket, int] = {}
+        """Connections that wait for the outbox, each with the time at which it is answered at the latest."""
 
     # --- the loop ---------------------------------------------------------------------------------------------------
 
@@ -87,6 +92,13 @@ class Balancer:
             key.data()
         if self._host is not None:
             self._host.tick()
+            self._empty_outbox(self._host)
+
+    def _empty_outbox(self, host: Host) -> None:
+        for connection, due_ms in list(self._waiting.items()):
+            if host.outbox or now_ms() >= due_ms:
+                del self._waiting[connection]
+                self._reply(connection, {"claims": host.outbox.take(), "isolation": host.isolation})
 
     def _told_to_leave(self) -> None:
         os.read(self._wake, 100)
@@ -137,15 +149,24 @@ class Balancer:
             answer = self._answer(line)
             if answer.get("aside"):
                 self._aside_for = connection
-            try:
-                connection.sendall(json.dumps(answer).encode() + b"\n")
-            except OSError:
-                self._hang_up(connection)
+            if answer.get("later"):
+                self._waiting[connection] = now_ms() + OUTBOX_WAIT_MS
+            elif not self._reply(connection, answer):
                 return
+
+    def _reply(self, connection: socket.socket, answer: dict[str, Any]) -> bool:
+        """Send an answer; return whether the connection is still open."""
+        try:
+            connection.sendall(json.dumps(answer).encode() + b"\n")
+        except OSError:
+            self._hang_up(connection)
+            return False
+        return True
 
     def _hang_up(self, connection: socket.socket) -> None:
         self._selector.unregister(connection)
         del self._buffers[connection]
+        self._waiting.pop(connection, None)
         connection.close()
         if connection is self._aside_for and self._host is not None:
             self._aside_for = None
@@ -163,6 +184,9 @@ class Balancer:
                 "team": self._team,
                 "notes": self._notes,
                 "drain": self._drain,
+                "outbox": self._outbox,
+                "claim": self._claim,
+                "verdict": self._verdict,
                 "step_aside": self._step_aside,
             }.get(str(question.get("ask")) if isinstance(question, dict) else "")
         except ValueError:
@@ -205,6 +229,17 @@ class Balancer:
     def _drain(self, question: dict[str, Any]) -> dict[str, Any]:
         return self._need_host().drain()
 
+    def _outbox(self, question: dict[str, Any]) -> dict[str, Any]:
+        self._need_host()
+        return {"later": True}
+
+    def _claim(self, question: dict[str, Any]) -> dict[str, Any]:
+        return {"verdict": Verdict.GRANTED.value if self._host is None else self._host.judge(question)}
+
+    def _verdict(self, question: dict[str, Any]) -> dict[str, Any]:
+        self._need_host().take_verdict(question)
+        return {"ok": True}
+
     def _step_aside(self, question: dict[str, Any]) -> dict[str, Any]:
         below = question.get("below")
         return {"aside": isinstance(below, int) and self._need_host().step_aside(below)}
@@ -218,7 +253,8 @@ class Balancer:
 
     def _need_host(self) -> Host:
         if self._host is None:
-            raise ClusterError("no-facts", "the service has not told what the host must know", retryable=True)
+            why = self._trouble or "the service has not told what the host must know"
+            raise ClusterError("no-facts", why, retryable=True)
         return self._host
 
     def _note(self, event_id: int, text: str) -> None:

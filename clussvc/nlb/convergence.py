@@ -24,10 +24,12 @@ few messages in each direction. What takes time is to notice a silent death, unl
    missed the last two, may be sharing out its buckets. It begins anew. The filter has the same deadman (see
    :class:`~clussvc.nlb.messages.SendHeartbeat`), for the case that this machine is not asked any more.
 4. A host without a map listens for the detection time before it founds a cluster of its own.
+5. A map that leaves out a host whose node is up is adopted only after that host has confirmed over the cluster
+   network that it takes nothing (:mod:`~clussvc.nlb.arbitration`). When heartbeats are lost, one side therefore
+   serves all clients and the other hosts go on standby.
 
-If the segment itself is cut, hosts on both sides own all buckets, as in the original; but a host without quorum
-takes nothing, so with the cluster's quorum only one side of a cluster that is cut in two does. When sides that
-both lived meet again, each bucket is yielded at once by the side whose claim counts less, and one map follows.
+If the cluster network is cut as well, the side without quorum takes nothing. When two sides that both had a map meet
+again, each bucket is yielded at once by the side whose claim counts less, and one map follows.
 
 **Who hears nothing is not alone.** A host that hears no other one, while the cluster's log says that others are to
 share, is one of two: the only one that works, or deaf. It does not share out anew at once, since the others, who may
@@ -56,6 +58,7 @@ from typing import assert_never
 from clussvc.model.ids import HostId
 from clussvc.model.reports import Severity
 from clussvc.nlb.agreement import Agreement, Statement, agree, agreement_value
+from clussvc.nlb.arbitration import REMEDY, REPEAT_MS, Arbiter, prevails
 from clussvc.nlb.bucket_map import NOBODY
 from clussvc.nlb.chronicle import Chronicle, name_hosts
 from clussvc.nlb.company import Company, Machine, Peer, company_of, peer_of
@@ -77,12 +80,15 @@ from clussvc.nlb.heartbeat import (
 from clussvc.nlb.mac import address_octets
 from clussvc.nlb.messages import (
     Action,
+    Claim,
+    ClaimAnswered,
     ClientsHeard,
     ConnectionsReported,
     Control,
     Event,
     HeartbeatHeard,
     HeartbeatRefused,
+    HostsConfigured,
     HostsOnline,
     LinkChanged,
     MapsHeard,
@@ -102,6 +108,7 @@ from clussvc.nlb.messages import (
     TeamChanged,
     Tick,
     UseTable,
+    Verdict,
     View,
 )
 from clussvc.nlb.own_rules import OwnRules
@@ -117,6 +124,9 @@ PROMISES_MAX = 8
 LASTING_DETECTIONS = 4
 """A convergence that takes so many times the detection time is hindered: in the simulation every other one takes less
 than twice that time."""
+CLIENT_MEMORY_DETECTIONS = 4
+"""A host that answers a claim counts client traffic for so many detection times longer than the claimant. The margin
+keeps a single frame that both received from deciding the ranking."""
 DRIFT_PPM = 1_000
 """Largest difference in rate between the clocks of two hosts, as everywhere in the cluster."""
 
@@ -147,6 +157,7 @@ class Convergence:
         self._seq = 0
         self._chronicle = Chronicle()
         self._ears = Ears()
+        self._arbiter = Arbiter()
         self._own = OwnRules()
         self._pace = Pace()
         self._quorum = quorum
@@ -241,6 +252,8 @@ class Convergence:
             times.append(self._listen_until_ms)
         if self._running and self._ears.doubt_ms is not None:
             times.append(self._ears.doubt_ms + self.detection_ms)
+        if self._is_on_standby and self._arbiter.standby_for is not None:
+            times.append(max(self._now_ms, self._arbiter.due_ms(self._arbiter.standby_for)))
         return min(times, default=None)
 
     def handle(self, event: Event, now_ms: int) -> tuple[Action, ...]:
@@ -264,6 +277,11 @@ class Convergence:
             case HostsOnline(hosts=hosts):
                 changed |= hosts != self._ears.hosts_online
                 self._ears.hosts_online = hosts
+            case HostsConfigured(hosts=hosts):
+                changed |= hosts != self._arbiter.hosts
+                self._arbiter.hosts = hosts
+            case ClaimAnswered():
+                changed |= self._take_verdict(event, now_ms)
             case ClientsHeard():
                 changed |= self._ears.hear_clients(now_ms)
             case QuorumChanged(held=held):
@@ -292,6 +310,8 @@ class Convergence:
 
     def _finish(self, now_ms: int, *, changed: bool) -> tuple[Action, ...]:
         self._ears.deaf &= bool(self._ears.missed(self._me))
+        if self._arbiter.standby_for not in self._unheard() or self._why_inactive():
+            self._arbiter.standby_for = None
         changed |= self._start_or_leave(now_ms)
         if self._running:
             changed |= self._expire(now_ms) or any(
@@ -321,6 +341,8 @@ class Convergence:
         if changed or self._hand.table is None:
             self._use_table()
         self._send(now_ms)
+        self._send_claims(now_ms)
+        self._report_isolation()
         return self._chronicle.take()
 
     def _start_or_leave(self, now_ms: int) -> bool:
@@ -328,6 +350,7 @@ class Convergence:
         why = self._why_not()
         if not why and not self._running:
             self._running = True
+            self._arbiter.reset()
             self._pace.begin(now_ms)
             self._listen_until_ms = now_ms + self.detection_ms
             if self._ears.clients_ms != now_ms:
@@ -345,6 +368,10 @@ class Convergence:
 
     def _why_not(self) -> str:
         """Why this host must not take part, or nothing."""
+        return self._why_inactive() or self._why_isolated()
+
+    def _why_inactive(self) -> str:
+        """The reason, other than lost heartbeats, for which this host must not take part."""
         if self._ended:
             return "its agent ends"
         if self._wanted is not HostState.STARTED:
@@ -355,10 +382,106 @@ class Convergence:
             return "the adapter has no link"
         if self._ears.nodes_up is not None and self._me not in self._ears.nodes_up:
             return "the node is not up in the cluster"
+        return ""
+
+    def _why_isolated(self) -> str:
+        """The reason for which lost heartbeats keep this host from taking part."""
+        if self._arbiter.standby_for is not None:
+            return f"heartbeats between it and host {self._arbiter.standby_for} are lost, and that host serves instead"
         if self._ears.deaf:
             missed = name_hosts(self._ears.missed(self._me))
             return f"it hears no client, nor {missed}, online by the cluster's log; it may be deaf"
         return ""
+
+    # --- arbitration ------------------------------------------------------------------------------------------------
+
+    @property
+    def _is_on_standby(self) -> bool:
+        return not self._running and self._arbiter.standby_for is not None
+
+    def _unheard(self) -> set[HostId]:
+        """The other configured hosts whose nodes are up and whose heartbeats do not arrive."""
+        others = self._arbiter.hosts - {self._me} - {host for host, _ in self._peers}
+        return {host for host in others if not self._ears.is_down(host)}
+
+    def _own_claim(self, now_ms: int, *, memory_ms: int) -> Claim:
+        """Describe this host's side, counting client traffic of the last ``memory_ms``."""
+        side = [peer.said for peer in self._peers.values() if self._me in peer.said.members]
+        weights = [self._own.weights(), *(said.weights for said in side)]
+        clients_ms = self._ears.clients_ms
+        return Claim(
+            host=self._me,
+            side=frozenset({self._me, *(said.host for said in side)}),
+            hears_clients=clients_ms is not None and now_ms - clients_ms <= memory_ms,
+            served_rules=sum(any(each[slot] for each in weights) for slot in range(len(self._rules))),
+            has_map=self._adopted is not None or any(said.generation for said in side),
+        )
+
+    def _send_claims(self, now_ms: int) -> None:
+        """Send the claims that are due: the leader's to all unheard hosts, a standby's to the host that serves."""
+        agreement = self._adopted.agreement if self._adopted and self._state is State.CONVERGED else self._agreement
+        targets: set[HostId] = set()
+        if self._is_on_standby and self._arbiter.standby_for is not None:
+            targets = {self._arbiter.standby_for}
+        elif self._running and self._state is not State.CONVERGING and agreement and min(agreement.members) == self._me:
+            targets = self._unheard()
+        for host in self._arbiter.due(targets, now_ms):
+            claim = self._own_claim(now_ms, memory_ms=REPEAT_MS if self._is_on_standby else self.detection_ms)
+            self._chronicle.do(self._arbiter.send(host, claim, now_ms))
+
+    def _take_verdict(self, answer: ClaimAnswered, now_ms: int) -> bool:
+        """Act on the answer to a claim; return whether it counted."""
+        if not self._arbiter.take(answer, now_ms):
+            return False
+        if answer.verdict is Verdict.REFUSED:
+            self._arbiter.standby_for = answer.host
+            self._report_loss()
+        elif answer.verdict is not Verdict.RETRY and answer.host == self._arbiter.standby_for:
+            self._arbiter.standby_for = None
+        return True
+
+    def answer_claim(self, claim: Claim, now_ms: int) -> tuple[Verdict, tuple[Action, ...]]:
+        """Judge another host's claim. The actions must be performed before the verdict is sent."""
+        self._now_ms = now_ms
+        self._own_silence(now_ms)
+        self._expire(now_ms)
+        verdict = self._judge(claim, now_ms) if self._running else Verdict.GRANTED
+        return verdict, self._finish(now_ms, changed=True)
+
+    def _judge(self, claim: Claim, now_ms: int) -> Verdict:
+        own = self._own_claim(now_ms, memory_ms=REPEAT_MS + CLIENT_MEMORY_DETECTIONS * self.detection_ms)
+        if claim.host in own.side or claim.host not in self._arbiter.hosts or self._ears.is_down(claim.host):
+            # The claim is out of date, or this host does not know yet what the claimant knows.
+            return Verdict.RETRY
+        heard = claim.host not in self._unheard()
+        if not prevails(claim, own, claimant_is_heard=heard):
+            return Verdict.REFUSED
+        if self._adopted is None:
+            # It may only be starting, or have been stalled. If heartbeats are lost, its own claim will be refused.
+            self._forget()
+            return Verdict.GRANTED
+        self._arbiter.standby_for = claim.host
+        self._report_loss()
+        self._leave(now_ms, self._why_isolated())
+        return Verdict.GRANTED
+
+    def _report_loss(self) -> None:
+        message = f"Host {self._me} takes no traffic: {self._why_isolated()}. {REMEDY}"
+        if message != self._arbiter.loss:
+            self._arbiter.loss = message
+            self._chronicle.note(0, "nlb.heartbeats_lost", message, Severity.ERROR)
+
+    def _report_isolation(self) -> None:
+        """Report a host that hears nothing at all, and withdraw the report when it serves again or is stopped."""
+        if self._why_inactive() or (self._running and self._state is State.CONVERGED):
+            self._arbiter.loss = ""
+        elif self._ears.deaf:
+            self._report_loss()
+
+    @property
+    def isolation(self) -> str:
+        """Why lost heartbeats keep this host from serving, with the remedy; empty if they do not."""
+        return self._arbiter.loss
 
     # --- leaving ----------------------------------------------------------------------------------------------------
 
@@ -366,7 +489,12 @@ class Convergence:
     def is_in_doubt(self) -> bool:
         """Whether it may matter soon if clients can be heard here; then somebody should look in every period, and tell
         :class:`~clussvc.nlb.messages.ClientsHeard`."""
-        if self._ears.deaf:
+        if self._ears.deaf or self._is_on_standby:
+            return True
+        late_ms = self._now_ms - LOST_MAX * self._cluster.period_ms
+        late = self._arbiter.hosts and any(peer.received_ms <= late_ms for peer in self._peers.values())
+        if self._running and (late or self._unheard()):
+            # Client traffic ranks the claims that may follow.
             return True
         settled = self._state is State.CONVERGED and not self._peers
         silent = self._now_ms - self._ears.heard_ms >= LOST_MAX * self._cluster.period_ms
@@ -388,7 +516,9 @@ class Convergence:
     def _forget(self) -> None:
         """This host has no map any more, and takes nothing: another life of it begins, which has promised nothing."""
         self._boot += 1
+        self._stated = None
         self._hand.forget()
+        self._arbiter.reset()
         self._agreement = None
         self._promises.clear()
 
@@ -421,17 +551,20 @@ class Convergence:
     def _hear(self, event: HeartbeatHeard, now_ms: int) -> bool:
         said = event.heartbeat
         key = (said.host, said.host_code)
-        if key == (self._me, self._host_code) or not (self._running or self._ears.deaf):
+        if key == (self._me, self._host_code) or not (self._running or self._ears.deaf or self._is_on_standby):
             return False
         if self._is_old(said):
             self._chronicle.counters["heartbeats that were old"] += 1
             return False
         self._ears.heard_ms = now_ms
+        self._arbiter.heard(said.host)
         if said.state is State.LEAVING:
             self._ears.left.add(said.host)
+            if self._adopted is not None:
+                self._arbiter.left(said.host)
         else:
             self._ears.left.discard(said.host)
-        if self._ears.deaf:
+        if not self._running:
             # It hears; what was said it will hear again.
             self._ears.deaf = False
             return True
@@ -595,6 +728,10 @@ class Convergence:
         if unready:
             self._because = f"waits for {name_hosts(unready)} to be stable"
             return
+        undecided = self._arbiter.undecided(self._unheard())
+        if undecided:
+            self._because = f"does not hear {name_hosts(undecided)}, and waits for an answer over the cluster network"
+            return
         self._adopt(agreement, now_ms)
 
     def _tell_of_strangers(self, company: Company) -> None:
@@ -700,7 +837,8 @@ class Convergence:
         rest = Passing.DRAINING if self._own.draining else Passing.ENABLED
         passing = {self._setting.codes[slot]: self._own.passing(slot) for slot in range(len(self._rules))}
         nothing = Table(number=0, generation=0, active=False, host=self._me, rules=self._rules, slots=())
-        if self._hand.renew_table(self._peers.values(), passing, rest, nothing):
+        unheard = bool(self._arbiter.undecided(self._unheard()))
+        if self._hand.renew_table(self._peers.values(), passing, rest, nothing, unheard=unheard):
             assert self._hand.table is not None
             self._chronicle.do(UseTable(table=self._hand.table))
 

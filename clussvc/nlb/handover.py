@@ -276,12 +276,15 @@ class Handover:
         """Whether a report that was made under that table tells of all connections in buckets that were given up."""
         return number >= self._reports_from
 
-    def dirty(self, peers: Collection[Peer]) -> Claims:
-        """Own buckets of which others still have connections; those that are clean now stay clean."""
+    def dirty(self, peers: Collection[Peer], *, unheard: bool) -> Claims:
+        """Own buckets of which others still have connections; those that are clean now stay clean.
+
+        ``unheard``: a host that is not among the peers may still have connections.
+        """
         adopted = self.adopted
         assert adopted is not None
         dirty = [0] * len(self._gained)
-        unsure = bool(self._pending) or any(self._contested)
+        unsure = unheard or bool(self._pending) or any(self._contested)
         full = all_groups(adopted.setting.buckets)
         for peer in peers if any(self._gained) else ():
             if not peer.said.generation:
@@ -317,7 +320,9 @@ class Handover:
     def _next_number(self) -> int:
         return (self.table.number if self.table else 0) + 1
 
-    def renew_table(self, peers: Collection[Peer], passing: Mapping[int, Passing], rest: Passing, idle: Table) -> bool:
+    def renew_table(
+        self, peers: Collection[Peer], passing: Mapping[int, Passing], rest: Passing, idle: Table, *, unheard: bool
+    ) -> bool:
         """Makes the table anew; whether it has changed.
 
         ``passing`` has by the code of a rule what is done with its packets, ``rest`` is for the default rule and rules
@@ -327,7 +332,7 @@ class Handover:
         fresh = idle
         if adopted is not None:
             self.keep()
-            taking, dirty, held = self.taking(), self.dirty(peers), self.held()
+            taking, dirty, held = self.taking(), self.dirty(peers, unheard=unheard), self.held()
             slots = []
             for slot, owners in enumerate(adopted.agreement.maps):
                 off = adopted.own[slot] & ~taking[slot]

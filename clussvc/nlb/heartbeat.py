@@ -27,6 +27,11 @@ What the published numbers mean where nobody has said it: both host ids count fr
 33 are the port rules in canonical order, and the last is the default rule, whose code covers the cluster's parameters;
 the states are those of :class:`State`.
 
+**Compact heartbeats.** The published form does not fit into an MTU below 1496, and a host cannot see the MTU of a
+switch or tunnel. Every membership heartbeat is therefore also sent in a compact form of at most 793 bytes, under a
+signature of its own that earlier releases drop in the kernel. It has the same fixed fields, followed by code, current
+map, idle map and weight of the slots in use. It leaves out the new and ready maps, which no receiver acts on.
+
 **Maps.** A map word holds a bitmap of buckets if the cluster has 64 of them or fewer, and a 64-bit digest of the bitmap
 otherwise. The bitmaps themselves then travel in extended heartbeats (an item of a type that analysers show as
 unknown), in as many parts as they need; a receiver keeps what it has heard and looks it up by its digest. The words for
@@ -43,7 +48,7 @@ from dataclasses import dataclass
 from enum import Enum, IntEnum, unique
 from functools import lru_cache
 from ipaddress import IPv4Address
-from typing import Final
+from typing import Any, Final
 
 from clussvc.model.ids import HostId
 from clussvc.nlb.port_rule import HOSTS_MAX, RULES_MAX
@@ -51,12 +56,15 @@ from clussvc.nlb.port_rule import HOSTS_MAX, RULES_MAX
 ETHERTYPE: Final = 0x886F
 MEMBERSHIP: Final = 0xC0DE01BF
 EXTENDED: Final = 0xC0DE01C0
+COMPACT: Final = 0xC0DE01C5
 VERSION: Final = 0x0204
 SLOTS: Final = RULES_MAX + 1
 """Places for port rules, and one for the default rule."""
 DEFAULT_SLOT: Final = RULES_MAX
 MEMBERSHIP_BYTES: Final = 1_496
 PAYLOAD_BYTES_MAX: Final = 1_500
+MTU_MIN: Final = 1_280
+"""The smallest MTU with which hosts work: every payload but the published membership heartbeat fits into it."""
 MAP_BITS: Final = 64
 GROUPS: Final = 60
 """Into so many groups of neighbours buckets are gathered where a word says something of each of more than 64."""
@@ -71,13 +79,16 @@ _MARK: Final = 0x314E4C43
 _CODE_BYTES: Final = 16
 _HEADER: Final = struct.Struct("<III4s4s")
 _MEMBERSHIP: Final = struct.Struct("<III4s4sHHHHIIII33I33Q33Q33Q33Q33I" + "IIQIIQII" + "76s16s")
+_COMPACT: Final = struct.Struct("<III4s4sHHHHIIII" + "IIQIIQII")
+_COMPACT_SLOT: Final = struct.Struct("<IQQB")
+_HEAD_FIELDS: Final = 13
+"""Fields that precede the slots in the published form."""
 _EXTENDED: Final = struct.Struct("<BBHI" + "QIHH")
 """Of our own item: its type, length and reserved fields; then boot, sequence number, the part's number, of how many."""
 _ITEM_NAME: Final = 1
 _ITEM_OURS: Final = 0x43
 _NAME_ITEM: Final = struct.Struct("<BBHI")
 _NAME_PADDING: Final = 6
-_SLOTS_PER_PART: Final = 11
 
 assert _MEMBERSHIP.size == MEMBERSHIP_BYTES
 
@@ -199,6 +210,52 @@ def encode(heartbeat: MembershipHeartbeat, key: bytes) -> bytes:
     return _signed(body, key)
 
 
+def encode_compact(heartbeat: MembershipHeartbeat, key: bytes) -> bytes:
+    """Return the payload of the compact form."""
+    members = sum(1 << (member - 1) for member in heartbeat.members)
+    head = _COMPACT.pack(
+        COMPACT, VERSION, heartbeat.host, heartbeat.cluster, heartbeat.dip.packed,
+        heartbeat.host, heartbeat.default_host, heartbeat.state, heartbeat.rules,
+        heartbeat.host_code, heartbeat.packets & 0xFFFFFFFF, heartbeat.team.word, members,
+        _MARK, heartbeat.generation, heartbeat.boot, heartbeat.seq, int(heartbeat.draining),
+        heartbeat.agreement, heartbeat.table_code, heartbeat.buckets,
+    )  # fmt: skip
+    slots = (
+        _COMPACT_SLOT.pack(
+            heartbeat.codes[slot], heartbeat.current[slot], heartbeat.idle[slot], heartbeat.weights[slot]
+        )
+        for slot in (*range(heartbeat.rules), DEFAULT_SLOT)
+    )
+    return _signed(head + b"".join(slots) + bytes(_CODE_BYTES), key)
+
+
+def decode_compact(payload: bytes, key: bytes, cluster: bytes) -> MembershipHeartbeat | Refused:
+    """Return the heartbeat in a compact payload, or why it is refused. Never raises."""
+    slots, rest = divmod(len(payload) - _COMPACT.size - _CODE_BYTES, _COMPACT_SLOT.size)
+    if rest or not 1 <= slots <= SLOTS:
+        return Refused.LENGTH
+    if payload[:4] != COMPACT.to_bytes(4, "little"):
+        return Refused.SIGNATURE
+    if payload[12:16] != cluster:
+        return Refused.FOREIGN
+    if not _is_signed(payload, key):
+        return Refused.FORGED
+    fixed = _COMPACT.unpack_from(payload)
+    columns = zip(*_COMPACT_SLOT.iter_unpack(payload[_COMPACT.size : -_CODE_BYTES]), strict=True)
+    codes, current, idle, weights = (words(column[:-1], column[-1]) for column in columns)
+    rows = (*codes, *current, *_ZEROS, *idle, *_ZEROS, *weights)
+    said = _heartbeat_of((*fixed[:_HEAD_FIELDS], *rows, *fixed[_HEAD_FIELDS:]))
+    return said if isinstance(said, Refused) or said.rules == slots - 1 else Refused.VALUES
+
+
+def decode_any(payload: bytes, key: bytes, cluster: bytes) -> MembershipHeartbeat | HostName | MapPart | Refused:
+    """Decode a payload according to its signature. Never raises."""
+    signature = int.from_bytes(payload[:4], "little")
+    if signature == EXTENDED:
+        return decode_extended(payload, key, cluster)
+    return (decode_compact if signature == COMPACT else decode)(payload, key, cluster)
+
+
 def decode(payload: bytes, key: bytes, cluster: bytes) -> MembershipHeartbeat | Refused:
     """The membership heartbeat that a payload means, if it is one of this cluster's. Nothing raises.
 
@@ -216,10 +273,15 @@ def decode(payload: bytes, key: bytes, cluster: bytes) -> MembershipHeartbeat | 
         return Refused.FOREIGN
     if not _is_signed(payload, key):
         return Refused.FORGED
+    return _heartbeat_of(_MEMBERSHIP.unpack(payload)[:-2])
+
+
+def _heartbeat_of(fields: Sequence[Any]) -> MembershipHeartbeat | Refused:
+    """Validate the authenticated fields of a heartbeat, given in the order of the published form."""
     (
         _, version, host, address, dip, same_host, default_host, state, rules, host_code, packets, team, members,
-        *words, mark, generation, boot, seq, flags, agreement, table_code, buckets, _, _,
-    ) = _MEMBERSHIP.unpack(payload)  # fmt: skip
+        *words, mark, generation, boot, seq, flags, agreement, table_code, buckets,
+    ) = fields  # fmt: skip
     possible = (
         version >> 8 == VERSION >> 8 and mark == _MARK and 1 <= host <= HOSTS_MAX and same_host == host
         and default_host <= HOSTS_MAX and state <= max(State) and rules <= RULES_MAX and flags <= 1
@@ -343,10 +405,10 @@ def encode_name(said: HostName, key: bytes) -> bytes:
 
 
 def encode_maps(said: MapPart, key: bytes) -> list[bytes]:
-    """The payloads, as many as are needed: eleven slots of 960 buckets go into each."""
+    """The payloads, as many as are needed: ten slots of 960 buckets go into each."""
     size = (said.buckets + 7) // 8
     slots = sorted(said.bits)
-    per_part = min(_SLOTS_PER_PART, (MEMBERSHIP_BYTES - _HEADER.size - _EXTENDED.size - _CODE_BYTES) // (size + 1))
+    per_part = (MTU_MIN - _HEADER.size - _EXTENDED.size - _CODE_BYTES) // (size + 1)
     payloads = []
     for at in range(0, len(slots), per_part):
         some = slots[at : at + per_part]

@@ -68,6 +68,45 @@ class HostsOnline:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class HostsConfigured:
+    """The hosts to which claims can be sent over the cluster network. Empty: claims cannot be delivered."""
+
+    hosts: frozenset[HostId]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Claim:
+    """A request to serve all clients without a host that cannot be heard; see :mod:`clussvc.nlb.arbitration`."""
+
+    host: HostId
+    side: frozenset[HostId]
+    """The claimant and the hosts with which it exchanges heartbeats."""
+    hears_clients: bool
+    served_rules: int
+    """For how many rules a host of this side accepts new clients."""
+    has_map: bool
+
+
+@unique
+class Verdict(Enum):
+    """The answer to a claim. The values travel between nodes."""
+
+    GRANTED = "granted"
+    REFUSED = "refused"
+    RETRY = "retry"
+    UNREACHABLE = "unreachable"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClaimAnswered:
+    """The verdict of ``host`` on the claim with that ticket."""
+
+    host: HostId
+    ticket: int
+    verdict: Verdict
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ClientsHeard:
     """Frames for the virtual addresses have arrived since the last look; see :attr:`Convergence.is_in_doubt`."""
 
@@ -135,6 +174,8 @@ Event = (
     | Tick
     | NodesUp
     | HostsOnline
+    | HostsConfigured
+    | ClaimAnswered
     | ClientsHeard
     | QuorumChanged
     | LinkChanged
@@ -206,6 +247,15 @@ class SendMaps:
     part: MapPart
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SendClaim:
+    """A claim to be delivered over the cluster network; answered by :class:`ClaimAnswered`."""
+
+    to: HostId
+    ticket: int
+    claim: Claim
+
+
 @unique
 class Passing(Enum):
     """What this host does with the packets of a rule."""
@@ -265,7 +315,7 @@ class Note:
     severity: Severity = Severity.INFORMATION
 
 
-Action = SendHeartbeat | SendMaps | UseTable | Note
+Action = SendHeartbeat | SendMaps | SendClaim | UseTable | Note
 
 
 # --- what it shows --------------------------------------------------------------------------------------------------

@@ -405,7 +405,10 @@ class Node(Runtime):
         self._metrics = MetricsSwitch(self, file.addresses[0])
         self._console, self._hooks = ConsoleKeeper(file), Hooks()
         self._inquiries = Inquiries(
-            self, file, self._inspector, {"keys": self._keys.answer, "restart": self._succession.answer}
+            self,
+            file,
+            self._inspector,
+            {"keys": self._keys.answer, "restart": self._succession.answer, "nlb": self._balancers.answer},
         )
         redact_with(lambda: self._secrets.redactor)
         self._audit = AuditTrail(self, self._clock_, record_to_log)

@@ -9,6 +9,7 @@ keys       see :mod:`clussvc.service.key_keeper`
 restart    see :mod:`clussvc.service.succession`
 clock      nothing but ``ahead_ms``
 sessions   its console ``sessions``, or those that it has ended because their id or name is ``end``
+nlb        the ``verdict`` or ``status`` of its load-balancing host; see :mod:`clussvc.balancer.claims`
 listen     the ``ports`` at which it sends back, for a while, what begins with a ``word``
 ways       how the ``ways`` do to those who are ``listening``
 ready      what keeps it from running the resources of ``groups`` (none: all), and their fingerprints
@@ -116,7 +117,7 @@ class Inquiries:
 
     def answer(self, asked: bytes) -> bytes:
         """Never raises."""
-        came_ms, said = _wall_ms(), {"silent": "it is busy with other questions"}
+        came_ms, said = _wall_ms(), {"silent": "it is busy with other questions", "busy": True}
         topics: dict[str, Callable[[Said], Said]] = {
             "release": lambda _: releases(),
             **self._more,

@@ -2,7 +2,7 @@
 rest.
 
 The filter on the socket lets pass what has our EtherType, came from outside (a packet socket also hears what its own
-machine sends), is not longer than a heartbeat can be, and has one of the two signatures. So a flood of other traffic
+machine sends), is not longer than a heartbeat can be, and has one of the signatures. So a flood of other traffic
 costs the interpreter nothing.
 """
 
@@ -10,13 +10,13 @@ from __future__ import annotations
 
 import ctypes
 import errno
-import fcntl
 import socket
 import struct
 from typing import Final, Self
 
+from clussvc.linux.mtu import require_mtu
 from clussvc.model.errors import ClusterError
-from clussvc.nlb.heartbeat import ETHERTYPE, EXTENDED, MEMBERSHIP, MEMBERSHIP_BYTES, PAYLOAD_BYTES_MAX
+from clussvc.nlb.heartbeat import COMPACT, ETHERTYPE, EXTENDED, MEMBERSHIP, MTU_MIN, PAYLOAD_BYTES_MAX
 from clussvc.nlb.mac import MAC_BYTES, mac_text
 
 HEADER_BYTES: Final = 14
@@ -27,7 +27,6 @@ FRAMES_AT_ONCE_MAX: Final = 64
 """Read in one turn, so that a flood does not keep the thread from sending."""
 
 _ATTACH_FILTER: Final = 26
-_GET_MTU: Final = 0x8921
 _OUTGOING: Final = 4
 _PACKET_TYPE: Final = 0xFFFFF000 + 4
 """SKF_AD_OFF + SKF_AD_PKTTYPE: where a socket filter finds where a frame came from."""
@@ -37,17 +36,18 @@ _LOAD_HALF, _LOAD_WORD, _LOAD_LENGTH, _EQUAL, _GREATER, _RETURN = 0x28, 0x20, 0x
 
 def _program() -> bytes:
     """The filter in classic BPF. Jumps count the instructions to be passed over."""
-    wire = [int.from_bytes(signature.to_bytes(4, "little"), "big") for signature in (MEMBERSHIP, EXTENDED)]
+    wire = [int.from_bytes(signature.to_bytes(4, "little"), "big") for signature in (MEMBERSHIP, EXTENDED, COMPACT)]
     lines = (
         (_LOAD_HALF, 0, 0, 12),
-        (_EQUAL, 0, 8, ETHERTYPE),
+        (_EQUAL, 0, 9, ETHERTYPE),
         (_LOAD_WORD, 0, 0, _PACKET_TYPE),
-        (_EQUAL, 6, 0, _OUTGOING),
+        (_EQUAL, 7, 0, _OUTGOING),
         (_LOAD_LENGTH, 0, 0, 0),
-        (_GREATER, 4, 0, FRAME_BYTES_MAX),
+        (_GREATER, 5, 0, FRAME_BYTES_MAX),
         (_LOAD_WORD, 0, 0, HEADER_BYTES),
-        (_EQUAL, 1, 0, wire[0]),
-        (_EQUAL, 0, 1, wire[1]),
+        (_EQUAL, 2, 0, wire[0]),
+        (_EQUAL, 1, 0, wire[1]),
+        (_EQUAL, 0, 1, wire[2]),
         (_RETURN, 0, 0, FRAME_BYTES_MAX),
         (_RETURN, 0, 0, 0),
     )
@@ -86,13 +86,7 @@ class SegmentWire:
             socket.SOL_SOCKET, _ATTACH_FILTER, struct.pack("@HP", length, ctypes.addressof(program))
         )
         self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, RECEIVE_BUFFER_BYTES)
-        mtu = _mtu(self._socket, self.interface)
-        if mtu < MEMBERSHIP_BYTES:
-            raise ClusterError(
-                "mtu-too-small",
-                f"The MTU of {self.interface} is {mtu}; a load-balancing heartbeat needs {MEMBERSHIP_BYTES}. Raise it"
-                f" with 'ip link set {self.interface} mtu 1500'.",
-            )
+        require_mtu(self.interface, MTU_MIN, "load balancing")
         self._socket.bind((self.interface, ETHERTYPE))
         kind = self._socket.getsockname()[3]
         if kind != 1:
@@ -113,13 +107,14 @@ class SegmentWire:
         return self._socket.fileno()
 
     def send(self, frame: bytes) -> bool:
-        """Send a whole frame; False when the adapter does not take it now (it is down, or its queue is full)."""
+        """Send a whole frame; False when the adapter does not take it now (it is down, its queue is full, or
+        the frame exceeds its MTU)."""
         try:
             return self._socket.send(frame) == len(frame)
         except BlockingIOError:
             return False
         except OSError as error:
-            if error.errno in (errno.ENETDOWN, errno.ENOBUFS, errno.ENXIO, errno.ENODEV):
+            if error.errno in (errno.ENETDOWN, errno.ENOBUFS, errno.EMSGSIZE, errno.ENXIO, errno.ENODEV):
                 return False
             raise _failed("send", self.interface, error) from error
 
@@ -139,11 +134,6 @@ class SegmentWire:
             if len(frame) > HEADER_BYTES:
                 found.append((frame[HEADER_BYTES:], mac_text(frame[MAC_BYTES : 2 * MAC_BYTES], ":")))
         return found
-
-
-def _mtu(opened: socket.socket, interface: str) -> int:
-    answer = fcntl.ioctl(opened.fileno(), _GET_MTU, struct.pack("@16sI20x", interface.encode()[:15], 0))
-    return int(struct.unpack_from("@16sI", answer)[1])
 
 
 def _failed(what: str, interface: str, error: OSError) -> ClusterError:

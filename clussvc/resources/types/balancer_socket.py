@@ -50,7 +50,7 @@ def listen(folder: Path, name: str) -> socket.socket:
                 listening.bind(path)
             finally:
                 os.umask(former)
-        listening.listen(8)
+        listening.listen(64)
         listening.setblocking(False)
     except BaseException:
         listening.close()
@@ -74,10 +74,10 @@ def connect_at_once(folder: Path, resource: ResourceId) -> socket.socket | None:
 class Connection:
     """One connection to a host process. For one thread."""
 
-    def __init__(self, folder: Path, resource: ResourceId, *, name: str = "") -> None:
+    def __init__(self, folder: Path, resource: ResourceId, *, name: str = "", limit_s: float = ANSWER_LIMIT_S) -> None:
         """``name``: that of the socket, if the resource is not known. Raises ClusterError(``balancer-not-here``)."""
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
-        self._socket.settimeout(ANSWER_LIMIT_S)
+        self._socket.settimeout(limit_s)
         try:
             with _short_path(folder, name or socket_name(resource)) as path:
                 self._socket.connect(path)

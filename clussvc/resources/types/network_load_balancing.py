@@ -23,12 +23,14 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
+from clussvc.linux.mtu import require_mtu
 from clussvc.linux.rtnetlink import links
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import PropertyValue
 from clussvc.model.resource_type import DWORD_MAX, PropertyKind
 from clussvc.nlb.card import card
 from clussvc.nlb.card import settings as card_settings
+from clussvc.nlb.heartbeat import MTU_MIN
 from clussvc.nlb.instance import TYPE_NAME, Instance, read_instance
 from clussvc.nlb.parameters import CLUSTER_DEFAULTS
 from clussvc.resources.type_info import Claim, PropertyInfo, ResourceTypeInfo
@@ -162,6 +164,7 @@ class NetworkLoadBalancing(ResourceType):
         self._process: Process | None = None
         self._made: dict[str, Any] | None = None
         self._fixed: tuple[object, ...] = ()
+        self._interface = ""
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
@@ -180,6 +183,8 @@ class NetworkLoadBalancing(ResourceType):
                 f"{node} is not named in HostParameters; 'nlb addhost {self.resource.name} {node}' makes it a host",
             )
         link = card.find_link(instance.interface_on(node), instance.address, instance.cluster.mode)
+        self._interface = link.name
+        self._check_mtu()
         folder = run_folder_of_node(self.resource)
         self._made = {
             "holder": self.resource.id,
@@ -211,7 +216,11 @@ class NetworkLoadBalancing(ResourceType):
         self._undo()
 
     def looks_alive(self) -> bool:
-        """Whether the host process runs."""
+        """Whether the host process runs and the MTU of its interface is sufficient."""
+        try:
+            self._check_mtu()
+        except ClusterError:
+            return False
         return self._process is not None and self._process.ended is None
 
     def is_alive(self) -> bool:
@@ -238,12 +247,18 @@ class NetworkLoadBalancing(ResourceType):
             raise ClusterError("bad-property", "; ".join(problems))
         return instance
 
+    def _check_mtu(self) -> None:
+        # An interface that is gone counts as a lost link, for which the host waits.
+        with contextlib.suppress(OSError):
+            require_mtu(self._interface, MTU_MIN, "load balancing")
+
     def _wait_until_ready(self) -> None:
         give_up_s = time.monotonic() + self.resource.pending_timeout_ms / 1000
         step, why = 0, "it has not started"
         while time.monotonic() < give_up_s:
             if self._process is not None and self._process.ended is not None:
                 raise ClusterError("host-ended", f"the host process did not start: {self._last_words()}")
+            self._check_mtu()
             with contextlib.suppress(ClusterError):
                 status = self._ask()
                 if status.get("ready"):

@@ -101,8 +101,8 @@ def test_what_an_adapter_cannot_do(spaces: list[str]) -> None:
     with inside(spaces[1]):
         with pytest.raises(ClusterError, match="there is no such adapter; 'ip link' lists them"):
             SegmentWire("eth7")
-        ip("-n", spaces[1], "link", "set", "eth0", "mtu", "1400")
-        with pytest.raises(ClusterError, match=r"The MTU of eth0 is 1400; a load-balancing heartbeat needs 1496"):
+        ip("-n", spaces[1], "link", "set", "eth0", "mtu", "1279")
+        with pytest.raises(ClusterError, match=r"The MTU of eth0 is 1279, and load balancing needs at least 1280"):
             SegmentWire("eth0")
         with pytest.raises(ClusterError, match="is not an Ethernet adapter"):
             SegmentWire("lo")

@@ -9,10 +9,13 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
 
+from clussvc.model.ids import HostId
 from clussvc.nlb import heartbeat
+from clussvc.nlb.arbitration import Arbiter
 from clussvc.nlb.convergence import Convergence
 from clussvc.nlb.handover import Handover
-from tests.simulation.balancing.story import Ending, draw, tell
+from clussvc.nlb.messages import Verdict
+from tests.simulation.balancing.story import FIRST_ARBITRATION_SEED, Ending, draw, tell
 from tests.simulation.mutation import broken_by
 
 
@@ -27,7 +30,8 @@ class Mutation:
     """The promises of the referee that count as noticed."""
     broken: Callable[[], AbstractContextManager[None]]
     seeds_max: int
-    """Within how many seeds, from 1 on, it must be noticed."""
+    """Within how many seeds it must be noticed."""
+    first_seed: int = 1
 
 
 def _takes_at_once(self: Handover) -> tuple[int, ...]:
@@ -36,12 +40,17 @@ def _takes_at_once(self: Handover) -> tuple[int, ...]:
     return tuple(own & ~left for own, left in zip(self.adopted.own, self._yielded, strict=True))
 
 
-def _clean(self: Handover, peers: object) -> tuple[int, ...]:
+def _clean(self: Handover, peers: object, *, unheard: bool) -> tuple[int, ...]:
     return (0,) * len(self.adopted.own) if self.adopted else ()
 
 
 def _quorum_does_not_matter(self: Convergence) -> str:
     return "" if self._wanted.value == "started" and self._link and not self._ended else "it is stopped"
+
+
+def _only_ends_standby(self: Arbiter, host: HostId) -> None:
+    if self.standby_for == host:
+        self.standby_for = None
 
 
 MUTATIONS: tuple[Mutation, ...] = (
@@ -136,6 +145,30 @@ MUTATIONS: tuple[Mutation, ...] = (
         broken=broken_by((Handover, "may_take", lambda self, peer: peer.said.generation > 0)),
         seeds_max=4_000,
     ),
+    Mutation(
+        name="silence means death",
+        what="A host takes the clients of a silent host without asking it over the cluster network.",
+        caught_as=frozenset({"one taker"}),
+        broken=broken_by((Arbiter, "undecided", lambda *_: [])),
+        seeds_max=20,
+        first_seed=FIRST_ARBITRATION_SEED,
+    ),
+    Mutation(
+        name="a grant lasts for ever",
+        what="A host relies on a grant although it has heard the granting host again since.",
+        caught_as=frozenset({"one taker"}),
+        broken=broken_by((Arbiter, "heard", _only_ends_standby)),
+        seeds_max=200,
+        first_seed=FIRST_ARBITRATION_SEED,
+    ),
+    Mutation(
+        name="grants and keeps serving",
+        what="A host grants every claim and keeps its map.",
+        caught_as=frozenset({"one taker"}),
+        broken=broken_by((Convergence, "_judge", lambda *_: Verdict.GRANTED)),
+        seeds_max=20,
+        first_seed=FIRST_ARBITRATION_SEED,
+    ),
 )
 
 
@@ -146,7 +179,7 @@ def named(name: str) -> Mutation:
 
 def hunt(mutation: Mutation) -> Ending | None:
     """The first story that notices; None if none does."""
-    for seed in range(1, mutation.seeds_max + 1):
+    for seed in range(mutation.first_seed, mutation.first_seed + mutation.seeds_max):
         with mutation.broken():
             ending = tell(draw(seed))
         if ending.rule in mutation.caught_as:

@@ -1,7 +1,7 @@
 """What is promised of load balancing, checked after everything that may have changed what a filter accepts.
 
-* **one taker**: no two hosts accept new connections of one bucket, unless the segment was cut between them, or has not
-  been whole again for long enough that each has heard the other;
+* **one taker**: no two hosts accept new connections of one bucket, unless they cannot send each other claims and
+  the segment was cut between them, or has not been whole again for long enough that each has heard the other;
 * **no quorum, no traffic**: a host whose node has no quorum accepts nothing;
 * **connections stay**: the host of a connection accepts its packets, and whoever owns the bucket by now is silent;
 * **service goes on**: without a new map, a host takes no less than before;
@@ -42,6 +42,8 @@ class Referee:
         """For pairs that the cluster has separated: until when one of them may still have had quorum. Later the cut of
         the segment between them is no excuse."""
         self._before: dict[HostId, tuple[Table | None, dict[int, int]]] = {}
+        self.cuts_excuse = True
+        """False where the cluster network carries claims: lost heartbeats never excuse two takers then."""
         self.checks = 0
         self.overlaps_excused = 0
 
@@ -107,6 +109,8 @@ class Referee:
         if until_us is not None:
             late_us = STUCK_US if any(segment.stations[host].paused for host in pair) else 0
             return segment.now_us < until_us + late_us
+        if not self.cuts_excuse:
+            return False
         if segment.is_cut(one, other):
             return True
         mended_us = segment.heard_together_us.get(pair)

@@ -18,18 +18,19 @@ from random import Random
 from clussvc.model.ids import HostId
 from clussvc.nlb.convergence import Convergence
 from clussvc.nlb.heartbeat import (
-    EXTENDED,
     HostName,
     MapPart,
     MembershipHeartbeat,
     Refused,
-    decode,
-    decode_extended,
+    decode_any,
     encode,
+    encode_compact,
     encode_maps,
 )
 from clussvc.nlb.messages import (
     Action,
+    ClaimAnswered,
+    ClientsHeard,
     ConnectionsReported,
     Event,
     HeartbeatHeard,
@@ -38,11 +39,13 @@ from clussvc.nlb.messages import (
     Note,
     Passing,
     QuorumChanged,
+    SendClaim,
     SendHeartbeat,
     SendMaps,
     Table,
     Tick,
     UseTable,
+    Verdict,
 )
 from clussvc.nlb.parameters import ClusterParameters, HostParameters, InterfaceAddress
 from clussvc.nlb.port_rule import PortRule, Protocol, find_rule
@@ -144,6 +147,11 @@ class Segment:
         """For two hosts, when the last cut between them was mended; absent: never cut."""
         self.sent: list[bytes] = []
         """The last frames, for those who replay them."""
+        self.compact = False
+        """Whether heartbeats travel in the compact form, as on a segment with a small MTU."""
+        self.without_clients: set[HostId] = set()
+        """The hosts that client traffic does not reach."""
+        self.claim_delay_us_max = 20 * MS
         self.frames = 0
         self.refused = 0
         self.watch: Callable[[], None] = lambda: None
@@ -241,12 +249,14 @@ class Segment:
                     station.table = table
                     changed = True
                 case SendHeartbeat(heartbeat=heartbeat, valid_until_ms=valid_until_ms):
-                    self.broadcast(station, encode(heartbeat, KEY))
+                    self.broadcast(station, (encode_compact if self.compact else encode)(heartbeat, KEY))
                     changed |= station.clock(self.now_us) >= station.valid_until_ms
                     station.valid_until_ms = valid_until_ms
                 case SendMaps(part=part):
                     for payload in encode_maps(part, KEY):
                         self.broadcast(station, payload)
+                case SendClaim():
+                    self._carry_claim(station, action)
                 case Note():
                     station.notes.append(action)
         if changed:
@@ -294,6 +304,37 @@ class Segment:
         for connection in mine:
             buckets[station.slot(table, connection.port)] |= 1 << connection.bucket
         return ConnectionsReported(number=table.number, total=len(mine), buckets=tuple(buckets))
+
+    # --- the cluster network ----------------------------------------------------------------------------------------
+
+    def _carry_claim(self, sender: Station, sent: SendClaim) -> None:
+        """Deliver a claim and its verdict, each with a delay of its own."""
+        machine = sender.machine
+
+        def answer(verdict: Verdict) -> None:
+            if sender.machine is machine:
+                self.tell(sender, ClaimAnswered(host=sent.to, ticket=sent.ticket, verdict=verdict))
+
+        def arrive() -> None:
+            target = self.stations.get(sent.to)
+            if target is None or not target.alive:
+                # Nothing runs there. Whatever starts later has to send claims itself.
+                verdict = Verdict.UNREACHABLE
+            elif target.paused:
+                verdict = Verdict.UNREACHABLE if target.filtering(self.now_us) is None else Verdict.RETRY
+            else:
+                verdict, actions = target.machine.answer_claim(sent.claim, target.clock(self.now_us))
+                self.perform(target, actions)
+            self.at(self.now_us + self.random.randint(100, self.claim_delay_us_max), lambda: answer(verdict))
+
+        self.at(self.now_us + self.random.randint(100, self.claim_delay_us_max), arrive)
+
+    def send_client_traffic(self, every_us: int) -> None:
+        """From now on, tell the hosts that listen for clients that they have received some."""
+        for host, station in self.stations.items():
+            if host not in self.without_clients and not station.paused and station.machine.is_in_doubt:
+                self.tell(station, ClientsHeard())
+        self.at(self.now_us + every_us, lambda: self.send_client_traffic(every_us))
 
     # --- frames -----------------------------------------------------------------------------------------------------
 
@@ -389,6 +430,4 @@ class Segment:
 @lru_cache(maxsize=512)
 def read(payload: bytes) -> MembershipHeartbeat | MapPart | HostName | Refused:
     """What a payload means to every host of the cluster."""
-    if payload[:4] == EXTENDED.to_bytes(4, "little"):
-        return decode_extended(payload, KEY, ADDRESS.packed)
-    return decode(payload, KEY, ADDRESS.packed)
+    return decode_any(payload, KEY, ADDRESS.packed)

@@ -8,7 +8,17 @@ from dataclasses import dataclass, replace
 from random import Random
 
 from clussvc.model.ids import HostId
-from clussvc.nlb.messages import Control, LinkChanged, NodesUp, ParametersChanged, QuorumChanged, RuleControl
+from clussvc.nlb.arbitration import REPEAT_MS
+from clussvc.nlb.messages import (
+    Control,
+    HostsConfigured,
+    HostsOnline,
+    LinkChanged,
+    NodesUp,
+    ParametersChanged,
+    QuorumChanged,
+    RuleControl,
+)
 from clussvc.nlb.parameters import ClusterParameters, HostParameters, RuleNumber
 from clussvc.nlb.port_rule import PortRule, RuleScope, parse_rules
 from tests.simulation.balancing.referee import BrokenPromise, Referee, settle_us
@@ -28,6 +38,8 @@ LEASE_MS = 480
 """After so long, at the latest, a node that was cut off knows that it has no quorum."""
 DECLARED_MS = 800
 """After so long the others read in the log that it is down."""
+FIRST_ARBITRATION_SEED = 1_000_001
+"""From this seed on, the cluster network always works and carries claims, while heartbeats are lost."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,6 +56,11 @@ class Plot:
     cluster: bool
     """The hosts are nodes of a failover cluster, which tells them of quorum and of deaths."""
     steps: int
+
+    @property
+    def arbitration(self) -> bool:
+        """Whether heartbeats are lost while the cluster network works."""
+        return self.seed >= FIRST_ARBITRATION_SEED
 
     @property
     def settle_ms(self) -> int:
@@ -64,7 +81,7 @@ def draw(seed: int) -> Plot:
         delay_us_max=random.choice((200, 200, 2_000, period_ms * MS // 4)),
         loss=random.choice((0.0, 0.02, 0.1, 0.3)),
         duplicates=random.choice((0.0, 0.1)),
-        cluster=random.random() < 0.5,
+        cluster=random.random() < 0.5 or seed >= FIRST_ARBITRATION_SEED,
         steps=random.randint(3, 9),
     )
 
@@ -441,6 +458,61 @@ class Story:
         return settled_ms
 
 
+class ArbitrationStory(Story):
+    """A story in which heartbeats are lost in any pattern while claims pass. No overlap is excused."""
+
+    def __init__(self, plot: Plot) -> None:
+        super().__init__(plot)
+        self.referee.cuts_excuse = False
+        self.segment.compact = self.random.random() < 0.5
+        self.segment.claim_delay_us_max = self.random.choice((2, 20, 300)) * MS
+        self.segment.send_client_traffic(plot.period_ms * MS)
+
+    def _first_start(self, host: HostParameters) -> None:
+        super()._first_start(host)
+        self._introduce(self.segment.stations[host.host])
+
+    def start_again(self, station: Station) -> None:
+        super().start_again(station)
+        self._introduce(station)
+
+    def _introduce(self, station: Station) -> None:
+        self.segment.tell(station, HostsConfigured(hosts=frozenset(self.hosts)))
+        self.segment.tell(station, HostsOnline(hosts=frozenset(self.hosts)))
+
+    def cut(self) -> None:
+        """The segment is cut in two, and clients may be on one side only."""
+        left = self._side()
+        self.segment.without_clients = left if self.random.random() < 0.5 else set()
+        self.say(f"the segment is cut: {sorted(left)} and the others; no clients: {self.segment.without_clients}")
+        for one in left:
+            for other in set(self.hosts) - left:
+                self.segment.cut(one, other)
+        self._last()
+
+    def cut_one_way(self) -> None:
+        """The heartbeats from one host, or those to it, are lost."""
+        host, outgoing = self.random.choice(sorted(self.hosts)), self.random.random() < 0.5
+        self.say(f"heartbeats {'from' if outgoing else 'to'} host {host} are lost")
+        for other in set(self.hosts) - {host}:
+            self.segment.cut(*((host, other) if outgoing else (other, host)), both_ways=False)
+        self._last()
+
+    def separate(self) -> None:
+        """The switch drops all heartbeats."""
+        self.say("all heartbeats are lost")
+        for one, other in self.segment.links:
+            self.segment.cut(one, other)
+        self._last()
+
+    def _last(self) -> None:
+        self.segment.run(self.segment.now_us + self.random.randint(0, 10 * self.plot.period_ms + REPEAT_MS) * MS)
+
+    def mend(self) -> None:
+        self.segment.without_clients = set()
+        super().mend()
+
+
 def tell(plot: Plot) -> Ending:
     """Tells a story from its plot."""
-    return Story(plot).tell()
+    return (ArbitrationStory if plot.arbitration else Story)(plot).tell()

@@ -8,7 +8,7 @@ import pytest
 
 from clussvc.nlb.messages import HostsOnline, NodesUp
 from tests.simulation.balancing.mutations import MUTATIONS, hunt, named
-from tests.simulation.balancing.story import Ending, Story, draw, tell
+from tests.simulation.balancing.story import FIRST_ARBITRATION_SEED, Ending, Story, draw, tell
 
 SEEDS = range(20)
 DEAF_SEEDS = range(3)
@@ -24,6 +24,12 @@ def expect_well(ending: Ending) -> None:
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_random_story_breaks_no_promise_and_ends_well(seed: int) -> None:
     """One taker, connections stay, service goes on, no traffic without quorum, and one map in the end."""
+    expect_well(tell(draw(seed)))
+
+
+@pytest.mark.parametrize("seed", range(FIRST_ARBITRATION_SEED, FIRST_ARBITRATION_SEED + 15))
+def test_lost_heartbeats_never_give_a_client_two_takers(seed: int) -> None:
+    """The cluster network works throughout, so no cut of the segment excuses an overlap."""
     expect_well(tell(draw(seed)))
 
 

@@ -29,8 +29,10 @@ from clussvc.nlb.heartbeat import (
     all_groups,
     bits_of_groups,
     decode,
+    decode_any,
     decode_extended,
     encode,
+    encode_compact,
     encode_maps,
     encode_name,
     frame,
@@ -294,3 +296,25 @@ def test_the_analyser_reads_extended_heartbeats(tmp_path: Path) -> None:
     assert [int(first[1], 0), int(second[1], 0)] == [0xC0DE01C0] * 2
     assert first[2:4] == ["2", "node-two"]
     assert first[4] and second[4]
+
+
+@given(HEARTBEATS)
+def test_the_compact_form_carries_all_that_receivers_act_on(said: MembershipHeartbeat) -> None:
+    """It fits into the smallest MTU, and is refused when it is changed or cut short."""
+    used = {
+        name: words(getattr(said, name)[: said.rules], getattr(said, name)[DEFAULT_SLOT])
+        for name in ("codes", "current", "idle", "weights")
+    }
+    payload = encode_compact(said, KEY)
+
+    assert len(payload) <= 793
+    assert replace(said, new=words((), 0), ready=words((), 0), **used) == decode_any(payload, KEY, CLUSTER)
+    assert Refused.FORGED is decode_any(payload[:30] + bytes([payload[30] ^ 1]) + payload[31:], KEY, CLUSTER)
+    assert Refused.LENGTH is decode_any(payload[:-1], KEY, CLUSTER)
+
+
+def test_the_maps_of_the_largest_cluster_fit_into_the_smallest_mtu() -> None:
+    bits = dict.fromkeys(range(SLOTS), (1 << BUCKETS_LARGE) - 1)
+    part = MapPart(host=HostId(1), cluster=CLUSTER, dip=IPv4Address(0), boot=1, seq=1, buckets=BUCKETS_LARGE, bits=bits)
+
+    assert max(map(len, encode_maps(part, KEY))) <= 1280

@@ -10,6 +10,7 @@ from clussvc.nlb.convergence import Convergence
 from clussvc.nlb.heartbeat import MembershipHeartbeat
 from clussvc.nlb.messages import (
     Action,
+    ClaimAnswered,
     Control,
     Event,
     HeartbeatHeard,
@@ -17,12 +18,14 @@ from clussvc.nlb.messages import (
     Note,
     ResourcesOnline,
     RuleControl,
+    SendClaim,
     SendHeartbeat,
     SendMaps,
     Status,
     Table,
     Tick,
     UseTable,
+    Verdict,
 )
 from clussvc.nlb.parameters import ClusterParameters, HostParameters, InterfaceAddress
 from clussvc.nlb.port_rule import PortRule, RuleScope, parse_rules
@@ -46,6 +49,7 @@ class Wire:
         """Whether a heartbeat of one host to another one is lost."""
         self.valid_until_ms: dict[int, int] = {}
         self._waiting: list[tuple[int, Event]] = []
+        self._claims: list[tuple[int, SendClaim]] = []
         for number in numbers:
             self.add(number)
 
@@ -77,6 +81,8 @@ class Wire:
                     ]
                 case SendMaps(part=part):
                     self._waiting += [(other, MapsHeard(part=part)) for other in self.hosts if other != number]
+                case SendClaim():
+                    self._claims.append((number, action))
                 case UseTable(table=table):
                     self.tables[number] = table
                 case Note():
@@ -84,10 +90,19 @@ class Wire:
                     self.noted_ms.append(self.now_ms)
 
     def _deliver(self) -> None:
-        while self._waiting:
+        while self._waiting or self._claims:
+            if not self._waiting:
+                self._judge(*self._claims.pop(0))
             number, event = self._waiting.pop(0)
             if number in self.hosts:
                 self.perform(number, self.hosts[number].handle(event, self.now_ms))
+
+    def _judge(self, sender: int, sent: SendClaim) -> None:
+        verdict = Verdict.UNREACHABLE
+        if sent.to in self.hosts:
+            verdict, actions = self.hosts[sent.to].answer_claim(sent.claim, self.now_ms)
+            self.perform(sent.to, actions)
+        self._waiting.append((sender, ClaimAnswered(host=sent.to, ticket=sent.ticket, verdict=verdict)))
 
     def run(self, for_ms: int) -> None:
         """Time passes; every host is asked when it wants to be."""

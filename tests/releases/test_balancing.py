@@ -1,0 +1,34 @@
+"""Load-balancing hosts of release 0.2.0 converge with today's during a rolling upgrade."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from laboratory.farm import open_farm
+from laboratory.lab import Lab, eventually
+from tests.releases.released import released
+
+HOSTS = ("NODE1", "NODE2", "NODE3")
+
+
+def test_hosts_of_both_releases_share_the_clients(folder: Path) -> None:
+    """The new host also takes over from old hosts that are stopped, although these cannot answer its claims."""
+    with Lab(folder=folder, nodes=3) as lab:
+        for node in lab.nodes:
+            node.release = released("9b6ec63")
+        farm = open_farm(lab, "loopback", HOSTS)
+        farm.wait_converged(*HOSTS)
+        lab[1].crash()
+        lab[1].release = None
+        farm.restart(lab[1])
+        farm.wait_converged(*HOSTS)
+        eventually(lambda: set(farm.answers()) == set(HOSTS), "all hosts serve")
+        assert "refuses load-balancing frames" not in farm.nlb("display", on=lab[2])
+
+        lab[3].crash()
+        farm.wait_converged("NODE1", "NODE2")
+        farm.nlb("stop", "FARM:NODE2")
+        farm.wait_converged("NODE1")
+        farm.nlb("stop", "FARM:NODE1")
+        farm.nlb("start", "FARM:NODE1")
+        eventually(lambda: set(farm.answers(60)) == {"NODE1"}, "the new host serves alone")
