@@ -27,6 +27,7 @@ from clussvc.model.settings import LAN, disk_timing
 from clussvc.ports import Outcome, OutcomeKind, QuorumDevice
 from clussvc.quorum.devices import open_device
 from clussvc.quorum_disk.layout import SECTOR_BYTES
+from clussvc.quorum_disk.messages import Held
 from clussvc.setup.node_file import NodeFile
 from clussvc.setup.quorum_choice import Wanted, initiator_name, prepare
 
@@ -45,6 +46,16 @@ class _State:
     retired = False
 
     highest_node = 2
+
+    mark = "-"
+
+    def has_applied(self, command: bytes) -> bool:
+        """See StateMachine."""
+        return True
+
+    def precedes(self, image: bytes) -> bool:
+        """See StateMachine."""
+        return True
 
     def apply(self, index: int, command: bytes) -> bytes:
         """See StateMachine."""
@@ -136,7 +147,7 @@ def measure(place: str, entries: int) -> dict[str, Any]:
             state_machine=_State(),
             index=0,
             send=lambda node, frame: None,
-            tell=lambda _: held.set(),
+            tell=lambda news: held.set() if isinstance(news, Held) else None,
             on_leader_changed=lambda leader, leads: None,
             on_fatal=lambda error: print(f"the log failed: {error}"),
         )

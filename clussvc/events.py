@@ -17,7 +17,7 @@ from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.monitoring import MonitorReport, ResourceReported
 from clussvc.model.records import NOBODY, Author, Record
 from clussvc.model.reports import Report
-from clussvc.quorum_disk.messages import GiveWay, Held, Lost
+from clussvc.quorum_disk.messages import DiskNews
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -105,7 +105,7 @@ class OfLog:
     to say, which does not count any more."""
 
     generation: int
-    event: LeadershipChanged | ProposalFailed | Held | Lost | GiveWay
+    event: LeadershipChanged | ProposalFailed | DiskNews
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -199,9 +199,7 @@ Event = (
     | WitnessAnswered
     | WitnessSeen
     | StopRequested
-    | Held
-    | Lost
-    | GiveWay
+    | DiskNews
 )
 
 

@@ -81,6 +81,7 @@ from clussvc.global_update.update import (
     ReportInterfaces,
     RequestFailover,
     SaveCheckpoint,
+    SetClusterProperties,
     SetLevel,
     SetQuorum,
     SetResourceProperties,
@@ -105,7 +106,9 @@ from clussvc.membership.jury import Jury
 from clussvc.membership.log_leader import LogLeader
 from clussvc.membership.mandate import Mandate
 from clussvc.membership.pauses import Pauses
+from clussvc.membership.quorum_access import QuorumAccess
 from clussvc.membership.regroup import why_no_cut, why_no_level
+from clussvc.membership.timing_trial import TimingTrial
 from clussvc.membership.troubles import Known, Lag, TroubleWatch, own_trouble, unfit
 from clussvc.membership.vouching import Vouching, Word, short_lease_ms
 from clussvc.membership.whereabouts import Home, Whereabouts
@@ -140,7 +143,7 @@ from clussvc.model.view import LiveView, PeerView
 from clussvc.model.witness import Witness
 from clussvc.quorum.majority import needed
 from clussvc.quorum.stand_in import electorates, is_stand_in
-from clussvc.quorum_disk.messages import GiveWay, Held, Lost
+from clussvc.quorum_disk.messages import DiskRewritten, DiskSeen, GiveWay, Held, Lost
 from clussvc.resources.checkpoints import is_checkpoint
 from clussvc.resources.monitoring import Monitoring, logged
 from clussvc.resources.monitors import DEFAULT_MONITOR
@@ -205,7 +208,7 @@ class NodeCore:
             node, self._quorum, suspect_ms=self._suspect_ms, drift_ppm=timing.drift_ppm, now_ms=now_ms
         )
         self._contest: tuple[bool, int] = (False, 1)
-        self._witness = WitnessWatch(node, now_ms)
+        self._witness, self._access = WitnessWatch(node, now_ms), QuorumAccess(node)
         self._watched_witness: Witness | None = None
         self._witness_trouble: str | None = None
 
@@ -218,7 +221,7 @@ class NodeCore:
         self._whereabouts = Whereabouts(node, home)
         self._fitness = Fitness(node, abilities)
         self._contact = LogContact(leader=None, leads=False, index=index)
-        self._probation = Probation()
+        self._probation, self._timing_trial = Probation(), TimingTrial()
         if config is not None:
             self._know_incarnations(config)
             self._use_networks(config)
@@ -339,6 +342,7 @@ class NodeCore:
             },
             resources=self._ownership.views(now_ms),
             witness_trouble=self._witness_trouble,
+            disk_trouble=self._access.disk_trouble,
             trials=self._probation.trials(self._config, now_ms) if self._config is not None else {},
             note=self._situation,
         )
@@ -442,6 +446,8 @@ class NodeCore:
                 self._stop_requested()
             case Held() | Lost() | GiveWay():
                 self._disk_says(event)
+            case DiskSeen() | DiskRewritten():
+                self._disk_checked(event)
             case _:
                 assert_never(event)
 
@@ -491,6 +497,7 @@ class NodeCore:
             elif config.timing.heartbeat_interval_ms > self._timing.heartbeat_interval_ms:
                 # Short leases still run, here and on nodes that read this later, and would end before a slow heartbeat.
                 self._vouching.keep_pace(self._timing.heartbeat_interval_ms, self._now_ms + config.timing.lease_ms)
+            self._timing_trial.timing_changed(self._timing, config.timing, self._now_ms)
             self._timing = config.timing
             self._table.set_timing(config.timing)
             if self._hold is not None:
@@ -544,6 +551,7 @@ class NodeCore:
         self._leader = LogLeader()
         self._replanning.forget()
         self._contest = (False, 1)
+        self._access.disk_trouble = None
         self._out.append(ChangeLog(quorum=config.quorum, index=self._index, config=config, beginning=beginning))
         self._proposals.log_left(self._now_ms)
         self._report_due = True
@@ -685,6 +693,8 @@ class NodeCore:
         lacks = "a majority" if self._hold is None else "the quorum disk or its owner"
         lacks = lacks if self._config is not None else "the configuration of the cluster"
         ails = self._ails if self.phase is not NodePhase.MEMBER else ""
+        if self.phase is NodePhase.ASKING and self._access.disk_trouble:
+            ails = "; ".join(filter(None, (ails, self._access.disk_advice(self._name))))
         return self._admission.situation(self._monitoring.unready(self._config), lacks, ails)
 
     def _stop_requested(self) -> None:
@@ -855,6 +865,8 @@ class NodeCore:
             assert heard.received_ms <= self._now_ms, (heard, self._now_ms)
             self._check_lease(heard.received_ms)
             silent_ms = self._table.silent_ms(heard.heartbeat.sender, heard.received_ms)
+            if self._hold is not None:
+                self._hold.hear(heard)
             lives = self._table.hear(heard) and heard.heartbeat.phase is not NodePhase.STOPPED
             if lives and silent_ms is not None and silent_ms > self._timing.lease_ms:
                 self._network_healed = True
@@ -874,6 +886,8 @@ class NodeCore:
             return "quorum was lost: no majority of the voters is known to have heard this node lately"
         if self._hold.gives_way_to is not None:
             other = self._config.node_name(self._hold.gives_way_to) if self._config else "another node"
+            if self._hold.has_rival:
+                return f"{other} owns the quorum disk too, so the two nodes use different copies of it"
             return f"it gives the quorum disk to {other}, which reaches clients while this node does not"
         if self._hold.lost_because:
             return f"the quorum disk was lost: {self._hold.lost_because}"
@@ -913,6 +927,36 @@ class NodeCore:
             self._say("quorum.lost", f"{self._name} owns the quorum disk no more: {event.because}.", 1038, severity)
         # An owner that gives way, or has lost the disk, acts no more from this moment on.
         self._check_lease(self._now_ms)
+
+    def _disk_checked(self, event: DiskSeen | DiskRewritten) -> None:
+        if isinstance(event, DiskSeen):
+            if notice := self._access.disk_seen(event.trouble, self._name):
+                self._say(*notice)
+            return
+        text = f"The quorum disk was replaced or restored while {self._name} owned it, and has been rewritten"
+        self._say("quorum.disk-rewritten", f"{text}.", 0, Severity.WARNING)
+        if allowed(self._config, update := TellTrouble(node=self._node, because=text)):
+            self._propose("disk rewritten", update)
+
+    def _tell_quorum_access(self) -> None:
+        assert self._config is not None
+        if not self._proposals.waits("quorum access"):
+            update = self._access.to_report(self._config, self._witness_trouble, self._now_ms)
+            if update is not None:
+                self._propose("quorum access", update)
+
+    def _mind_timing_trial(self) -> None:
+        """Revert a timing profile that gives no lease; see :mod:`clussvc.membership.timing_trial`."""
+        trial = self._timing_trial
+        if not trial.running:
+            return
+        why = f"{self._name} cannot keep a lease with the timing profile {self._timing.profile}, which is reverted"
+        if trial.observe(self._timing, self._quorum_until_ms(), self._now_ms):
+            self._say("timing.reverting", f"{why}.", 0, Severity.WARNING)
+            self._out.append(UseTiming(timing=trial.log_timing(self._timing)))
+        if profile := trial.profile_to_propose(self._now_ms):
+            both = TellTrouble(node=self._node, because=why), SetClusterProperties(common={"TimingProfile": profile})
+            self._propose("timing", Batch(updates=tuple(each for each in both if allowed(self._config, each))))
 
     def _mind_disk(self) -> None:
         """Want the disk, or let it go; see :mod:`clussvc.membership.disk_hold`."""
@@ -1206,6 +1250,7 @@ class NodeCore:
             return
         self._mind_disk()
         self._mind_witness()
+        self._mind_timing_trial()
         self._mind_troubles()
         self._say_gone()
         if self._admission.acts:
@@ -1223,6 +1268,7 @@ class NodeCore:
             self._send_notices()
             self._tell_addresses()
             self._tell_interfaces()
+            self._tell_quorum_access()
         self._coordinate()
         self._vouch()
 

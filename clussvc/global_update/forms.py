@@ -82,6 +82,7 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
     "ForceLeader": 13,
     "SetCheckpoints": 13,
     "SaveCheckpoint": 13,
+    "ReportQuorumAccess": 14,
     "RecordAudit": 14,
     "SetResourceWarning": 14,
     "ReportResourceEvent": 14,
@@ -106,7 +107,7 @@ LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
         "changes",
         "secret_properties",
     ),
-    "Node": ("lacking", "unready", "drained", "secret_properties"),
+    "Node": ("lacking", "unready", "drained", "quorum_trouble", "secret_properties"),
     "Group": ("failback_delay_s", "network_failovers", "secret_properties"),
     "Resource": (
         "maintenance",

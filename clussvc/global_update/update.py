@@ -743,6 +743,15 @@ class FencingFailed:
     because: str
 
 
+@tagged("ReportQuorumAccess")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportQuorumAccess:
+    """A node reports why it cannot use the quorum disk or the witness; empty if it can."""
+
+    node: NodeId
+    trouble: str
+
+
 @tagged("TellTrouble")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TellTrouble:
@@ -928,6 +937,7 @@ Update = (
     | NodeSettled
     | FencingFailed
     | TellTrouble
+    | ReportQuorumAccess
     | AssignGroup
     | GroupReleased
     | RequestFailover

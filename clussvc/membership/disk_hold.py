@@ -6,10 +6,14 @@ node: as long as its hold runs it acts, grants leases with its heartbeats and ju
 
 from __future__ import annotations
 
-from clussvc.membership.heartbeat import HeartbeatTable
+from clussvc.membership.heartbeat import Heard, HeartbeatTable
 from clussvc.membership.jury import Jury
 from clussvc.model.ids import NodeId
 from clussvc.quorum_disk.messages import GiveWay, Held, Lost
+
+RIVAL_MS = 5_000
+"""How long two owners may hear each other's heartbeats before one gives way. Their logs settle it sooner, unless the
+connection between them stays down."""
 
 
 class DiskHold:
@@ -25,6 +29,10 @@ class DiskHold:
         self._quiet_from_ms = now_ms - suspect_ms if first else now_ms
         """When the node began to listen, or was owner last."""
         self.lost_because = ""
+        self._rivals_from_ms: dict[NodeId, int] = {}
+        """When this owner first heard each other node grant leases."""
+        self.has_rival = False
+        """Whether it gives way because another node owns a copy of the disk."""
 
     # --- what happens -----------------------------------------------------------------------------------------------
 
@@ -44,6 +52,16 @@ class DiskHold:
                 if self._held is not None:
                     self._gives_way_to = event.to
 
+    def hear(self, heard: Heard) -> None:
+        """Give way to a node with a lower number that keeps granting leases while this one owns the disk."""
+        sender = heard.heartbeat.sender
+        if self._held is None or not heard.heartbeat.grants or sender > self._node:
+            return
+        first_ms = self._rivals_from_ms.setdefault(sender, heard.received_ms)
+        # The acknowledgement proves that this is no delayed heartbeat of a former owner.
+        if heard.acknowledged_ms is not None and heard.acknowledged_ms >= first_ms + RIVAL_MS:
+            self._gives_way_to, self.has_rival = sender, True
+
     def given_back(self, now_ms: int) -> None:
         """This node has asked its log to let the disk go."""
         self._gone(now_ms)
@@ -51,6 +69,7 @@ class DiskHold:
     def _gone(self, now_ms: int) -> None:
         self._held = self._gives_way_to = None
         self._quiet_from_ms = now_ms
+        self._rivals_from_ms, self.has_rival = {}, False
 
     # --- what follows -----------------------------------------------------------------------------------------------
 

@@ -154,6 +154,8 @@ class Node:
     """What was moved away when the node was paused; it comes back when the pause ends."""
     unready: Mapping[ResourceId, str] = field(default_factory=dict)
     """Why it could not bring these resources online, which others have, as it told last: a program is missing, say."""
+    quorum_trouble: str = ""
+    """Why it cannot use the quorum disk or the witness, as it reported last; empty if it can."""
     secret_properties: tuple[str, ...] = ()
     """The private properties that the user has marked as secret."""
 
@@ -558,6 +560,13 @@ class Config:
     def groups_owned_by(self, node: NodeId) -> list[Group]:
         """The groups that the node owns under their present epoch."""
         return [group for group in self.groups.values() if not group.released and group.owner == node]
+
+    @property
+    def quorum_device_in_words(self) -> str:
+        """What every node has to reach besides the other nodes, for messages; empty if there is nothing."""
+        if self.quorum.on_disk:
+            return "the quorum disk"
+        return "the witness" if self.witness.chosen else ""
 
     def node_name(self, node: NodeId | None) -> str:
         """The name of a node for people, also of one that is gone."""

@@ -59,6 +59,8 @@ class LiveView:
     resources: Mapping[ResourceId, LocalResourceView] = field(default_factory=dict)
     witness_trouble: str | None = None
     """Why this node does not reach the witness; empty: it does; None: nobody has looked yet, or there is none."""
+    disk_trouble: str | None = None
+    """The same for the quorum disk."""
     trials: Mapping[NodeId, Trial] = field(default_factory=dict)
     """Of the nodes that are up."""
     note: str = ""

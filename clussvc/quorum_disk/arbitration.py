@@ -82,6 +82,11 @@ def overtaken(slots: Slots, me: NodeId, epoch: int) -> bool:
     return any(max(slot.contested, slot.epoch) > epoch for slot in slots.values() if slot.node != me)
 
 
+def claimed_twice(slots: Slots, me: NodeId, epoch: int) -> bool:
+    """Whether another node has claimed the same epoch, which is possible only on a disk that was rolled back."""
+    return any(slot.epoch == epoch for slot in slots.values() if slot.node != me)
+
+
 def next_ballot(slots: Slots, me: NodeId, epoch: int) -> int:
     """A ballot that is higher than all that are known and that no other node uses."""
     highest = max((slot.ballot for slot in slots.values() if slot.contested == epoch), default=0)

@@ -55,6 +55,7 @@ class Following:
     def lead(self, node: NodeId, epoch: int) -> None:
         """This node itself is the owner."""
         self.leader, self.epoch = node, epoch
+        self._present.owner_wrote = None
         self._receiving = None
         self._forwarded.fail("the owner of the quorum disk has changed")
 
@@ -84,5 +85,7 @@ class Following:
             return False
         self._receiving = None
         if image.index > self._history.index:
-            self._history.restore(image.index, b"".join(receiving.pieces))
+            whole = b"".join(receiving.pieces)
+            self._history.check_image(image.index, whole)
+            self._history.restore(image.index, whole)
         return True

@@ -15,8 +15,8 @@ Invariants:
 * the log goes on only where it was read to its end: a damaged one is never taken over;
 * the log has a last entry when the cluster changes to another quorum: whoever has applied it *retires* (owns, grants,
   appends, applies and contests no more); if it held the disk it gives it free (docs/decisions/change-of-quorum.md);
-* every node applies every entry, in order, without gaps; an owner whose log is shorter than what another node has
-  applied has lost acknowledged entries, and whoever notices stops.
+* every node applies every entry, in order, without gaps, and only on top of the same history. A node whose history
+  differs from the owner's, or that meets a second owner, raises Diverged (docs/decisions/quorum-disk.md).
 """
 
 from __future__ import annotations
@@ -35,6 +35,7 @@ from clussvc.quorum_disk.messages import (
     Answer,
     DiskAction,
     DiskFailed,
+    Diverged,
     Done,
     Entries,
     Fate,
@@ -42,7 +43,9 @@ from clussvc.quorum_disk.messages import (
     Have,
     Image,
     Leading,
+    LogMark,
     LogMessage,
+    SlotWritten,
     StateMachine,
 )
 from clussvc.quorum_disk.office import Office
@@ -76,10 +79,12 @@ class QuorumDiskLog:
         now_ms: int,
         born_ms: int | None = None,
         reset_log: bool = False,
+        standby_reads: bool = True,
     ) -> None:
         """``key``: of persistent reservations; 0 when the device has none. ``index``: what ``state`` holds already.
         ``born_ms``: when the node was started, if that was before now: it changes to this disk while it runs.
-        ``reset_log``: if the log turns out to be damaged, go on with ``state``."""
+        ``reset_log``: if the log turns out to be damaged, go on with ``state``.
+        ``standby_reads``: whether a node can read the disk while another one owns it."""
         assert 1 <= node <= NODE_NUMBER_MAX
         self._node = node
         self._boot = boot
@@ -104,6 +109,7 @@ class QuorumDiskLog:
             key=key,
             log_bytes_max=log_bytes_max,
             reset_log=reset_log,
+            standby_reads=standby_reads,
             rng=rng,
         )
 
@@ -206,6 +212,12 @@ class QuorumDiskLog:
                 self._take_forward(sender, message)
             case Answer():
                 self._forwarded.answered(message, applied_index=self._history.index)
+            case LogMark():
+                if (sender, message.epoch) == (self._following.leader, self._following.epoch):
+                    self._history.check_mark(message.index, message.mark)
+            case SlotWritten():
+                if (sender, message.epoch) == (self._following.leader, self._following.epoch):
+                    self._present.owner_wrote = sender, message.counter
             case _:
                 assert_never(message)
         self._pump()
@@ -270,7 +282,10 @@ class QuorumDiskLog:
     def _led(self, sender: NodeId, epoch: int) -> bool:
         """The sender says that it is the owner; False if a later one is known."""
         role = self._tenure.role
-        if epoch < self._following.epoch or (role is Role.OWNER and epoch <= self._tenure.epoch):
+        self._check_rival(sender, epoch)
+        # A restored disk may have an owner with an earlier epoch than this node has seen.
+        leaderless = role is Role.FOLLOWING and self._following.leader is None and self._following.unheard
+        if (epoch < self._following.epoch and not leaderless) or (role is Role.OWNER and epoch <= self._tenure.epoch):
             return False
         if role is not Role.FOLLOWING and epoch > self._tenure.epoch:
             self._office.lose("another node owns the quorum disk")
@@ -278,6 +293,16 @@ class QuorumDiskLog:
         self._following.follow(sender, epoch)
         self._followers.send(sender, Have(epoch=epoch, index=self._history.index))
         return True
+
+    def _check_rival(self, sender: NodeId, epoch: int) -> None:
+        """Raises Diverged if a second owner takes precedence: the later epoch, then the lower node number.
+
+        On one disk no successor is chosen while this node's hold runs, so the other owner uses another disk.
+        """
+        if self._office.defends and (epoch, self._node) > (self._tenure.epoch, sender):
+            raise Diverged(
+                f"node {sender} owns the quorum disk while this node does too: the two use different copies of the disk"
+            )
 
     def _leads_us(self, sender: NodeId, epoch: int) -> bool:
         if (sender, epoch) != (self._following.leader, self._following.epoch):

@@ -77,6 +77,12 @@ class DiskFailed(Exception):
     code: str
     """As ClusterError has it: ``device-lost``, ``reservation-conflict`` or ``device-unsuitable``."""
     detail: str
+    replaced: bool = False
+    """The name of the disk no longer leads to the file or device that was open."""
+
+
+class Diverged(Exception):
+    """This node has applied entries that the cluster's log does not have. It must stop and discard its state."""
 
 
 # --- between nodes ---------------------------------------------------------------------------------------------------
@@ -147,7 +153,24 @@ class Answer:
     detail: str
 
 
-LogMessage = Leading | Have | Entries | Image | Forward | Answer
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LogMark:
+    """The mark of the owner's history after entry ``index``; empty if its log is shorter. Precedes new entries."""
+
+    epoch: int
+    index: int
+    mark: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SlotWritten:
+    """The counter that the owner has durably written to its slot. A disk that shows a lower one is a stale copy."""
+
+    epoch: int
+    counter: int
+
+
+LogMessage = Leading | Have | Entries | Image | Forward | Answer | LogMark | SlotWritten
 
 
 # --- what is to be done ----------------------------------------------------------------------------------------------
@@ -209,7 +232,22 @@ class Trouble:
     detail: str
 
 
-DiskAction = Perform | Send | Held | Lost | GiveWay | OwnerKnown | Trouble
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DiskSeen:
+    """Why this node cannot use the quorum disk; empty if it can."""
+
+    trouble: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DiskRewritten:
+    """The disk was replaced by a copy or rolled back, and this node, its owner, has written the current state to it."""
+
+
+DiskNews = Held | Lost | GiveWay | DiskSeen | DiskRewritten
+"""What the core of the node is told."""
+
+DiskAction = Perform | Send | OwnerKnown | Trouble | DiskNews
 
 Done = Callable[[Fate, str], None]
 """Told once what became of a proposal, with a sentence."""
@@ -225,6 +263,16 @@ class StateMachine(Protocol):
     @property
     def retired(self) -> bool:
         """Whether it has applied the last command of this log: the cluster has another quorum since."""
+
+    @property
+    def mark(self) -> str:
+        """A short text that identifies the commands applied so far; never empty."""
+
+    def has_applied(self, command: bytes) -> bool:
+        """Whether this is one of the commands applied most recently."""
+
+    def precedes(self, image: bytes) -> bool:
+        """Whether the image includes the newest command applied here. Only asked of an image that is not far ahead."""
 
     def apply(self, index: int, command: bytes) -> bytes:
         """Apply command number ``index``."""

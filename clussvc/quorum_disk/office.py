@@ -20,9 +20,10 @@ from clussvc.quorum_disk import arbitration, layout
 from clussvc.quorum_disk.contest import Candidate, Chosen
 from clussvc.quorum_disk.followers import Followers
 from clussvc.quorum_disk.following import Following
+from clussvc.quorum_disk.health import CHECK_MS, HUNG_MS, STALE, DiskHealth
 from clussvc.quorum_disk.history import History
 from clussvc.quorum_disk.layout import LogPlace, Superblock
-from clussvc.quorum_disk.messages import DiskFailed, GiveWay, Lost, OwnerKnown, Read, Write
+from clussvc.quorum_disk.messages import DiskFailed, DiskRewritten, Diverged, GiveWay, Lost, OwnerKnown, Read, Write
 from clussvc.quorum_disk.reading import LogReader
 from clussvc.quorum_disk.reservation import CONFLICT, Reservation
 from clussvc.quorum_disk.slots import SlotAccess
@@ -70,6 +71,7 @@ class Office:
         key: int,
         log_bytes_max: int,
         reset_log: bool,
+        standby_reads: bool,
         rng: random.Random,
     ) -> None:
         self._node = node
@@ -80,9 +82,22 @@ class Office:
         self._following = following
         self._out = out
         self._block = block
-        self._slots = SlotAccess(node, present, tenure, block, boot=boot, born_ms=born_ms, key=key, reset=reset_log)
+        self._slots = SlotAccess(
+            node,
+            present,
+            tenure,
+            block,
+            boot=boot,
+            born_ms=born_ms,
+            key=key,
+            reset=reset_log,
+            rolled_back=self._replaced,
+        )
+        self._health = DiskHealth(out, enabled=standby_reads)
         self._reservation = Reservation(key)
-        self._candidate = Candidate(node, present, block, history, self._slots, self._reservation, out, rng)
+        self._candidate = Candidate(
+            node, present, block, history, self._slots, self._reservation, out, self._health, rng
+        )
         self._reader = LogReader(block, history)
         self.writer = LogWriter(present, tenure, history, self._slots, block, log_bytes_max=log_bytes_max)
         self._tasks = Tasks(present, out, failed=self._failed)
@@ -91,6 +106,10 @@ class Office:
         self._next_renew_ms = 0
         self._slots_before: arbitration.Slots = {}
         self._gave_way_to: NodeId | None = None
+        self._standby_reads = standby_reads
+        self._next_check_ms = present.now_ms
+        self._rewrite_due = False
+        """Whether the disk may lack entries that this node, its owner, has written."""
 
     # --- the turns of the log ---------------------------------------------------------------------------------------
 
@@ -99,7 +118,11 @@ class Office:
         self._slots.answered(answer)
         if isinstance(answer, DiskFailed):
             self._out.put_trouble(answer.code, answer.detail)
-        else:
+            if answer.code != CONFLICT:
+                self._health.failed(answer.code, answer.detail)
+            if answer.replaced:
+                self._replaced()
+        elif not self._health.content_is_bad:
             self._out.put_trouble("", "")
         self._tasks.answered(answer)
 
@@ -108,14 +131,22 @@ class Office:
         if self._history.retired:
             return
         under_way, now_ms = self._tasks.under_way, self._present.now_ms
+        if self._tasks.unanswered_ms >= HUNG_MS:
+            self._health.failed("device-lost", f"the quorum disk has not answered for {HUNG_MS // 1000} s")
         if self._tenure.role is Role.FOLLOWING:
             if self._present.contest_wanted and not under_way and now_ms >= self._candidate.next_look_ms:
                 self._tasks.begin(WATCHING, self._look())
+            elif self._checks_as_standby and not under_way and now_ms >= self._next_check_ms:
+                self._tasks.begin(WATCHING, self._check_as_standby())
             return
         if RENEWING not in under_way and now_ms >= self._next_renew_ms:
             self._tasks.begin(RENEWING, self._renew())
-        if self._tenure.role is Role.OWNER and WRITING not in under_way and self.writer.wanted:
-            self._tasks.begin(WRITING, self._append())
+        if self._tenure.role is not Role.OWNER:
+            return
+        if WRITING not in under_way and (self._rewrite_due or self.writer.wanted):
+            self._tasks.begin(WRITING, self._rewrite() if self._rewrite_due else self._append())
+        if WATCHING not in under_way and now_ms >= self._next_check_ms:
+            self._tasks.begin(WATCHING, self._check_as_owner())
 
     def ask(self) -> None:
         """Give the device its next request."""
@@ -130,6 +161,11 @@ class Office:
         if self._tenure.role is not Role.FOLLOWING:
             self._yielding = True
             self._next_renew_ms = self._present.now_ms
+
+    @property
+    def defends(self) -> bool:
+        """Whether this node owns the disk and is not about to give it back."""
+        return self._tenure.role is Role.OWNER and not self._yielding
 
     @property
     def idle(self) -> bool:
@@ -160,11 +196,55 @@ class Office:
             return
         # The log cannot be taken over, or not be written any more: another node may fare better.
         self._out.put_trouble(error.code, error.message)
-        self._candidate.next_look_ms = now_ms + HOPELESS_MS
+        self._health.failed(error.code, error.message)
+        self._candidate.next_look_ms = now_ms + (UNSUITABLE_MS if error.code == STALE else HOPELESS_MS)
         if error.code == "device-unsuitable" and not follows:
             # It is another one's disk by now; not even this node's slot may be written there.
             self.lose(error.message)
         self._yielding = self._tenure.role is not Role.FOLLOWING
+
+    # --- checking that the disk is still the same -------------------------------------------------------------------
+
+    @property
+    def _checks_as_standby(self) -> bool:
+        return self._standby_reads and not self._present.contest_wanted
+
+    def _check_as_standby(self) -> Task:
+        """Read the slots, so that a disk which this node could not take over is reported before that is needed."""
+        self._next_check_ms = self._present.now_ms + CHECK_MS
+        yield from self._candidate.read_current(self._slots_in_use)
+        self._health.passed(has_owner=self._following.leader is not None)
+
+    def _check_as_owner(self) -> Task:
+        """Detect a restore that overwrote the log after it had passed the slots."""
+        self._next_check_ms = self._present.now_ms + CHECK_MS
+        if not (yield from self.writer.end_is_intact()):
+            self._replaced()
+
+    def _replaced(self) -> None:
+        """The disk is another file or device now, or has gone back to an earlier state."""
+        self._candidate.disk_replaced()
+        if self._tenure.role is not Role.FOLLOWING:
+            self._rewrite_due = True
+            self._next_renew_ms = min(self._next_renew_ms, self._present.now_ms + RETRY_MS)
+
+    def _rewrite(self) -> Task:
+        """Write the whole state again. The owner has every acknowledged entry, so nothing is lost."""
+        self._rewrite_due = False
+        try:
+            yield from self.writer.replace_log()
+        except DiskFailed:
+            self._rewrite_due = True
+            raise
+        if not self._rewrite_due:
+            self._out.put(DiskRewritten())
+
+    @property
+    def _slots_in_use(self) -> int:
+        return min(NODE_NUMBER_MAX, max(self._history.state.highest_node, self._node))
+
+    def _is_overtaken(self, slots: arbitration.Slots, epoch: int) -> bool:
+        return arbitration.overtaken(slots, self._node, epoch) or arbitration.claimed_twice(slots, self._node, epoch)
 
     # --- claiming and taking over -----------------------------------------------------------------------------------
 
@@ -183,7 +263,7 @@ class Office:
         yield from self._slots.say(lambda mine: replace(mine, wants=False, epoch=epoch, held=True, pair=pair))
         said_ms = self._slots.mine.hold_ms
         slots = yield from self._slots.read()
-        if arbitration.overtaken(slots, self._node, epoch):
+        if self._is_overtaken(slots, epoch):
             raise Withdrawn
         tenure.role, tenure.epoch = Role.TAKING_OVER, epoch
         tenure.hold_until_ms = began_ms + min(hold_ms, said_ms)
@@ -191,6 +271,7 @@ class Office:
         tenure.before = chosen.former.node if chosen.former is not None else None
         tenure.before_over_ms = chosen.former_over_ms
         self._slots_before, self._gave_way_to, self._yielding = {}, None, False
+        self._rewrite_due = False
         try:
             yield from self._take_over(arbitration.log_of(slots))
         except (DiskFailed, Withdrawn):
@@ -205,6 +286,10 @@ class Office:
                 yield from self._reader.read(place)
             except ClusterError as error:
                 if error.code != "quorum-damaged" or not self._slots.reset_wanted:
+                    raise
+                self._begin_anew(place)
+            except Diverged:
+                if not self._slots.reset_wanted:
                     raise
                 self._begin_anew(place)
         self._slots.reset_wanted = False
@@ -256,17 +341,18 @@ class Office:
             yield from self._slots.say(self.writer.with_tail)
             # How long the slot tells others to wait; the timings may have changed since this began.
             said_ms = self._slots.mine.hold_ms
-            slots = yield from self._slots.read(min(NODE_NUMBER_MAX, max(self._history.state.highest_node, self._node)))
+            slots = yield from self._slots.read(self._slots_in_use)
         except DiskFailed as failure:
             if failure.code == "device-lost":
                 self._next_renew_ms = self._present.now_ms + RETRY_MS
             raise
-        if arbitration.overtaken(slots, self._node, epoch):
+        if self._is_overtaken(slots, epoch):
             self.lose("another node contests the quorum disk, since it has not seen this one renew its hold")
             return
         self._tenure.hold_until_ms = max(self._tenure.hold_until_ms, began_ms + min(hold_ms, said_ms))
         if self._tenure.role is Role.OWNER:
             self._out.put(self._tenure.held)
+            self._health.passed(has_owner=True)
             self._consider_giving_way(slots)
 
     def _consider_giving_way(self, slots: arbitration.Slots) -> None:

@@ -22,7 +22,8 @@ from clussvc.quorum_disk.tasks import Task
 class LogReader:
     """Brings the history of this node up to the end of the log.
 
-    Raises ClusterError(``quorum-damaged``) if that cannot be: a damaged log is never taken over.
+    Raises ClusterError(``quorum-damaged``) if that cannot be: a damaged log is never taken over. Raises Diverged
+    if this node has applied other entries than the log has.
     """
 
     def __init__(self, block: Superblock, history: History) -> None:
@@ -35,7 +36,7 @@ class LogReader:
         yield from self._replay(place)
 
     def _read_image(self, place: LogPlace) -> Task:
-        if place.image_index <= self._history.index:
+        if place.image_index < self._history.index:
             return
         start = layout.area_start(self._block, place.area)
         image = b""
@@ -44,9 +45,13 @@ class LogReader:
             count = min(CHUNK_SECTORS, place.log_start - done)
             image += yield Read(sector=start + done, count=count)
         image = image[: place.image_bytes]
-        if layout.crc(image) != place.image_crc:
-            _damaged("the image of the configuration is damaged (its checksum differs)")
-        self._history.restore(place.image_index, image)
+        intact = layout.crc(image) == place.image_crc
+        if intact:
+            self._history.check_image(place.image_index, image)
+        if place.image_index > self._history.index:
+            if not intact:
+                _damaged("the image of the configuration is damaged (its checksum differs)")
+            self._history.restore(place.image_index, image)
 
     def _replay(self, place: LogPlace) -> Task:
         """Read the log to its end, and apply every entry that this node has not applied yet."""
@@ -81,6 +86,7 @@ class LogReader:
             piece = doubtful[at : at + CHUNK_SECTORS * SECTOR_BYTES]
             yield Write(sector=start + first + at // SECTOR_BYTES, data=piece)
         for number, command in enumerate(commands, place.image_index + 1):
+            history.check_entry(number, command)
             if number > history.index and not history.retired:
                 history.apply(number, command)
 

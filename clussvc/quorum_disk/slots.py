@@ -41,9 +41,11 @@ class SlotAccess:
         born_ms: int,
         key: int,
         reset: bool,
+        rolled_back: Callable[[], None],
     ) -> None:
         """``born_ms``: when this life of the node began, which nothing of the one before has outlived.
-        ``reset``: an administrator has said that a damaged disk is to be written anew."""
+        ``reset``: an administrator has said that a damaged disk is to be written anew.
+        ``rolled_back`` is called when the disk no longer has a write that it acknowledged."""
         self._node = node
         self._present = present
         self._tenure = tenure
@@ -59,6 +61,9 @@ class SlotAccess:
         self._doubtful: dict[int, int] = {}
         """Copies into which a write that was not answered may yet go, until then."""
         self._copy_under_way: int | None = None
+        self._durable: dict[int, int] = {}
+        """The counter in each copy whose last write the device acknowledged."""
+        self._rolled_back = rolled_back
 
     @property
     def mine(self) -> Slot:
@@ -68,7 +73,7 @@ class SlotAccess:
 
     def read(self, nodes: int = NODE_NUMBER_MAX) -> Generator[Request, bytes, arbitration.Slots]:
         """The slots of that many nodes. Whoever contests reads all there can be."""
-        data = b""
+        data, durable = b"", dict(self._durable)
         wanted = FIRST_SLOT_SECTOR + nodes * SLOT_COPIES
         while len(data) < wanted * SECTOR_BYTES:
             done = len(data) // SECTOR_BYTES
@@ -82,8 +87,12 @@ class SlotAccess:
                 " leave its cluster, 'cluster node /forcecleanup'",
             )
         data = data[FIRST_SLOT_SECTOR * SECTOR_BYTES :]
+        copies = layout.decode_copies(data, self._node, self._block.disk)
         if self._mine is None:
-            self._begin(layout.decode_copies(data, self._node, self._block.disk))
+            self._begin(copies)
+        elif any((slot := copies[copy]) is None or slot.counter < counter for copy, counter in durable.items()):
+            self._durable.clear()
+            self._rolled_back()
         return layout.decode_slots(data, self._block.disk)
 
     def say(self, change: Callable[[Slot], Slot]) -> Task:
@@ -99,6 +108,7 @@ class SlotAccess:
         self._copy_under_way = copy
         if copy is None:
             return max(self._last_words_ms, min(self._doubtful.values(), default=0))
+        self._durable.pop(copy, None)
         mine = self.mine
         changed = say.change(mine)
         if self._tenure.is_over(self._present.now_ms) and changed.epoch == mine.epoch:
@@ -121,6 +131,7 @@ class SlotAccess:
             return
         if not isinstance(answer, DiskFailed):
             self._newest_copy = copy
+            self._durable[copy] = self._tenure.written = self.mine.counter
         elif answer.code == "device-lost":
             self._doubtful[copy] = self._present.now_ms + GHOST_MS
 

@@ -11,6 +11,7 @@ from collections.abc import Callable, Generator
 from dataclasses import dataclass
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.ids import NodeId
 from clussvc.model.settings import DiskTiming
 from clussvc.quorum_disk.layout import Slot
 from clussvc.quorum_disk.messages import DiskAction, DiskFailed, DiskRequest, Perform, Trouble, Write
@@ -48,6 +49,8 @@ class Present:
     """Whether this node is to look after the disk, since it does not hear the owner."""
     client_networks: int = 1
     """How many networks of clients work here."""
+    owner_wrote: tuple[NodeId, int] | None = None
+    """The owner that this node followed last, and the newest slot counter that it reported."""
 
 
 class Outbox:
@@ -93,6 +96,7 @@ class Tasks:
         self._failed = failed
         self._running: list[_Running] = []
         self._busy: _Running | None = None
+        self._asked_ms = 0
 
     def begin(self, urgency: int, task: Task) -> None:
         """Let a task come to its first request."""
@@ -126,6 +130,7 @@ class Tasks:
                     continue
                 request = spelled
             running.request, self._busy = None, running
+            self._asked_ms = now_ms
             self._out.put(Perform(request=request))
 
     def give_up(self) -> None:
@@ -136,6 +141,11 @@ class Tasks:
     def under_way(self) -> frozenset[int]:
         """How urgent those are that have not ended."""
         return frozenset(running.urgency for running in self._running)
+
+    @property
+    def unanswered_ms(self) -> int:
+        """How long the request under way has waited for the device; 0 if there is none."""
+        return self._present.now_ms - self._asked_ms if self._busy is not None else 0
 
     @property
     def pauses_ms(self) -> list[int]:

@@ -33,6 +33,8 @@ class Tenure:
     """When this node has claimed the disk last."""
     before: NodeId | None = None
     before_over_ms: int = 0
+    written: int = 0
+    """The counter of the newest write to this node's slot that the device acknowledged."""
 
     @property
     def held(self) -> Held:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Generator
 from dataclasses import replace
 
 from clussvc.model.errors import ClusterError
@@ -17,10 +18,10 @@ from clussvc.quorum_disk.layout import (
     Slot,
     Superblock,
 )
-from clussvc.quorum_disk.messages import DiskFailed, DiskRequest, Fate, Write
+from clussvc.quorum_disk.messages import DiskFailed, DiskRequest, Fate, Read, Write
 from clussvc.quorum_disk.proposals import QUEUE_MAX, Waiting
 from clussvc.quorum_disk.slots import SlotAccess
-from clussvc.quorum_disk.tasks import Present, Task
+from clussvc.quorum_disk.tasks import Present, Request, Task
 from clussvc.quorum_disk.tenure import Role, Tenure
 
 LEFT = "the cluster has another quorum now"
@@ -49,6 +50,8 @@ class LogWriter:
         self._position = 0
         self._queue: deque[Waiting] = deque()
         self._writing: list[Waiting] = []
+        self._newest: tuple[int, bytes] | None = None
+        """The number and content of the last sector of the image or log."""
 
     def limit(self, log_bytes_max: int) -> None:
         """Let the log grow so far before an image replaces it."""
@@ -106,8 +109,7 @@ class LogWriter:
             commands.append(waiting.command)
         room = min(self._log_sectors, self._block.area_sectors - self._place.log_start)
         if self._position + layout.batch_sectors(commands) > room:
-            # The other area of the pair.
-            yield from self.write_image(generation=self._place.generation + 1, area=self._place.area ^ 1)
+            yield from self.replace_log()
             return
         self._writing = [self._queue.popleft() for _ in commands]
         first = self._history.index + 1
@@ -116,6 +118,7 @@ class LogWriter:
         yield from self._insist(Write(sector=start, data=data))
         # The hold was checked when the answer came in; if it had ended this task would have been given up.
         assert self._tenure.role is Role.OWNER
+        self._note_newest(start, data)
         self._position += len(data) // SECTOR_BYTES
         written, self._writing = self._writing, []
         for number, waiting in enumerate(written):
@@ -125,6 +128,22 @@ class LogWriter:
             self._history.apply(first + number, waiting.command)
             waiting.index = first + number
             waiting.done(Fate.COMMITTED, "")
+
+    def replace_log(self) -> Task:
+        """Write an image into the other area of the pair, and continue the log behind it."""
+        assert self._place is not None
+        yield from self.write_image(generation=self._place.generation + 1, area=self._place.area ^ 1)
+
+    def end_is_intact(self) -> Generator[Request, bytes, bool]:
+        """Read back the sector written last, and return whether the disk still has it."""
+        newest = self._newest
+        if newest is None:
+            return True
+        found = yield Read(sector=newest[0], count=1)
+        return found == newest[1] or newest is not self._newest
+
+    def _note_newest(self, start: int, data: bytes) -> None:
+        self._newest = (start + len(data) // SECTOR_BYTES - 1, data[-SECTOR_BYTES:]) if data else None
 
     def write_image(self, *, generation: int, area: int) -> Task:
         """Write the whole state into an area, and say in the slot that the log goes on behind it."""
@@ -158,6 +177,7 @@ class LogWriter:
             except DiskFailed as failure:
                 self._unless_lost(failure)
         self._place, self._position = place, 0
+        self._note_newest(start, padded)
 
     def _insist(self, request: DiskRequest) -> Task:
         """Ask until the device does it, or the hold ends."""

@@ -14,6 +14,7 @@ from clussvc.global_update.apply import apply, founded
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.replication import lineage
 
 _INDEX = struct.Struct("<Q")
 
@@ -54,6 +55,19 @@ class ReplicatedState:
         node, boot = self._life
         known = self._config.nodes.get(NodeId(node)) if self._config is not None else None
         return known is not None and known.boot == boot
+
+    @property
+    def mark(self) -> str:
+        """See StateMachine."""
+        return lineage.mark_of(self._config)
+
+    def has_applied(self, command: bytes) -> bool:
+        """See StateMachine."""
+        return lineage.has_applied(self._config, command)
+
+    def precedes(self, image: bytes) -> bool:
+        """See StateMachine."""
+        return lineage.precedes(self._config, image)
 
     def apply(self, index: int, command: bytes) -> bytes:
         """Apply one entry. A malformed one, which no proposer of this version writes, changes nothing.

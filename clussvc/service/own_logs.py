@@ -34,7 +34,7 @@ from clussvc.service.switches import Switches
 from clussvc.setup.lifecycle import BEGINNING_NAME, Birth, write_birth
 from clussvc.setup.memory import Memory
 from clussvc.setup.node_file import NodeFile
-from clussvc.setup.quorum_choice import opener
+from clussvc.setup.quorum_choice import opener, standbys_can_read
 
 Stored = tuple[int, Config]
 """A configuration, and how many commands of the log have led to it."""
@@ -226,6 +226,7 @@ class OwnLogs:
             on_fatal=around.failed,
             reset_log=reset_log,
             born_ms=self._born_ms,
+            standby_reads=standbys_can_read(quorum),
         )
         return DiskEngine(disk, quorum, timing)
 

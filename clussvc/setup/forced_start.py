@@ -170,17 +170,21 @@ def begin_with_the_log_of_others(file: NodeFile, birth: Birth) -> Birth:
     if birth.log_made and log_folder.exists():
         shutil.rmtree(lost, ignore_errors=True)
     lost.mkdir(mode=0o700, exist_ok=True)
-    Memory(file).forget(f"its log was given up for that of the others ({why})")
+    if birth.quorum.replicated:
+        Memory(file).forget(f"its log was given up for that of the others ({why})")
     for path in (log_folder, *file.data.glob(f"{file.database.name}*")):
         if path.exists():
             path.rename(lost / path.name)
     fresh = replace(birth, log_made=False, joining=True, found=None)
     write_birth(file, fresh)
     mark.unlink()
+    cause = "a majority of the nodes was put back to an earlier state and has gone on"
+    if birth.quorum.on_disk:
+        cause = "the other nodes have gone on with another history"
     log.critical(
         "log.overruled",
-        because="changes that were acknowledged are lost, since a majority of the nodes was put back to an"
-        f" earlier state and has gone on ({why}); this node follows them, and what it had lies in {lost}",
+        because=f"changes that were acknowledged are lost, since {cause} ({why}); this node follows them,"
+        f" and what it had lies in {lost}",
     )
     return fresh
 

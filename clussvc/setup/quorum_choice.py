@@ -20,7 +20,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.quorum import LOG_KB_RANGE, MAX_LOG_KB, Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.ports import QuorumDevice
-from clussvc.quorum.devices import candidates, create_file, device_opener, examine, open_device
+from clussvc.quorum.devices import candidates, create_file, device_opener, examine, is_of_a_type, open_device
 from clussvc.quorum.devices.facts import has_paths
 from clussvc.quorum_disk.layout import (
     DISK_BYTES_MIN,
@@ -96,6 +96,11 @@ def opener(file: NodeFile, quorum: Quorum) -> Callable[[], QuorumDevice]:
         return device
 
     return open_either
+
+
+def standbys_can_read(quorum: Quorum) -> bool:
+    """Whether a node can open the quorum disk while another owns it. Opening a quorum of a type would arbitrate."""
+    return quorum.on_disk and (quorum.device.startswith("iscsi:") or not is_of_a_type(quorum.device))
 
 
 def _is_another_disk(device: QuorumDevice, quorum: Quorum) -> bool:

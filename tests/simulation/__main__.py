@@ -12,8 +12,9 @@ import time
 from collections import Counter
 from collections.abc import Iterator
 
+from tests.simulation.disk_mutations import DISK_COPIES, draw_disk_copies
 from tests.simulation.shrink import shrink
-from tests.simulation.story import COPIES, PUT_BACK, TIE_BREAKERS, Ending, draw_plot, tell
+from tests.simulation.story import COPIES, LOCAL, PUT_BACK, TIE_BREAKERS, Ending, Plot, draw_plot, tell
 
 WORDS_SHOWN = 110
 
@@ -29,7 +30,17 @@ def main() -> int:
     parser.add_argument("--nodes", type=int, help="cluster size instead of the one that the seed draws")
     parser.add_argument(
         "--log",
-        choices=("raft", "ordered", "disk-reservations", "disk-leases", COPIES, PUT_BACK, *TIE_BREAKERS),
+        choices=(
+            "raft",
+            "ordered",
+            "disk-reservations",
+            "disk-leases",
+            DISK_COPIES,
+            LOCAL,
+            COPIES,
+            PUT_BACK,
+            *TIE_BREAKERS,
+        ),
         help="log instead of the one that the seed draws",
     )
     parser.add_argument("--minutes", type=float, help="stop a sweep after so long")
@@ -45,8 +56,12 @@ def main() -> int:
     return _sweep(arguments)
 
 
+def _plot(seed: int, nodes: int | None, log: str | None) -> Plot:
+    return draw_disk_copies(seed, nodes=nodes) if log == DISK_COPIES else draw_plot(seed, nodes=nodes, log=log)
+
+
 def _one(arguments: argparse.Namespace) -> int:
-    plot = draw_plot(arguments.seed, nodes=arguments.nodes, log=arguments.log)
+    plot = _plot(arguments.seed, arguments.nodes, arguments.log)
     print(f"seed {plot.seed}: {plot}")
     if arguments.steps:
         print("\n".join(f"  {step}" for step in plot.steps))
@@ -75,7 +90,7 @@ def _tell_seed(task: tuple[int, int | None, str | None]) -> Ending:
     # A story makes much and keeps little; what it leaves is swept when it is over.
     gc.disable()
     gc.collect()
-    return tell(draw_plot(seed, nodes=nodes, log=log))
+    return tell(_plot(seed, nodes, log))
 
 
 def _sweep(arguments: argparse.Namespace) -> int:

@@ -15,6 +15,7 @@ from clussvc.global_update.apply import Applied, apply, founded
 from clussvc.global_update.update import Proposal
 from clussvc.model.config import Config
 from clussvc.model.reports import Report
+from clussvc.replication import lineage
 from tests.simulation.machine import Machine
 from tests.simulation.referee import Violation
 
@@ -74,6 +75,19 @@ class SimState:
         """See StateMachine."""
         return self._config is not None and self._config.quorum.generation > self._of_log
 
+    @property
+    def mark(self) -> str:
+        """See StateMachine."""
+        return lineage.mark_of(self._config)
+
+    def has_applied(self, command: bytes) -> bool:
+        """See StateMachine."""
+        return lineage.has_applied(self._config, command)
+
+    def precedes(self, image: bytes) -> bool:
+        """See StateMachine."""
+        return lineage.precedes(self._config, image)
+
     def apply(self, index: int, command: bytes) -> bytes:
         """See StateMachine."""
         if self.retired:
@@ -81,7 +95,12 @@ class SimState:
         if index != self._index + 1:
             raise Violation("one log", f"n{self._machine.id} applies entry {index} after {self._index}")
         self._index = index
-        entry = self._log.entry(self._machine, index, command, self._config)
+        if self._machine.forked and not self._log.has(index, command):
+            proposal = codec.decode_proposal(command)
+            entry = _Entry(command, self._config, proposal, apply(self._config, proposal))
+        else:
+            # Raises Violation if a forked machine applies the common entry to its own state.
+            entry = self._log.entry(self._machine, index, command, self._config)
         self._config = entry.applied.config if founded(entry.applied.config) else None
         if self._config is not None:
             self._tell(
@@ -103,7 +122,7 @@ class SimState:
         """See StateMachine."""
         self._index = index
         decoded = codec.decode_config(image) if image else None
-        known = self._log.config_at(index)
+        known = decoded if self._machine.forked else self._log.config_at(index)
         if decoded != known:
             raise Violation("equal state", f"n{self._machine.id} restores another state of index {index} than applied")
         self._config = known
@@ -153,6 +172,10 @@ class CommonHistory:
         self.entries.append((proposal, entry.applied.config, entry.applied.refusal))
         self.world.referee.committed(index, proposal, before, entry.applied.config)
         return entry
+
+    def has(self, index: int, command: bytes) -> bool:
+        """Whether the common history has this command at this index."""
+        return index <= len(self._entries) and self._entries[index - 1].command == command
 
     def config_at(self, index: int) -> Config | None:
         """The configuration after an entry that somebody has applied."""

@@ -10,6 +10,7 @@ Some weaknesses cannot be seen as a broken rule, since something else holds as w
 
 from __future__ import annotations
 
+import random
 from collections.abc import Generator, Sequence
 from dataclasses import replace
 from typing import Any
@@ -17,14 +18,19 @@ from typing import Any
 from clussvc.membership.disk_hold import DiskHold
 from clussvc.membership.heartbeat import Heard, HeartbeatTable, _Peer
 from clussvc.membership.jury import Jury
-from clussvc.quorum_disk import arbitration
+from clussvc.quorum_disk import arbitration, contest
 from clussvc.quorum_disk.arbitration import Watch
+from clussvc.quorum_disk.history import History
 from clussvc.quorum_disk.layout import LogPlace, Slot
+from clussvc.quorum_disk.log import QuorumDiskLog
+from clussvc.quorum_disk.office import Office
 from clussvc.quorum_disk.reading import LogReader
 from clussvc.quorum_disk.slots import SlotAccess
-from tests.simulation.faults import DISK_KINDS
+from tests.simulation import disk_copies
+from tests.simulation.faults import DISK_KINDS, UNDRAWN
 from tests.simulation.mutation import Mutation, broken_by
-from tests.simulation.temptations import tempting
+from tests.simulation.story import Plot
+from tests.simulation.temptations import Draw, again_and_again, tempting
 
 LEASES = "disk-leases"
 _DISK = dict.fromkeys(DISK_KINDS, 2.0) | {"administration": 3.0}
@@ -35,6 +41,26 @@ _WORDS = {"stalled quorum disk": 3.0, "failing quorum disk": 1.0, "owner in trou
 """Writes that take effect late, or not at all, while the disk changes hands."""
 _RUNS = frozenset({"R1", "R2", "R3", "one owner"})
 _LOST = frozenset({"one log", "acknowledged", "equal state", "applied once"})
+
+DISK_COPIES = "disk-copies"
+"""Stands for the stories of :mod:`tests.simulation.disk_copies`."""
+
+UNDRAWN.update(disk_copies.KINDS)
+
+
+def _with_copies(kind: str, nodes: int = 2) -> Draw:
+    return again_and_again(kind, every_ms=13_000, for_ms=(50, 1_500), log=LEASES, nodes=nodes)
+
+
+def draw_disk_copies(seed: int, *, nodes: int | None = None) -> Plot:
+    """A story in which the quorum disk is restored, copied or split."""
+    rng = random.Random(f"disk copies of {seed}")
+    return _with_copies(rng.choice(list(disk_copies.KINDS)), nodes or rng.choice([2, 2, 3, 4]))(seed)
+
+
+def _ignore(*_: object) -> None:
+    """Stands in for a check that was removed."""
+
 
 _take_lease = HeartbeatTable._take_lease
 
@@ -78,6 +104,8 @@ DISK_MUTATIONS: tuple[Mutation, ...] = (
         caught_as=frozenset({"one owner of the disk", *_RUNS, *_LOST}),
         broken=broken_by(
             (arbitration, "choice_of", lambda slots, me, epoch, ballot=0: me),
+            (arbitration, "claimed_twice", lambda slots, me, epoch: False),
+            (QuorumDiskLog, "_check_rival", _ignore),
             (arbitration, "outvoted", lambda slots, me, epoch, ballot: False),
         ),
         plot=tempting(_ALL, log=LEASES, nodes=4, for_ms=(50, 1_500)),
@@ -145,5 +173,41 @@ DISK_MUTATIONS: tuple[Mutation, ...] = (
         broken=broken_by((Jury, "not_before_ms", lambda jury, node, *, silence_ms, lease_ms: 0)),
         plot=tempting(_NETWORK | {"owner in trouble": 6.0}, log=LEASES, nodes=4),
         seeds_max=60,
+    ),
+    Mutation(
+        name="restored disk not noticed",
+        breaks="log",
+        what="The owner goes on writing to a disk that was restored from a copy, and leaves a gap in its log.",
+        caught_as=_LOST,
+        broken=broken_by((Office, "_replaced", _ignore)),
+        plot=_with_copies("restored quorum disk"),
+        seeds_max=10,
+    ),
+    Mutation(
+        name="a copy is taken over",
+        breaks="one owner of the disk",
+        what="A standby takes over a copy of the disk, on which the owner's slot never moves.",
+        caught_as=frozenset({"one owner of the disk", *_RUNS}),
+        broken=broken_by((contest, "is_stale", lambda slots, owner, counter: False)),
+        plot=_with_copies("standby sees a copy"),
+        seeds_max=10,
+    ),
+    Mutation(
+        name="a rival owner is followed",
+        breaks="log",
+        what="An owner that meets another one follows it, and applies its entries to a diverged history.",
+        caught_as=frozenset({"equal state"}),
+        broken=broken_by((QuorumDiskLog, "_check_rival", _ignore), (History, "check_mark", _ignore)),
+        plot=_with_copies("two owners"),
+        seeds_max=10,
+    ),
+    Mutation(
+        name="histories not compared",
+        breaks="log",
+        what="A node that restarts with a diverged history applies the owner's entries to it.",
+        caught_as=frozenset({"equal state"}),
+        broken=broken_by((History, "check_mark", _ignore)),
+        plot=_with_copies("two owners"),
+        seeds_max=10,
     ),
 )

@@ -23,7 +23,21 @@ from clussvc.model.settings import PROFILES, Timing, disk_timing
 from clussvc.quorum.stand_in import Decision
 from clussvc.quorum_disk.layout import DISK_BYTES_MIN, SECTOR_BYTES, Superblock
 from clussvc.quorum_disk.log import QuorumDiskLog
-from clussvc.quorum_disk.messages import DiskFailed, Fate, GiveWay, Held, Lost, OwnerKnown, Perform, Send, Trouble
+from clussvc.quorum_disk.messages import (
+    DiskFailed,
+    DiskNews,
+    DiskRewritten,
+    DiskSeen,
+    Diverged,
+    Fate,
+    GiveWay,
+    Held,
+    Lost,
+    OwnerKnown,
+    Perform,
+    Send,
+    Trouble,
+)
 from clussvc.quorum_disk.tenure import Role
 from tests.simulation.common_history import CommonHistory, SimState
 from tests.simulation.machine import Machine
@@ -45,7 +59,7 @@ SendFrame = Callable[[NodeId, NodeId, bytes], None]
 def simulated_quorum(log: str) -> Quorum:
     """The quorum of a world with that log."""
     if not log.startswith("disk-"):
-        return Quorum()
+        return Quorum(kind=QuorumKind.LOCAL) if log == "local" else Quorum()
     return Quorum(
         kind=QuorumKind.DISK,
         device="/dev/simulated",
@@ -266,7 +280,20 @@ class DiskQuorumLog:
             if self._members.get(machine.id) is member:
                 self.world.service_died(machine, member.generation, f"the log ended: {error}")
             return
+        except Diverged as error:
+            self._diverged(machine, member, error)
+            return
         self._perform(machine, member)
+
+    def _diverged(self, machine: Machine, member: _Member, error: Diverged) -> None:
+        """The service ends, and starts again without its state."""
+        if not machine.forked and self.world.referee.strict:
+            raise Violation("one log", f"n{machine.id} has the common history, but reports: {error}")
+        if self._members.get(machine.id) is member:
+            self.world.service_died(machine, member.generation, str(error))
+            machine.stored = []
+            machine.excused_until_us = self.world.scheduler.now_us + 2_000 * self.world.timing.silence_ms()
+            machine.forked = False
 
     def _perform(self, machine: Machine, member: _Member) -> None:
         for action in member.log.take():
@@ -276,7 +303,7 @@ class DiskQuorumLog:
                 case Send():
                     if self._members.get(machine.id) is member:
                         self._send_frame(machine.id, action.node, wire.encode(action.message))
-                case Held() | Lost() | GiveWay():
+                case Held() | Lost() | GiveWay() | DiskSeen() | DiskRewritten():
                     self._tell(machine, member, action)
                 case OwnerKnown():
                     if self._members.get(machine.id) is member:
@@ -292,12 +319,13 @@ class DiskQuorumLog:
             return
         self._schedule_tick(machine, member)
 
-    def _tell(self, machine: Machine, member: _Member, action: Held | Lost | GiveWay) -> None:
+    def _tell(self, machine: Machine, member: _Member, action: DiskNews) -> None:
         world = self.world
         if isinstance(action, Held):
             member.held = action
             until_us = world.scheduler.now_us + int(machine.clock.until_ms(action.until_ms) * 1000)
-            world.referee.held(machine, until_us, self._generation)
+            if not machine.forked:
+                world.referee.held(machine, until_us, self._generation)
         elif isinstance(action, Lost):
             member.held = None
             if member.gives_back:
@@ -305,7 +333,7 @@ class DiskQuorumLog:
         if self._members.get(machine.id) is member:
             self._tell_core(machine, action)
 
-    def _tell_core(self, machine: Machine, event: LeadershipChanged | ProposalFailed | Held | Lost | GiveWay) -> None:
+    def _tell_core(self, machine: Machine, event: LeadershipChanged | ProposalFailed | DiskNews) -> None:
         self.world.post(machine, OfLog(generation=self._generation, event=event))
 
     def _answer_to(self, machine: Machine, member: _Member) -> Callable[[bytes | DiskFailed], None]:

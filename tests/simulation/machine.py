@@ -57,6 +57,8 @@ class Machine:
     """What the configuration database holds, newest last; a crash may lose the newest."""
     has_forgotten: bool = False
     """Its disk was put back to an earlier moment, and it does not have everything again."""
+    forked: bool = False
+    """It has used a private copy of the quorum disk, and has a history that the referee does not follow."""
     wiped: bool = False
     """Its data were removed; it is no member any more."""
     tick_us: int = -1
@@ -93,7 +95,7 @@ class Machine:
     @property
     def excused(self) -> bool:
         """Whether something beyond the assumptions happens to it, or has just ended."""
-        return self.suspended or self.unwatched or self.excused_until_us > self.clock.world_us
+        return self.forked or self.suspended or self.unwatched or self.excused_until_us > self.clock.world_us
 
     @property
     def unwatched(self) -> bool:

@@ -52,6 +52,19 @@ class SharedDisk:
         """Until when it answers nobody on that machine."""
         self.failing = 0.0
         """The share of requests that fail for no reason."""
+        self.private: dict[NodeId, dict[int, bytes]] = {}
+        """The copy that a machine finds in place of the disk."""
+        self._replaced_for: set[NodeId] = set()
+        """Machines whose next request fails, because they still have the replaced file open."""
+
+    def copy(self) -> dict[int, bytes]:
+        """The present content."""
+        return dict(self._sectors)
+
+    def restore(self, copy: dict[int, bytes], *, renamed: bool) -> None:
+        """Go back to that content. ``renamed``: it is another file, which SharedFile reports once to each node."""
+        self._sectors = dict(copy)
+        self._replaced_for = set(self._world.nodes) if renamed else set()
 
     @property
     def left(self) -> bool:
@@ -107,25 +120,30 @@ class SharedDisk:
         rng = self._world.random
         for number in range(len(request.data) // SECTOR_BYTES):
             if rng.random() < 0.7 and self._accepts(machine.id):
-                self._put(request, number)
+                self._put(machine.id, request, number)
 
     def _accepts(self, node: NodeId) -> bool:
         return not self._reservations or self._holder is None or node in self._registered
 
-    def _put(self, request: Write, number: int) -> None:
-        self._sectors[request.sector + number] = request.data[number * SECTOR_BYTES : (number + 1) * SECTOR_BYTES]
+    def _put(self, node: NodeId, request: Write, number: int) -> None:
+        sectors = self.private.get(node, self._sectors)
+        sectors[request.sector + number] = request.data[number * SECTOR_BYTES : (number + 1) * SECTOR_BYTES]
 
     def _perform(self, node: NodeId, request: DiskRequest) -> bytes | DiskFailed:
+        if node in self._replaced_for:
+            self._replaced_for.remove(node)
+            return DiskFailed(code="device-lost", detail="it was replaced", replaced=True)
         match request:
             case Read():
                 return b"".join(
-                    self._sectors.get(at, BLANK) for at in range(request.sector, request.sector + request.count)
+                    self.private.get(node, self._sectors).get(at, BLANK)
+                    for at in range(request.sector, request.sector + request.count)
                 )
             case Write():
                 if not self._accepts(node):
                     return DiskFailed(code="reservation-conflict", detail="refused")
                 for number in range(len(request.data) // SECTOR_BYTES):
-                    self._put(request, number)
+                    self._put(node, request, number)
                 return b""
             case _:
                 return self._reserve(node, request)

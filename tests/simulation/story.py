@@ -73,6 +73,9 @@ TIE_BREAKERS = {"witness": (True, False), "dynamic": (False, True), "witness-dyn
 PUT_BACK = "put-back"
 """Stands for the real log on machines that are put back to an earlier moment."""
 
+LOCAL = "local"
+"""Stands for the real log of one node with a local quorum."""
+
 COPIES = "copies"
 """Stands for any log, and a database with copies, which nobody deletes and whose machines nobody evicts."""
 
@@ -126,6 +129,7 @@ def draw_plot(seed: int, *, nodes: int | None = None, log: str | None = None) ->
         plot = draw_plot(seed, nodes=nodes)
         kept = (step for step in plot.steps if step.kind not in ("administration", "eviction"))
         return replace(plot, steps=tuple(kept), copies=True)
+    nodes = 1 if log == LOCAL else nodes
     rng = random.Random(seed)
     drawn_nodes = rng.choices([1, 2, 3, 4, 5, 6, 7, 8, 9], [4, 12, 64, 8, 9, 1, 1, 0.5, 0.5])[0]
     drawn_log = rng.choices(["raft", "ordered"], [2, 3])[0]

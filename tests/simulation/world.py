@@ -276,7 +276,7 @@ class World:
             admin_port=0,
             utc_offset_min=0,
             group=GroupId("cluster-group"),
-            quorum=self.quorum if self.quorum.on_disk else None,
+            quorum=self.quorum if self.quorum != Quorum() else None,
             level=self.level,
         )
 
@@ -746,7 +746,8 @@ class World:
                     self.referee.asks(machine, machine.boots, action.attempt)
                 machine.beacon.vouch(action)
             case Propose():
-                self.referee.proposes(machine, action.proposal)
+                if not machine.forked:
+                    self.referee.proposes(machine, action.proposal)
                 self.log.propose(machine, action)
             case LeaveWill():
                 assert machine.beacon is not None
@@ -773,7 +774,8 @@ class World:
             case StartMonitor():
                 self._start_monitor(machine, action.monitor)
             case Reply():
-                self.referee.replied(action.request, action.refusal)
+                if not machine.forked:
+                    self.referee.replied(action.request, action.refusal)
                 self.replies[action.request] = action.refusal
                 then = self._on_reply.pop(action.request, None)
                 if then is not None:
@@ -982,7 +984,9 @@ class World:
             scheduler=self.scheduler,
             rng=self.random,
             behaviour=self.behaviour,
-            starting=lambda monitor, resource, epoch: self.referee.starts(machine, resource, epoch),
+            starting=lambda monitor, resource, epoch: (
+                None if machine.forked else self.referee.starts(machine, resource, epoch)
+            ),
             report=lambda monitor, report: self._monitor_says(machine, generation, monitor, report),
             fence=lambda why: self._fence(machine, why),
             budget_ms=lambda: self.timing.release_budget_ms,

@@ -103,6 +103,9 @@ class DeviceWorker:
                 self._repair_due = False
             return done
         except ClusterError as error:
+            if error.code == "device-replaced":
+                self._close()
+                return DiskFailed(code="device-lost", detail=error.message, replaced=True)
             if error.code == "device-lost":
                 self._close()
             elif error.code == "reservation-conflict":

@@ -29,8 +29,12 @@ from clussvc.model.settings import DiskTiming
 from clussvc.ports import Done, Outcome, OutcomeKind, QuorumDevice
 from clussvc.quorum_disk.log import QuorumDiskLog
 from clussvc.quorum_disk.messages import (
+    BY_FORCE,
     DiskAction,
     DiskFailed,
+    DiskNews,
+    DiskRewritten,
+    DiskSeen,
     Fate,
     GiveWay,
     Held,
@@ -78,13 +82,14 @@ class DiskLogThread:
         state_machine: StateMachine,
         index: int,
         send: Callable[[int, bytes], None],
-        tell: Callable[[Held | Lost | GiveWay], None],
+        tell: Callable[[DiskNews], None],
         on_leader_changed: Callable[[int | None, bool], None],
         on_fatal: Callable[[Exception], None],
         born_ms: int | None = None,
         reset_log: bool = False,
+        standby_reads: bool = True,
     ) -> None:
-        """``index``: what ``state_machine`` holds already. ``born_ms``: see QuorumDiskLog."""
+        """``index``: what ``state_machine`` holds already. ``born_ms``, ``standby_reads``: see QuorumDiskLog."""
         self._node = node_id
         self._send_frame = send
         self._tell = tell
@@ -103,6 +108,7 @@ class DiskLogThread:
             now_ms=_now_ms(),
             born_ms=born_ms,
             reset_log=reset_log,
+            standby_reads=standby_reads,
         )
         self._worker = DeviceWorker(quorum, cluster_id, open_device, self._answered, repair=reset_log)
         self._turn = threading.Lock()
@@ -289,7 +295,7 @@ class DiskLogThread:
                     self._worker.ask(action.request)
                 case Send():
                     self._send_frame(action.node, wire.encode(action.message))
-                case Held() | Lost() | GiveWay():
+                case Held() | Lost() | GiveWay() | DiskSeen() | DiskRewritten():
                     self._tell(action)
                 case OwnerKnown():
                     self._tell_leader(action.node)
@@ -307,7 +313,8 @@ class DiskLogThread:
     def _say_trouble(self, trouble: Trouble) -> None:
         self.trouble = trouble.detail
         if trouble.detail:
-            log.warning("quorum.trouble", code=trouble.code, because=trouble.detail)
+            remedy = f". If no node reaches it any more, {BY_FORCE}" if trouble.code == "device-lost" else ""
+            log.warning("quorum.trouble", code=trouble.code, because=trouble.detail + remedy)
         else:
             log.info("quorum.well")
 

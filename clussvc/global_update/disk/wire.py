@@ -1,6 +1,9 @@
 """What the nodes of a disk cluster say to each other about their log, as bytes: MessagePack, one form for each word.
 
 Malformed input raises :class:`ClusterError`, never more; sizes are bounded by the streams' frames.
+
+LogMark and SlotWritten travel as an Answer for boot 0. No process has that boot, so releases that do not know these
+messages ignore them silently.
 """
 
 from __future__ import annotations
@@ -10,9 +13,21 @@ from typing import Any, Final
 import msgspec
 
 from clussvc.model.errors import ClusterError
-from clussvc.quorum_disk.messages import Answer, Entries, Fate, Forward, Have, Image, Leading, LogMessage
+from clussvc.quorum_disk.messages import (
+    Answer,
+    Entries,
+    Fate,
+    Forward,
+    Have,
+    Image,
+    Leading,
+    LogMark,
+    LogMessage,
+    SlotWritten,
+)
 
 IMAGE_PIECES_MAX: Final = 1_024
+_MARK, _SLOT = "mark:", "slot"
 
 _FORMS: Final[tuple[tuple[type[Any], type[Any]], ...]] = (
     (Leading, tuple[int, int]),
@@ -29,6 +44,8 @@ _ENCODER: Final = msgspec.msgpack.Encoder()
 
 def encode(message: LogMessage) -> bytes:
     """One message as bytes."""
+    if isinstance(message, LogMark | SlotWritten):
+        message = _as_answer(message)
     match message:
         case Leading(epoch=epoch, index=index) | Have(epoch=epoch, index=index):
             fields: tuple[object, ...] = (epoch, index)
@@ -41,6 +58,14 @@ def encode(message: LogMessage) -> bytes:
         case Answer():
             fields = (message.boot, message.request, message.fate.value, message.index, message.detail)
     return bytes([_NUMBERS[type(message)]]) + _ENCODER.encode(fields)
+
+
+def _as_answer(message: LogMark | SlotWritten) -> Answer:
+    if isinstance(message, LogMark):
+        index, detail = message.index, _MARK + message.mark
+    else:
+        index, detail = message.counter, _SLOT
+    return Answer(boot=0, request=message.epoch, fate=Fate.UNKNOWN, index=index, detail=detail)
 
 
 def decode(data: bytes) -> LogMessage:
@@ -76,4 +101,8 @@ def _made(number: int, fields: tuple[Any, ...]) -> LogMessage:
     if cls is Forward:
         return Forward(boot=fields[0], request=fields[1], command=fields[2])
     boot, request, fate, index, detail = fields
+    if boot == 0 and detail.startswith(_MARK):
+        return LogMark(epoch=request, index=index, mark=detail.removeprefix(_MARK))
+    if boot == 0 and detail == _SLOT:
+        return SlotWritten(epoch=request, counter=index)
     return Answer(boot=boot, request=request, fate=Fate(fate), index=index, detail=detail)

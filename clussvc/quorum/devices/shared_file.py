@@ -3,6 +3,9 @@
 The storage must give every node what another one has written, at once: a block device below a cluster file system,
 NFS, or one machine's disk in tests. Reads and writes go past this machine's cache (``O_DIRECT``) where the file system
 can; one that several machines share and that cannot is refused. A write is durable when it returns (``O_DSYNC``).
+
+An open file outlives its name. After every request the name is therefore looked up again: if it leads to another file
+or to none, other nodes would not see what this one wrote, and the request fails with ``device-replaced``.
 """
 
 from __future__ import annotations
@@ -10,6 +13,7 @@ from __future__ import annotations
 import errno
 import mmap
 import os
+import stat
 
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
@@ -32,6 +36,11 @@ def lost(name: str, error: OSError) -> ClusterError:
     )
 
 
+def _identity(status: os.stat_result) -> tuple[int, int]:
+    """What distinguishes a file or block device. A device keeps it when udev creates its node again."""
+    return (-1, status.st_rdev) if stat.S_ISBLK(status.st_mode) else (status.st_dev, status.st_ino)
+
+
 class SharedFile:
     """See the module and :class:`clussvc.ports.QuorumDevice`."""
 
@@ -50,6 +59,7 @@ class SharedFile:
                     raise
                 self._file = os.open(path, flags)
                 self._without_direct_access()
+            self._identity = _identity(os.fstat(self._file))
             self._sectors = os.lseek(self._file, 0, os.SEEK_END) // SECTOR_BYTES
         except OSError as error:
             self._give_up()
@@ -92,8 +102,9 @@ class SharedFile:
                     raise OSError(errno.EIO, f"it ends after {at + done} bytes")
                 parts.append(self._buffer[:done])
                 at, left = at + done, left - done
+            self._check_name()
         except OSError as error:
-            raise lost(self._path, error) from error
+            raise self._failure(error) from error
         return b"".join(parts)
 
     def write(self, sector: int, data: bytes) -> None:
@@ -111,13 +122,29 @@ class SharedFile:
                 if done == 0 or done % SECTOR_BYTES:
                     raise OSError(errno.EIO, "it takes parts of sectors only")
                 sent += done
+            self._check_name()
         except OSError as error:
             if error.errno == errno.EBADE:
                 # So the kernel says what the device has answered: another node holds the reservation.
                 raise ClusterError(
                     "reservation-conflict", f"quorum disk {self._path} refuses this node to write: another one has it"
                 ) from error
-            raise lost(self._path, error) from error
+            raise self._failure(error) from error
+
+    def _check_name(self) -> None:
+        """Raises OSError unless the path still leads to what is open."""
+        if _identity(os.stat(self._path)) != self._identity:
+            raise OSError(errno.ESTALE, os.strerror(errno.ESTALE))
+
+    def _failure(self, error: OSError) -> ClusterError:
+        # NFS reports ESTALE itself for a file that another client has deleted or replaced.
+        if error.errno not in (errno.ENOENT, errno.ENOTDIR, errno.ESTALE):
+            return lost(self._path, error)
+        return ClusterError(
+            "device-replaced",
+            f"quorum disk {self._path} was deleted, replaced or unmounted while in use; leave it in place while the"
+            " cluster runs",
+        )
 
     def _put(self, piece: memoryview, at: int) -> int:
         return os.pwritev(self._file, [piece], at)

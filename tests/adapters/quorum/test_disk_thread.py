@@ -15,7 +15,7 @@ from clussvc.model.settings import LAN, disk_timing
 from clussvc.ports import Outcome, OutcomeKind
 from clussvc.quorum.devices.shared_file import SharedFile, create_file
 from clussvc.quorum_disk.layout import DISK_BYTES_MIN, SECTOR_BYTES, Superblock, encode_superblock, used_sectors
-from clussvc.quorum_disk.messages import GiveWay, Held, Lost
+from clussvc.quorum_disk.messages import DiskNews, Held, Lost
 
 LIMIT_S = 20.0
 CLUSTER = "c" * 32
@@ -40,6 +40,16 @@ class Entries:
     retired = False
 
     highest_node = 1
+
+    mark = "-"
+
+    def has_applied(self, command: bytes) -> bool:
+        """See StateMachine."""
+        return True
+
+    def precedes(self, image: bytes) -> bool:
+        """See StateMachine."""
+        return True
 
     def __init__(self) -> None:
         self.applied: list[bytes] = []
@@ -103,7 +113,7 @@ class Member:
         gate.open = self.gate
         return gate
 
-    def told(self, what: Held | Lost | GiveWay) -> None:
+    def told(self, what: DiskNews) -> None:
         """What the core would hear."""
         if isinstance(what, Held):
             self.owns.set()

@@ -27,7 +27,7 @@ from clussvc.quorum.devices.type_device import TypeDevice, TypeProcess
 from clussvc.quorum.devices.type_protocol import LENGTH, Done, Lost, Release, TypePlace, frame, parse_place
 from clussvc.quorum_disk import messages
 from clussvc.quorum_disk.layout import Superblock, encode_superblock
-from clussvc.quorum_disk.messages import DiskFailed, DiskRequest, GiveWay, Held, Read, Register, Write
+from clussvc.quorum_disk.messages import DiskFailed, DiskRequest, Held, Read, Register, Write
 from clussvc.service.quorum_type_main import Host
 from clussvc.setup.node_file import NodeFile
 from clussvc.setup.quorum_choice import Wanted, choose
@@ -459,6 +459,16 @@ class Member:
     highest_node = 2
     retired = False
 
+    mark = "-"
+
+    def has_applied(self, command: bytes) -> bool:
+        """See StateMachine."""
+        return True
+
+    def precedes(self, image: bytes) -> bool:
+        """See StateMachine."""
+        return True
+
     def __init__(self, node: int, place: str, quorum: Quorum) -> None:
         self.applied: list[bytes] = []
         self.held, self.lost = threading.Event(), threading.Event()
@@ -477,6 +487,7 @@ class Member:
             tell=self.told,
             on_leader_changed=lambda leader, leads: None,
             on_fatal=self.failed.append,
+            standby_reads=False,
         )
 
     failed: ClassVar[list[Exception]] = []
@@ -486,7 +497,7 @@ class Member:
         self.log.start()
         self.log.contest(wanted=True, client_networks=1)
 
-    def told(self, what: Held | messages.Lost | GiveWay) -> None:
+    def told(self, what: messages.DiskNews) -> None:
         """What the core would hear."""
         if isinstance(what, Held):
             self.held.set()

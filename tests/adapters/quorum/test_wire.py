@@ -9,17 +9,35 @@ from hypothesis import strategies as st
 from clussvc.global_update.disk.disk_thread import reservation_key
 from clussvc.global_update.disk.wire import decode, encode
 from clussvc.model.errors import ClusterError
-from clussvc.quorum_disk.messages import Answer, Entries, Fate, Forward, Have, Image, Leading, LogMessage
+from clussvc.quorum_disk.messages import (
+    Answer,
+    Entries,
+    Fate,
+    Forward,
+    Have,
+    Image,
+    Leading,
+    LogMark,
+    LogMessage,
+    SlotWritten,
+)
 
 NUMBERS = st.integers(0, 2**63 - 1)
 MESSAGES: st.SearchStrategy[LogMessage] = st.one_of(
     st.builds(Leading, epoch=NUMBERS, index=NUMBERS),
+    st.builds(LogMark, epoch=NUMBERS, index=NUMBERS, mark=st.text(max_size=16)),
+    st.builds(SlotWritten, epoch=NUMBERS, counter=NUMBERS),
     st.builds(Have, epoch=NUMBERS, index=NUMBERS),
     st.builds(Entries, epoch=NUMBERS, first_index=NUMBERS, commands=st.lists(st.binary(), max_size=4).map(tuple)),
     st.builds(Image, epoch=NUMBERS, index=NUMBERS, number=st.integers(0, 7), total=st.just(8), data=st.binary()),
     st.builds(Forward, boot=NUMBERS, request=NUMBERS, command=st.binary()),
     st.builds(
-        Answer, boot=NUMBERS, request=NUMBERS, fate=st.sampled_from(Fate), index=NUMBERS, detail=st.text(max_size=9)
+        Answer,
+        boot=st.integers(1, 2**63 - 1),
+        request=NUMBERS,
+        fate=st.sampled_from(Fate),
+        index=NUMBERS,
+        detail=st.text(max_size=9),
     ),
 )
 

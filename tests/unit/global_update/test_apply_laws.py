@@ -63,6 +63,7 @@ from clussvc.global_update.update import (
     Rename,
     ReportInterfaces,
     ReportLacking,
+    ReportQuorumAccess,
     ReportReloadFailure,
     ReportResourceEvent,
     ReportStandings,
@@ -244,6 +245,7 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
         nodes=st.none() | st.lists(NODES, max_size=3).map(tuple),
     ),
     st.builds(ReportStandings, resource=RESOURCES, node=NODES, standings=st.just((Standing(node="NODE1", fitness=7),))),
+    st.builds(ReportQuorumAccess, node=NODES, trouble=st.sampled_from(["", "it is gone"])),
     st.builds(ForceLeader, resource=RESOURCES, node=NODES),
     st.builds(ReportUnready, node=NODES, resources=st.dictionaries(RESOURCES, st.just("no disk."), max_size=2)),
     st.builds(

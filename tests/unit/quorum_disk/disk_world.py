@@ -111,6 +111,16 @@ class State:
     def retired(self) -> bool:
         return b"the last one" in self.commands[-1:]
 
+    @property
+    def mark(self) -> str:
+        return repr(self.commands[-2:])
+
+    def has_applied(self, command: bytes) -> bool:
+        return command in self.commands
+
+    def precedes(self, image: bytes) -> bool:
+        return not self.commands or self.commands[-1] in image.split(b"\n")
+
     def apply(self, index: int, command: bytes) -> bytes:
         assert index == self.leapt + len(self.commands) + 1, (index, len(self.commands))
         self.commands.append(command)

@@ -380,7 +380,8 @@ def test_a_hold_that_runs_keeps_its_end_when_holds_become_shorter(after_ms: int)
     # The world itself sees that no two own the disk.
     while (owner := world.owner()) is None or owner.id == first:
         world.run(1)
-        assert world.now_ms < start_ms + slow.hold_ms + 500
+        # A write of the stalled owner may arrive late, and the wait begins again then.
+        assert world.now_ms < start_ms + 2 * slow.hold_ms + 500
     world.check()
 
 
