@@ -42,6 +42,7 @@ def _line(change: Mapping[str, Any]) -> str:
 def _shown(value: object) -> str:
     if isinstance(value, int):
         return "-1" if value == 2**32 - 1 else str(value)
-    text = ", ".join(value) if isinstance(value, Sequence) and not isinstance(value, str) else str(value)
+    items = value if isinstance(value, Sequence) and not isinstance(value, str) else None
+    text = str(value) if items is None else ", ".join(f'"{each}"' if "," in each else each for each in items)
     text = text if len(text) <= SHOWN_MAX else f"{text[:SHOWN_MAX]}..."
     return " ".join(render.value_texts("S", text)) or "''"

@@ -62,7 +62,7 @@ knows none: a resource monitor starts it, and the service only tells it facts. A
 
 WITHOUT_A_SERVICE = {
     "cluster_cli.commands.founding": ("clussvc.insight", "clussvc.global_update.names", "clussvc.setup.node_file"),
-    "cluster_cli.commands.configuration": ("clussvc.setup.backup", "clussvc.admin.document"),
+    "cluster_cli.commands.configuration": ("clussvc.setup.backup", "clussvc.admin.document", "clussvc.admin.restoring"),
 }
 """Machines that are no nodes yet, and a backup, are judged where the command is typed."""
 

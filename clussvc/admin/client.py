@@ -17,6 +17,7 @@ Loading this module is cheap; Pyro5 and TLS are loaded when the first connection
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
 import re
 import socket
@@ -26,6 +27,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, cast
 
+from clussvc.admin import pieces
 from clussvc.admin.lines import Line, Lost, NotUnderstood, PlainLine, ProxyLine, TooLarge
 from clussvc.admin.wire import DEFAULT_PORT, DEFAULT_SOCKET, MESSAGE_BYTES_MAX, OBJECT_NAMES
 from clussvc.model.errors import ClusterError
@@ -431,6 +433,17 @@ class ClusterClient:
         return answer["ok"]
 
     def _invoke(self, object_: str, method: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+        """Call a method, with a request or an answer in pieces where it is too large for one message."""
+        invoke = functools.partial(self._invoke_once, object_, method)
+        try:
+            answer = invoke(args, kwargs)
+        except ClusterError as problem:
+            answer = pieces.upload(invoke, args, kwargs) if problem.code == "too-large" else None
+            if answer is None:
+                raise
+        return pieces.completed(invoke, answer)
+
+    def _invoke_once(self, object_: str, method: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         line = self._line(object_)
         try:
             return line.invoke(method, args, kwargs)

@@ -7,12 +7,13 @@ default of a common property, and for a private property that is not there.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, Final
 
 from clussvc.admin import values
 from clussvc.admin.many import Change
+from clussvc.admin.steps import portions, size_of
 from clussvc.admin.values import Assigned
 from clussvc.codec import to_plain
 from clussvc.global_update.object_values import (
@@ -58,6 +59,10 @@ TYPE: Final = "Type"
 AGENT: Final = "Agent"
 SEPARATE: Final = "SeparateMonitor"
 WISH: Final = "PersistentState"
+_KEYWORDS: Final = (
+    *(PARAMETERS, RESOURCES, LEFT_OUT, TYPE, AGENT, SEPARATE, WISH, NODE),
+    *(DEPENDENCIES, ALTERNATIVES, POSSIBLE_OWNERS, PREFERRED_OWNERS, FILES, KEYS),
+)
 
 
 class BadDocument(Exception):
@@ -135,24 +140,40 @@ def changes_to(config: Config, document: Plain, *, prune: bool, gone: Iterable[t
 
     Raises BadDocument for what no document says. Whether values are allowed is for the changes to find out.
     """
-    _check(document)
-    return [*_Planner(config, document, prune=prune, gone={*gone}).changes()]
+    return [*_Planner(config, checked(document), prune=prune, gone={*gone}).changes()]
 
 
-def _check(document: Plain) -> None:
+def checked(document: Plain) -> Plain:
+    """A copy of the document with its keywords in their usual case. Raises BadDocument if its structure is wrong."""
     known = (CLUSTER, *SECTIONS)
-    for section, objects in document.items():
+    found = _spelled(document, known)
+    for section, objects in found.items():
         if section not in known:
             raise BadDocument(f"it has a section {section!r}; the sections are: {', '.join(known)}")
         if objects is not None and not isinstance(objects, dict):
             raise BadDocument(f"the section {section!r} names no objects; write one in a line, with a colon")
-        for name, said in (objects or {}).items() if section != CLUSTER else ():
-            _check_object(f"{section}: {name}", said)
-            members = (said or {}).get(RESOURCES)
-            if section == "groups" and members is not None:
-                _check_object(f"{section}: {name}: {RESOURCES}", members)
-                for member, values_ in members.items():
-                    _check_object(f"{section}: {name}: {member}", values_)
+        if section == CLUSTER:
+            found[section] = _spelled(objects or {}, _KEYWORDS)
+        else:
+            found[section] = {
+                name: _checked_object(f"{section}: {name}", said) for name, said in (objects or {}).items()
+            }
+    for name, group in found.get("groups", {}).items():
+        if RESOURCES in group:
+            _check_object(f"groups: {name}: {RESOURCES}", group[RESOURCES])
+            members = (group[RESOURCES] or {}).items()
+            group[RESOURCES] = {each: _checked_object(f"groups: {name}: {each}", said) for each, said in members}
+    return found
+
+
+def _checked_object(where: str, said: Any) -> Plain:
+    _check_object(where, said)
+    return _spelled(said or {}, _KEYWORDS)
+
+
+def _spelled(said: Plain, keywords: Iterable[str]) -> Plain:
+    usual = {each.casefold(): each for each in keywords}
+    return {usual.get(name.casefold(), name): value for name, value in said.items()}
 
 
 def _check_object(where: str, said: object) -> None:
@@ -181,7 +202,8 @@ class _Planner:
             for group, of in groups.items()
             for name, said in (of.get(RESOURCES) or {}).items()
         ]
-        yield from self._values("Cluster", (), self._config, self._document.get(CLUSTER) or {})
+        if CLUSTER in self._document:
+            yield from self._values("Cluster", (), self._config, self._document[CLUSTER])
         yield from self._named("networks", self._config.network_named)
         yield from self._named("nodes", self._config.node_named)
         yield from self._named("resource types", lambda name: self._config.types.get(name.casefold()))
@@ -192,11 +214,14 @@ class _Planner:
                     yield from self._values("ResourceType", (known.name,), known, {})
         for _, name, said in members:
             yield from self._dependencies(name, said, adding=False)
-        yield from self._removed(groups, members)
+        yield from self._removed(members)
+        at_once, emptied, parallel = self._removed_groups(groups, members)
+        yield from at_once
         for name, said in groups.items():
             yield from self._group(name, said)
         for group, name, said in members:
             yield from self._resource(group, name, said)
+        yield from emptied
         for _, name, said in members:
             yield from self._dependencies(name, said, adding=True)
             yield from self._links(name, said)
@@ -205,6 +230,7 @@ class _Planner:
             yield from self._wish("Resource", name, self._config.resource_named(name), said)
         for name, said in groups.items():
             yield from self._wish("Group", name, self._config.group_named(name), said)
+        yield from parallel
 
     # --- objects ------------------------------------------------------------------------------------------------------
 
@@ -215,7 +241,7 @@ class _Planner:
                 raise BadDocument(f"there is no {name!r} among the {section}, and a document cannot make one")
             yield from self._values(SECTIONS[section], (name,), thing, said)
 
-    def _removed(self, groups: Mapping[str, Plain], members: Sequence[tuple[str, str, Plain]]) -> Iterator[Change]:
+    def _removed(self, members: Sequence[tuple[str, str, Plain]]) -> Iterator[Change]:
         """What is to be deleted, dependents before what they need."""
         named = {name.casefold() for _, name, _ in members}
         gone = [one for one in self._config.resources.values() if self._goes("resource", one, named)]
@@ -223,14 +249,24 @@ class _Planner:
             needed = {provider for one in gone for provider in one.depends_on}
             yield from (("Resource", "delete", [one.name], {}) for one in gone if one.id not in needed)
             gone = [one for one in gone if one.id in needed]
-        named = {name.casefold() for name in groups}
-        for group in self._config.groups.values():
-            if group.id != self._config.default_group and self._goes("group", group, named):
-                yield "Group", "delete", [group.name], {}
         named = {name.casefold() for name in self._section("fence devices")}
         for device in self._config.fence_devices.values():
             if self._goes("fence", device, named):
                 yield "Fence", "delete", [device.name], {}
+
+    def _removed_groups(
+        self, groups: Mapping[str, Plain], members: Sequence[tuple[str, str, Plain]]
+    ) -> tuple[list[Change], list[Change], list[Change]]:
+        """Deletions of groups: those possible at once, after resources have moved out, and after instances stopped."""
+        named = {name.casefold() for name in groups}
+        kept = {found.group for _, name, _ in members if (found := self._config.resource_named(name)) is not None}
+        with_instances = {each.instance_of for each in self._config.groups.values()}
+        deletions: tuple[list[Change], list[Change], list[Change]] = [], [], []
+        for group in self._config.groups.values():
+            if group.id != self._config.default_group and self._goes("group", group, named):
+                turn = 2 if group.id in with_instances else 1 if group.id in kept else 0
+                deletions[turn].append(("Group", "delete", [group.name], {}))
+        return deletions
 
     def _goes(self, kind: str, thing: Group | Resource | FenceDevice, named: set[str]) -> bool:
         if (kind, thing.name) in self._gone:
@@ -242,7 +278,10 @@ class _Planner:
     def _group(self, name: str, said: Plain) -> Iterator[Change]:
         group = self._config.group_named(name)
         if group is None:
-            yield "Group", "create", [name], {}
+            # A resource can move only between groups on one node.
+            moving = (self._config.resource_named(each) for each in said.get(RESOURCES) or {})
+            owners = [self._config.groups[each.group].owned for each in moving if each is not None]
+            yield "Group", "create", [name, *(self._config.node_name(each) for each in owners[:1] if each)], {}
             group = Group(id=GroupId(""), name=name)
         yield from self._values("Group", (name,), group, _without(said, RESOURCES, PREFERRED_OWNERS, WISH))
         if PREFERRED_OWNERS in said:
@@ -259,8 +298,14 @@ class _Planner:
             blank = Resource(id=ResourceId(""), name=name, type=str(said[TYPE]), group=GroupId(""))
             common, private = self._split(blank, own)
             separate = str(said.get(SEPARATE) or 0).casefold() not in ("0", "no", "false", "off")
-            given = [list(map(_sent, one.values())) for one in (common, private)]
-            yield "Resource", "create", [name, str(said[TYPE]), group, separate, *given], {}
+            first, *later = ([_sent(private[each]) for each in names] for names in _portions(blank, private))
+            yield (
+                "Resource",
+                "create",
+                [name, str(said[TYPE]), group, separate, [*map(_sent, common.values())], first],
+                {},
+            )
+            yield from (("Resource", "set_private", [name, given, []], {}) for given in later)
             return
         if said.get(TYPE) and str(said[TYPE]).casefold() != resource.type.casefold():
             why = f"is of type {resource.type}; delete it before it can be made as {said[TYPE]}"
@@ -276,11 +321,15 @@ class _Planner:
             return
         resource = self._config.resource_named(name)
         present = [] if resource is None else [self._config.resources[each].name for each in resource.depends_on]
-        wanted = _texts(said[DEPENDENCIES])
+        wanted = _listed(said[DEPENDENCIES], self._is_resource)
         more, less = (wanted, present) if adding else (present, wanted)
         known = {each.casefold() for each in less}
         method = "add_dependency" if adding else "remove_dependency"
         yield from (("Resource", method, [name, each], {}) for each in more if each.casefold() not in known)
+
+    def _is_resource(self, name: str) -> bool:
+        in_document = (group.get(RESOURCES) or {} for group in self._section("groups").values())
+        return self._config.resource_named(name) is not None or any(name in members for members in in_document)
 
     def _links(self, name: str, said: Plain) -> Iterator[Change]:
         """Alternatives, possible owners, and what follows the resource."""
@@ -292,13 +341,14 @@ class _Planner:
         if POSSIBLE_OWNERS in said:
             possible = None if resource is None else resource.possible_owners
             now = {*self._config.nodes} if possible is None else {*possible}
-            every = said[POSSIBLE_OWNERS] == EVERY_NODE
+            every = said[POSSIBLE_OWNERS] in (EVERY_NODE, [EVERY_NODE], None)
             wanted = {*self._config.nodes} if every else {*self._nodes(f"resource {name}", said[POSSIBLE_OWNERS])}
             for method, nodes in (("add_owner", wanted - now), ("remove_owner", now - wanted)):
                 yield from (("Resource", method, [name, self._config.node_name(node)], {}) for node in sorted(nodes))
         for key, secret in ((FILES, False), (KEYS, True)):
             if key in said:
-                paths, present = _texts(said[key]), _texts(former.get(key, ()))
+                present = _texts(former.get(key, ()))
+                paths = _listed(said[key], present.__contains__)
                 for method, some in (
                     ("add_checkpoints", [path for path in paths if path not in present]),
                     ("remove_checkpoints", [path for path in present if path not in paths]),
@@ -327,7 +377,7 @@ class _Planner:
             yield from self._values(object_, (name,), thing or blank, {WISH: said[WISH]}, whole=False)
 
     def _nodes(self, whose: str, said: object) -> tuple[NodeId, ...]:
-        found = [(name, self._config.node_named(name)) for name in _texts(said)]
+        found = [(name, self._config.node_named(name)) for name in _listed(said)]
         for name, node in found:
             if node is None:
                 known = ", ".join(each.name for each in self._config.nodes.values())
@@ -342,7 +392,8 @@ class _Planner:
         """Set what differs, provided that it still is as it was compared, where the object can be asked for that.
         ``whole``: it is all that the document says of the object."""
         common, private = self._split(thing, said, whole=whole)
-        for method, wanted in (("set_properties", common), ("set_private", private)):
+        parts = [("set_private", {key: private[key] for key in names}) for names in _portions(thing, private)]
+        for method, wanted in (("set_properties", common), *parts):
             given = [_sent(one) for one in wanted.values() if one is not None]
             reset = [key for key, one in wanted.items() if one is None]
             if given or reset:
@@ -381,6 +432,12 @@ class _Planner:
         secret = {name.removeprefix(PRIVATE).casefold() for name in secrets_of(self._config, thing)}
         if self._prune and whole:
             yield from ((name, None) for name in thing.private if name.casefold() not in named | secret)
+
+
+def _portions(thing: Thing, wanted: Mapping[str, Assigned | None]) -> list[list[str]]:
+    """The names of the private properties to change, in portions that fit into one entry of the Raft log."""
+    before = {name.casefold(): value for name, value in thing.private.items()}
+    return portions({name: size_of([one and _sent(one), before.get(name.casefold())]) for name, one in wanted.items()})
 
 
 def _file_decides(thing: Thing, name: str, *, removing: bool) -> bool:
@@ -430,12 +487,19 @@ def _texts(said: object) -> list[str]:
     return [str(each) for each in said] if isinstance(said, (list, tuple)) else [str(said)]
 
 
+def _listed(said: object, is_item: Callable[[str], bool] = lambda _: False) -> list[str]:
+    """A list that may also be written on one line with commas, unless that line is the name of one item."""
+    if isinstance(said, str) and "," in said and not is_item(said):
+        return [each.strip() for each in said.split(",") if each.strip()]
+    return _texts(said)
+
+
 def _assigned(name: str, value: object, *, private: bool = False) -> Assigned | None:
     if value is None:
         return None
     if isinstance(value, dict):
         raise BadDocument(f"{name} has lines of its own below it, where one value is expected")
-    parts = tuple(_texts(value))
+    parts = tuple(_texts(value) if private else _listed(value))
     text = ",".join(parts) if isinstance(value, (list, tuple)) else str(int(value) if value in (True, False) else value)
     kind = "multistring" if isinstance(value, (list, tuple)) else "dword" if isinstance(value, int) else "string"
     return Assigned(name=name, text=text, parts=parts, format=kind if private else None)

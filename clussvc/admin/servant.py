@@ -34,6 +34,7 @@ from clussvc.admin import dto
 from clussvc.admin.discretion import discreet
 from clussvc.admin.dto import Plain
 from clussvc.admin.names import meant, new_name
+from clussvc.admin.pieces import Transfers
 from clussvc.admin.roles import Caller, Role, find_role, on_behalf
 from clussvc.admin.type_check import refusal_of_types
 from clussvc.codec import from_plain, to_plain
@@ -95,6 +96,11 @@ def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
 
         @functools.wraps(method)
         def call(self: Servant, *args: Any, **kwargs: Any) -> Plain:
+            if changes and self.among_others:
+                return respond(self, *args, **kwargs)
+            return _in_pieces(self, functools.partial(respond, self), args, kwargs)
+
+        def respond(self: Servant, /, *args: Any, **kwargs: Any) -> Plain:
             if "behalf" in kwargs:
                 caller = on_behalf(self.caller, kwargs.pop("behalf"), self.access.console_sessions().caller_of)
                 self = type(self)(self.access, caller, self.kinds)
@@ -139,6 +145,23 @@ def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
         return cast(F, Pyro5.server.expose(call))
 
     return decorate
+
+
+def _in_pieces(servant: Servant, respond: Callable[..., Plain], args: tuple[Any, ...], kwargs: Plain) -> Plain:
+    """Answer a call whose request or answer may be too large for one message; see :mod:`clussvc.admin.pieces`."""
+    try:
+        if "download" in kwargs:
+            return servant.transfers.download(kwargs["download"])
+        if "upload" in kwargs:
+            servant.require(Role.ADMINISTRATOR)
+            return servant.transfers.upload(kwargs["upload"])
+        if "uploaded" in kwargs:
+            args, kwargs = servant.transfers.uploaded()
+    except Refused as refused:
+        return {"report": dto.report_of(refused.report)}
+    except ClusterError as error:
+        return {"report": dto.error_of(error)}
+    return servant.transfers.fit(respond(*args, **kwargs))
 
 
 def _note_refusal(caller: Caller, method: str, about: tuple[Any, ...], report: Plain) -> None:
@@ -186,6 +209,7 @@ class Servant:
         self.access = access
         self.caller = caller
         self.kinds = kinds
+        self.transfers = Transfers()
         self.remarks: list[str] = []
         """What the administrator should know of the change that is being made; they go with its answer."""
         self.reason = ""

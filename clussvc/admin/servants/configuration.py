@@ -7,7 +7,7 @@ import json
 import time
 from typing import Any, Final, cast
 
-from clussvc.admin import dto
+from clussvc.admin import dto, restoring
 from clussvc.admin.discretion import Unprivileged
 from clussvc.admin.document import BadDocument, changes_to, document_of
 from clussvc.admin.dto import Plain
@@ -15,12 +15,14 @@ from clussvc.admin.many import Change, Supposed, prepare
 from clussvc.admin.past import NoWayBack, document_of_past, past, renames
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.servant import Derived, Refused, Servant, change, query
-from clussvc.admin.wire import CHANGES_MAX, POLL_EVENTS_MAX
+from clussvc.admin.steps import steps_of
+from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.codec import to_plain
 from clussvc.global_update.authorship import value_changes
 from clussvc.global_update.update import Update
 from clussvc.groups.what_if import Changed, simulate
-from clussvc.model.records import HistoryEntry, Selection
+from clussvc.model.config import Config
+from clussvc.model.records import HistoryEntry, Selection, ValueChange
 from clussvc.model.reports import Report, bad_argument
 from clussvc.ports import ClusterAccess
 
@@ -48,15 +50,27 @@ class ConfigurationServant(Servant):
         return self._previewer()._supposed(changes)
 
     @query()
-    def compare(self, document: dict[str, Any], prune: bool = False, cursor: int | None = None) -> Plain:
+    def compare(
+        self, document: dict[str, Any], prune: bool = False, cursor: int | None = None, brief: bool = False
+    ) -> Plain:
         """What :meth:`apply` would change, with the ``digest`` that it takes. ``steps``: how often it must be called,
         as one step of the log holds a limited number of changes. With ``cursor`` the document is left empty: wanted is
-        what the configuration was at that event."""
+        what the configuration was at that event. With ``brief`` only ``changed``, ``digest`` and ``steps`` are
+        computed."""
         previewer = self._previewer()
         changes, notes = previewer._changes(document, prune=prune, cursor=cursor)
-        steps = -(-len(changes) // CHANGES_MAX)
-        found = previewer._supposed(changes)
-        return {**found, "notes": notes + found["notes"], "digest": _digest(changes), "steps": steps}
+        now, waiting = _split(self.config, changes)
+        plan = {
+            "changed": bool(changes),
+            "digest": _digest(changes),
+            "steps": len([*steps_of(now), *steps_of(waiting)]),
+        }
+        if brief:
+            return plan
+        found = previewer._supposed(now, always=bool(waiting))
+        deleted = [ValueChange(kind="group", object=name, name="Name", old=name) for _, _, (name,), _ in waiting]
+        values = [*found["values"], *map(dto.change_of, deleted)]
+        return {**found, **plan, "values": values, "notes": notes + found["notes"], "brief": False}
 
     @change(Role.ADMINISTRATOR)
     def apply(self, document: dict[str, Any], digest: str, prune: bool = False, cursor: int | None = None) -> Any:
@@ -67,7 +81,8 @@ class ConfigurationServant(Servant):
             changes, _ = self._changes(document, prune=prune, cursor=cursor)
             if _digest(changes) != digest:
                 raise Refused(_CHANGED)
-            batch = prepare(self.access, changes[:CHANGES_MAX], identifier, self.change_on)
+            now, waiting = _split(self.config, changes)
+            batch = prepare(self.access, next(steps_of(now or waiting), []), identifier, self.change_on)
             if isinstance(batch, Report):
                 raise Refused(batch)
             self.judged = True
@@ -82,15 +97,15 @@ class ConfigurationServant(Servant):
         access = cast("ClusterAccess", Unprivileged(self.access))
         return ConfigurationServant(access, Caller(who=self.caller.who, role=Role.ADMINISTRATOR), self.kinds)
 
-    def _supposed(self, changes: list[Change]) -> Plain:
-        if not changes:
+    def _supposed(self, changes: list[Change], *, always: bool = False) -> Plain:
+        if not changes and not always:
             return {"changed": False, "values": [], "notes": [], "what_if": None}
         before, access = self.config, self.access
         updates: list[Update] = []
         notes: list[str] = []
-        for start in range(0, len(changes), CHANGES_MAX):
+        for number, some in enumerate(steps_of(changes)):
             ahead = Supposed(access)
-            step = prepare(access, changes[start : start + CHANGES_MAX], f"supposed {start}", self.change_on, ahead)
+            step = prepare(access, some, f"supposed {number}", self.change_on, ahead)
             if isinstance(step, Report):
                 raise Refused(step)
             updates += step.updates
@@ -103,6 +118,8 @@ class ConfigurationServant(Servant):
     def _changes(self, document: Plain, *, prune: bool, cursor: int | None) -> tuple[list[Change], list[str]]:
         """What has to be changed, and what should be known of it."""
         try:
+            if cursor is None and restoring.IDENTIFIERS in document:
+                return self._changes_to_backup(document, prune=prune)
             if cursor is None:
                 return changes_to(self.config, document, prune=prune), []
             return self._changes_back(cursor)
@@ -111,6 +128,21 @@ class ConfigurationServant(Servant):
         except NoWayBack as problem:
             way = "Apply a file that was exported then (cluster /apply:FILE)"
             raise Refused(bad_argument(f"There is no way back to {cursor}: {problem}. {way}.")) from problem
+
+    def _changes_to_backup(self, document: Plain, *, prune: bool) -> tuple[list[Change], list[str]]:
+        named = [*restoring.former_names(self.config, document)]
+        config = self._renamed(named)
+        document, notes = restoring.fitted(config, document)
+        return named + changes_to(config, document, prune=prune), notes
+
+    def _renamed(self, renames: list[Change]) -> Config:
+        """The configuration as it would be after these changes of names."""
+        ahead = Supposed(self.access)
+        for some in steps_of(renames):
+            step = prepare(self.access, some, "former names", self.change_on, ahead)
+            if isinstance(step, Report):
+                raise Refused(step)
+        return ahead.config()
 
     def _changes_back(self, cursor: int) -> tuple[list[Change], list[str]]:
         now = self.config
@@ -129,11 +161,7 @@ class ConfigurationServant(Servant):
             raise NoWayBack("the history of this node does not reach back so far, or held no values then")
         found = past(now, since, reached)
         named = [*renames(found)]
-        ahead = Supposed(self.access)
-        step = prepare(self.access, named, "former names", self.change_on, ahead) if named else None
-        if isinstance(step, Report):
-            raise Refused(step)
-        then = ahead.config()
+        then = self._renamed(named)
         changes = changes_to(then, document_of_past(then, found), prune=False, gone=found.new)
         notes = [
             f"The history does not hold {each}; set it again if it has to be another one." for each in found.secrets
@@ -155,6 +183,16 @@ class ConfigurationServant(Servant):
             if not number or (newest and newest[0].record.number >= number):
                 return
             time.sleep(0.05)
+
+
+def _split(config: Config, changes: list[Change]) -> tuple[list[Change], list[Change]]:
+    """The changes that can be made now, and the deletions of parallel groups, which wait until no instance is left."""
+    parallel = {config.groups[each.instance_of].name for each in config.groups.values() if each.instance_of is not None}
+    now: list[Change] = []
+    waiting: list[Change] = []
+    for each in changes:
+        (waiting if each[:2] == ("Group", "delete") and each[2][0] in parallel else now).append(each)
+    return now, waiting
 
 
 def _digest(changes: list[Change]) -> str:

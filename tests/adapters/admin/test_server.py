@@ -147,8 +147,9 @@ def test_a_message_that_is_too_large_is_not_read(place: Place, raw: socket.socke
         assert client.call("Cluster", "status")
 
 
-def test_a_command_that_is_too_large_is_named(place: Place, local: ClusterClient) -> None:
+def test_a_command_that_is_too_large_is_named(place: Place, local: ClusterClient, monkeypatch) -> None:
     """The client says so before it sends, and nothing changes."""
+    monkeypatch.setattr("clussvc.admin.pieces.TRANSFER_BYTES_MAX", MESSAGE_BYTES_MAX)
     before = place.access.config()
     with pytest.raises(ClusterError, match="too large") as problem:
         local.change("Group", "create", "x" * MESSAGE_BYTES_MAX)
