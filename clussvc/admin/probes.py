@@ -10,12 +10,14 @@ from typing import Final
 from clussvc import codec
 from clussvc.global_update import update as updates
 from clussvc.global_update.apply import apply
+from clussvc.global_update.object_values import secret_texts
 from clussvc.groups import probing
 from clussvc.groups.probing import Conflict
 from clussvc.insight.findings import FAIL, PASS, WARNING, Finding
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.probes import PROBE_TOPIC, Activity, Probe
+from clussvc.model.redaction import Redactor
 from clussvc.model.reports import Report
 from clussvc.ports import ClusterAccess
 
@@ -89,7 +91,7 @@ def _probe(
             if "silent" in answer:
                 silent[name] = _why_silent(answer["silent"])
             else:
-                answers[names[name]] = codec.from_plain(dict[ResourceId, Activity], answer.get("active", {}))
+                answers[names[name]] = _activities(config, answer.get("active", {}))
         found += probing.conflicts(config, asked, answers)
     remedy = "Make sure that the services do not run there."
     unasked = [
@@ -97,6 +99,13 @@ def _probe(
         for name, why in silent.items()
     ]
     return found, unasked
+
+
+def _activities(config: Config, plain: object) -> dict[ResourceId, Activity]:
+    """One node's answer without secrets. Agents may quote their parameters, including those that are not stored yet."""
+    found = codec.from_plain(dict[ResourceId, Activity], plain)
+    redactor = Redactor(secret_texts(config) if found else ())
+    return {resource: replace(each, text=redactor.redact(each.text)) for resource, each in found.items()}
 
 
 def _why_silent(answer: str) -> str:

@@ -15,7 +15,7 @@ from clussvc.model.settings import (
     CHECKPOINTS_MAX,
     RESOURCE_CHECKPOINT_BYTES_MAX,
 )
-from clussvc.resources.checkpoints import bad_path, checkpoint_id
+from clussvc.resources.checkpoints import bad_path, checkpoint_id, counted_size
 
 _STATUS_NOT_FOUND = 5032
 """ERROR_CLUSTER_CHECKPOINT_NOT_FOUND."""
@@ -66,14 +66,15 @@ def save_checkpoint(config: Config, update: SaveCheckpoint) -> Result:
     others = [each for each in config.checkpoints.values() if each.id != old.id]
     limits = (
         (0, CHECKPOINT_BYTES_MAX, "this path"),
-        (_size(others, old.resource), RESOURCE_CHECKPOINT_BYTES_MAX, "this resource"),
-        (_size(others), CHECKPOINT_BYTES_SUM_MAX, "all resources together"),
+        (_size(config, others, old.resource), RESOURCE_CHECKPOINT_BYTES_MAX, "this resource"),
+        (_size(config, others), CHECKPOINT_BYTES_SUM_MAX, "all resources together"),
     )
+    size = counted_size(config, update.content)
     for beside, limit, whose in limits:
-        if beside + len(update.content) > limit:
+        if beside + size > limit:
             return bad_argument(
                 f"{old.path} does not follow resource {resource.name!r} as it is now: compressed it takes"
-                f" {len(update.content)} bytes, and {whose} may have {limit}. Put it on a disk of the group."
+                f" {size} bytes, and {whose} may have {limit}. Put it on a disk of the group."
             )
     saved = replace(old, node=update.node, version=old.version + 1, content=update.content)
     return Done(config=replace(config, checkpoints={**config.checkpoints, old.id: saved}))
@@ -85,8 +86,8 @@ def without_checkpoints(config: Config, resource: ResourceId) -> Config:
     return config if len(left) == len(config.checkpoints) else replace(config, checkpoints=left)
 
 
-def _size(checkpoints: list[Checkpoint], resource: ResourceId | None = None) -> int:
-    return sum(len(each.content) for each in checkpoints if resource in (None, each.resource))
+def _size(config: Config, checkpoints: list[Checkpoint], resource: ResourceId | None = None) -> int:
+    return sum(counted_size(config, each.content) for each in checkpoints if resource in (None, each.resource))
 
 
 def _not_found(resource: str, path: str) -> Report:

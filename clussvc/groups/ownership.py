@@ -33,7 +33,7 @@ from clussvc.model.monitoring import (
 )
 from clussvc.model.states import ResourceState
 from clussvc.model.view import LocalResourceView
-from clussvc.resources.checkpoints import told_to
+from clussvc.resources.checkpoints import room_for, told_to
 from clussvc.resources.known_types import find_type
 from clussvc.resources.machine import LocalResource
 from clussvc.resources.monitors import DEFAULT_MONITOR
@@ -126,7 +126,7 @@ class Ownership:
             regrouped = self._note_changes(group) or regrouped
         if regrouped:
             self._hand_over_moved()
-        if before is not None and before.checkpoints is not config.checkpoints:
+        if before is not None and (before.checkpoints is not config.checkpoints or before.level != config.level):
             self._note_checkpoints(before, config)
         if before is not None and before.holds.keys() != config.holds.keys():
             self._note_holds(each for each in owned.values() if bool(held(before, each)) != bool(held(config, each)))
@@ -231,9 +231,10 @@ class Ownership:
         self._travelling |= {resource for resource, journey in self._journeys.items() if not journey.address}
 
     def _note_checkpoints(self, before: Config, now: Config) -> None:
-        """Monitors of what runs are to know at once which files follow it."""
+        """Monitors of what runs are to know at once which files follow it, and how large they may be."""
         old, new = (
-            {(each.resource, each.id, each.secret) for each in one.checkpoints.values()} for one in (before, now)
+            {(each.resource, each.id, each.secret, room[each.id]) for each in one.checkpoints.values()}
+            for one, room in ((before, room_for(before)), (now, room_for(now)))
         )
         for resource in sorted({resource for resource, *_ in old ^ new} & now.resources.keys()):
             machine = self._machine_of(resource)

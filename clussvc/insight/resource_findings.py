@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator
 from clussvc.insight.findings import FAIL, WARNING, Finding
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
+from clussvc.resources.checkpoints import unsaved
 
 
 def of_resources(config: Config, groups: Collection[GroupId] = ()) -> Iterator[Finding]:
@@ -19,4 +20,5 @@ def of_resources(config: Config, groups: Collection[GroupId] = ()) -> Iterator[F
             remedy = f'Correct the values, or set them again to retry: cluster res "{name}" /priv NAME=VALUE'
             yield Finding(FAIL, "groups", f"{resource.name} {failure.summary}.", remedy)
         for text in resource.active_warnings:
-            yield Finding(WARNING, "groups", f"{resource.name}: {text.rstrip('.')}.")
+            level = FAIL if text in unsaved(resource).values() else WARNING
+            yield Finding(level, "groups", f"{resource.name}: {text.rstrip('.')}.")

@@ -26,6 +26,8 @@ BYTES_MAX: Final = 16 * 1024 * 1024
 
 _NEW: Final = ".clussvc-new"
 """The end of the name of a file that is being written."""
+KEPT: Final = ".clussvc-kept"
+"""The end of the name of a directory with copies of displaced files. It is neither packed nor removed."""
 
 
 class _Entry(msgspec.Struct, array_like=True):
@@ -95,7 +97,8 @@ def unpack(path: Path, value: bytes) -> bool:
         _write(path / entry.name, entry)
     for folder in [path / entry.name for entry in entries if stat.S_ISDIR(entry.mode)]:
         for stranger in {*folder.iterdir()} - wanted:
-            _remove(stranger)
+            if not stranger.name.endswith(KEPT):
+                _remove(stranger)
     return True
 
 
@@ -113,7 +116,8 @@ def _walk(path: Path) -> Iterator[tuple[Path, os.stat_result]]:
         found = each.lstat()
         yield each, found
         if stat.S_ISDIR(found.st_mode):
-            waiting += sorted((inner for inner in each.iterdir() if not inner.name.endswith(_NEW)), reverse=True)
+            inside = (inner for inner in each.iterdir() if not inner.name.endswith((_NEW, KEPT)))
+            waiting += sorted(inside, reverse=True)
 
 
 def _write(path: Path, entry: _Entry) -> None:

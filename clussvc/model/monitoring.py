@@ -17,6 +17,7 @@ from enum import Enum, unique
 
 from clussvc.model.copies import Leader, Standing
 from clussvc.model.ids import GroupId, ResourceId
+from clussvc.model.settings import CHECKPOINT_BYTES_MAX
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.model.tags import tagged
 
@@ -59,6 +60,8 @@ class CheckpointSpec:
     """That of the content. A node restores none twice: what it has since then is newer."""
     saved: str = ""
     """The SHA-256 of the content that the cluster has; empty: none."""
+    bytes_max: int = CHECKPOINT_BYTES_MAX
+    """How large it may be when compressed, considering the other checkpoints."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -184,7 +184,7 @@ QUARANTINE_THRESHOLD_MAX = 100
 PROPERTY_BYTES_MAX = 65_536
 CHECKPOINTS_MAX = 500
 CHECKPOINT_BYTES_MAX = 262_144
-"""Of one file or folder as it is stored: compressed, and a third longer as text."""
+"""Of one file or folder when compressed. Below functional level 2, its base64 text counts, which is a third longer."""
 RESOURCE_CHECKPOINT_BYTES_MAX = 524_288
 """Of all that follows one resource; its monitor is told of it at once."""
 CHECKPOINT_BYTES_SUM_MAX = 4_194_304

@@ -8,12 +8,14 @@ from __future__ import annotations
 
 import hashlib
 import re
+from collections import Counter
 from collections.abc import Mapping
 from typing import Final
 
-from clussvc.model.config import Checkpoint, Config
+from clussvc.model.config import Checkpoint, Config, Resource
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitoring import CheckpointSpec
+from clussvc.model.settings import CHECKPOINT_BYTES_MAX, CHECKPOINT_BYTES_SUM_MAX, RESOURCE_CHECKPOINT_BYTES_MAX
 
 PATH_LENGTH_MAX: Final = 1_000
 _WINDOWS: Final = re.compile(r"(?i)[^/]*\\|hk(lm|cu|cr|u|cc|ey_)")
@@ -55,10 +57,41 @@ def checkpoints_of(config: Config, resource: ResourceId) -> list[Checkpoint]:
     return _sorted[0][1].get(resource, [])
 
 
+def size_of(content: str) -> int:
+    """The number of bytes that the base64 text of a checkpoint stands for."""
+    return len(content) * 3 // 4 - content[-2:].count("=")
+
+
+def counted_size(config: Config, content: str) -> int:
+    """The size that counts against the limits at the cluster's functional level."""
+    return size_of(content) if config.level >= 2 else len(content)
+
+
+def room_for(config: Config) -> dict[str, int]:
+    """How many compressed bytes each checkpoint may take while the others stay as they are."""
+    sizes = {each.id: counted_size(config, each.content) for each in config.checkpoints.values()}
+    by_resource: Counter[ResourceId] = Counter()
+    for each in config.checkpoints.values():
+        by_resource[each.resource] += sizes[each.id]
+    free, room = CHECKPOINT_BYTES_SUM_MAX - sum(sizes.values()), {}
+    for each in config.checkpoints.values():
+        spare = min(free, RESOURCE_CHECKPOINT_BYTES_MAX - by_resource[each.resource])
+        limit = min(CHECKPOINT_BYTES_MAX, sizes[each.id] + spare)
+        room[each.id] = limit if config.level >= 2 else limit // 4 * 3
+    return room
+
+
+def unsaved(resource: Resource) -> dict[str, str]:
+    """The warnings about checkpoints whose latest files could not be saved, by the id of the checkpoint."""
+    warnings = resource.warnings.items()
+    return {key: text for key, text in warnings if is_checkpoint(key, resource.id) and text in resource.active_warnings}
+
+
 def told_to(config: Config, resource: ResourceId, node: NodeId) -> tuple[CheckpointSpec, ...]:
     """What the monitor of a node must know of them. What was saved there is not sent back."""
-    if not config.checkpoints:
+    if not config.checkpoints or not checkpoints_of(config, resource):
         return ()
+    room = room_for(config)
     return tuple(
         CheckpointSpec(
             id=each.id,
@@ -67,6 +100,7 @@ def told_to(config: Config, resource: ResourceId, node: NodeId) -> tuple[Checkpo
             content="" if each.node == node else each.content,
             version=each.version,
             saved=hashlib.sha256(each.content.encode()).hexdigest() if each.content else "",
+            bytes_max=room[each.id],
         )
         for each in checkpoints_of(config, resource)
     )

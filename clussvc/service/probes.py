@@ -8,13 +8,11 @@ from typing import Any, Final
 from urllib.parse import unquote
 
 from clussvc import codec
-from clussvc.global_update.object_values import secret_texts
 from clussvc.groups.probing import managed_on
 from clussvc.model.config import INSTANCE_SIGN
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.probes import Activity, Evidence, Probe
-from clussvc.model.secrets import without_secrets
 from clussvc.ports import ClusterAccess
 from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.resources.types.probing import can_probe, run_probes
@@ -45,11 +43,7 @@ def answer_probes(
     # The cluster may have started a resource meanwhile.
     managed |= _managed(access, run)
     found |= {each.resource: _MANAGED for each in probes if each.resource in managed}
-    secrets = secret_texts(access.config())
-    active = codec.to_plain(found)
-    for each in active.values():
-        each["text"] = without_secrets(each["text"], secrets)
-    return {"active": active}
+    return {"active": codec.to_plain(found)}
 
 
 def _may_tell(inspector: TypeInspector, type_name: str) -> bool:

@@ -238,6 +238,7 @@ def _owners(session: Session, name: str) -> Screen:
 def _checkpoints(session: Session, name: str, *, secret: bool) -> Screen:
     found = session.call("Resource", "checkpoints", name, secret)
     lines = render.CHECKPOINTS.lines((each["path"], each["node"] or "-", each["bytes"]) for each in found)
+    lines = [*lines, *(f"Warning: {each['problem']}." for each in found if each.get("problem"))]
     kind = "keys" if secret else "files and folders"
     return Screen(text=render.titled(f"Listing {kind} that follow resource '{name}':", lines), data=found)
 

@@ -49,3 +49,40 @@ def test_files_follow_a_resource(cluster: Cluster) -> None:
     for node in lab.nodes:
         if node.up:
             node.run("umount", str(folder))
+
+
+def test_an_oversized_checkpoint_is_reported_and_blocks_nothing(cluster: Cluster) -> None:
+    first, second, _ = cluster.lab.nodes
+    directory = "/run/shop.d"
+
+    def write(name: str, kib: int) -> None:
+        line = f"mkdir -p {directory}; head -c {kib}K /dev/urandom > /run/new; mv /run/new {directory}/{name}"
+        assert first.run("sh", "-ec", line).returncode == 0
+
+    def shown() -> dict:
+        return cluster.ask("res", "Shop", "/checkpoints", on=first)[0]
+
+    write("fits", 200)
+    cluster.command("group", "SHOP", "/create")
+    cluster.command(
+        "res", "Shop", "/create", "/group:SHOP", "/type:Generic Application", "/priv", "CommandLine=sleep 999"
+    )
+    cluster.command("res", "Shop", f"/addcheckpoints:{directory}")
+    cluster.command("group", "SHOP", f"/online:{first.name}", "/wait:60")
+    eventually(lambda: shown()["bytes"] > 200 << 10, "200 KiB are saved")
+
+    write("large", 400)
+    eventually(lambda: "there is room for 262144" in shown()["problem"], "the checkpoint is too large")
+    eventually(lambda: f"{directory} is not saved" in cluster.command("events"), "the history has it")
+    validated = first.cluster("validate", "SHOP")
+    assert (validated.returncode != 0, f"{directory} is not saved" in validated.stdout) == (True, True)
+    moved = first.cluster("group", "SHOP", f"/moveto:{second.name}", "/wait:60")
+    assert (moved.returncode, "another node would start with older files" in moved.stderr) == (0, True)
+
+    assert second.run("sh", "-c", f"echo edit > {directory}/small").returncode == 0
+    cluster.command("group", "SHOP", f"/moveto:{first.name}", "/wait:60")
+    assert first.run("ls", directory).stdout.split() == ["fits", "small"]
+    assert first.run("sh", "-c", "ls /run/.shop.d.clussvc-kept/*/shop.d").stdout.split() == ["fits", "large"]
+    cluster.command("group", "SHOP", "/offline", "/wait:60")
+    cluster.command("res", "Shop", "/delete")
+    cluster.command("group", "SHOP", "/delete")

@@ -18,6 +18,7 @@ from clussvc.groups.explain import explain_group
 from clussvc.model.ids import GroupId
 from clussvc.model.reports import Report
 from clussvc.model.states import MoveCause
+from clussvc.resources.checkpoints import unsaved
 
 
 class GroupServant(Servant):
@@ -86,6 +87,8 @@ class GroupServant(Servant):
         target = self.node(to).id if to else None
         if target is not None and (refusal := target_refusal(self.config, group, target)) is not None:
             raise Refused(refusal)
+        for resource in self.config.resources_of(group.id):
+            self.remarks += [f"{resource.name}: {text}." for text in unsaved(resource).values()]
         because = f"{self.caller.who} moved it{f' ({self.reason})' if self.reason else ''}"
         return updates.MoveGroup(group=group.id, to=target, cause=MoveCause.ADMIN, because=because)
 

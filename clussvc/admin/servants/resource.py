@@ -27,7 +27,7 @@ from clussvc.model.monitoring import PropertyValue
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.states import ResourceState
 from clussvc.nlb.instance import TYPE_NAME as BALANCING
-from clussvc.resources.checkpoints import checkpoints_of
+from clussvc.resources.checkpoints import checkpoints_of, size_of, unsaved
 
 
 class ResourceServant(Servant):
@@ -177,13 +177,15 @@ class ResourceServant(Servant):
     @query()
     def checkpoints(self, name: str, secret: bool = False) -> list[Plain]:
         """The files and folders that follow it, or the keys."""
+        resource = self.resource(name)
         return [
             {
                 "path": each.path,
                 "node": self.config.node_name(each.node) if each.node is not None else "",
-                "bytes": len(each.content),
+                "bytes": size_of(each.content),
+                "problem": unsaved(resource).get(each.id, ""),
             }
-            for each in checkpoints_of(self.config, self.resource(name).id)
+            for each in checkpoints_of(self.config, resource.id)
             if each.secret == secret
         ]
 

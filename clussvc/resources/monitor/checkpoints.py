@@ -21,6 +21,8 @@ from clussvc.linux.files import write_whole
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitoring import CheckpointSpec
+from clussvc.resources.checkpoints import size_of
+from clussvc.resources.monitor.displaced_files import DisplacedFiles
 from clussvc.resources.monitor.slot import Slot
 
 if TYPE_CHECKING:
@@ -40,6 +42,9 @@ class Checkpoints:
         """``report`` tells the service: the resource, the identifier and the content of a checkpoint. ``keys`` are
         known to the nodes of the cluster alone; the first one encrypts, and any may decrypt."""
         self._restored_file = folder / "restored.json"
+        self._displaced = DisplacedFiles(folder)
+        self._warned: dict[ResourceId, set[str]] = {}
+        """The keys of the warnings that were raised, by resource."""
         self._report = report
         self._keys = keys
         self._online: set[ResourceId] = set()
@@ -57,12 +62,22 @@ class Checkpoints:
             if not each.content or restored.get(each.id) == each.version:
                 continue
             try:
-                if archives.unpack(Path(each.path), self._opened(each)):
-                    slot.handle.log_information(f"{each.path} is again what it was on the last node")
+                self._restore(slot, each)
                 content = json.dumps({**restored, each.id: each.version}).encode()
                 write_whole(self._restored_file, content, mode=0o600)
             except (OSError, ClusterError) as error:
                 raise ClusterError("checkpoint-not-restored", f"{each.path} was not restored: {error}") from error
+
+    def _restore(self, slot: Slot, checkpoint: CheckpointSpec) -> None:
+        path, value = Path(checkpoint.path), self._opened(checkpoint)
+        if copy := self._displaced.keep(checkpoint.id, path, value):
+            slot.handle.report_event(
+                f"{path} is replaced by its checkpoint, and had local contents that the cluster may never have saved."
+                f" They were kept in {copy}; delete that copy when you no longer need it."
+            )
+        if archives.unpack(path, value):
+            slot.handle.log_information(f"{path} is again what it was on the last node")
+        self._displaced.note(checkpoint.id, archives.pack(path))
 
     def _restored(self) -> dict[str, int]:
         """The versions that this node has taken over, by checkpoint."""
@@ -71,6 +86,10 @@ class Checkpoints:
         except (OSError, ValueError):
             return {}
         return found if isinstance(found, dict) else {}
+
+    def concerns(self, slot: Slot) -> bool:
+        """Whether the resource has checkpoints, or a warning about one that was removed."""
+        return bool(slot.spec.checkpoints or self._warned.get(slot.spec.resource))
 
     def watch(self, slot: Slot) -> None:
         """The resource is online."""
@@ -111,21 +130,58 @@ class Checkpoints:
             if resource not in self._online:
                 return
             try:
-                marks = archives.marks_of(Path(each.path))
-                if marks == self._seen.get(each.id):
-                    continue
-                content = self._closed(each, archives.pack(Path(each.path)))
+                self._save_one(slot, each)
+            except FileNotFoundError as error:
+                self._seen.pop(each.id, None)
+                # A file that vanishes while its directory is read is a change, which the next look finds.
+                if error.filename == each.path:
+                    self._warn(slot, f"missing {each.id}", f"{each.path} is not saved: it does not exist")
             except (OSError, ClusterError) as error:
-                trouble = (str(error),)
-                if self._seen.get(each.id) != trouble:
-                    slot.handle.log_warning(f"{each.path} is not saved: {error}")
-                self._seen[each.id] = trouble
-                continue
-            self._seen[each.id] = marks
-            digest = hashlib.sha256(content.encode()).hexdigest()
-            if digest != self._said.get(each.id, each.saved) and resource in self._online:
-                self._said[each.id] = digest
-                self._report(resource, each.id, content)
+                text = f"{each.path} is not saved, so another node would start with older files: {error}"
+                self._warn(slot, each.id, text)
+        current = {key for each in slot.spec.checkpoints for key in (each.id, f"missing {each.id}")}
+        self._clear(slot, self._warned.get(resource, set()) - current)
+
+    def _save_one(self, slot: Slot, checkpoint: CheckpointSpec) -> None:
+        """Report the files if they have changed. Raises OSError, and ClusterError if they cannot be a checkpoint."""
+        resource, path = slot.spec.resource, Path(checkpoint.path)
+        marks = (checkpoint.bytes_max, archives.marks_of(path))
+        if marks == self._seen.get(checkpoint.id):
+            return
+        try:
+            packed = archives.pack(path)
+        except ClusterError:
+            self._seen[checkpoint.id] = marks  # Reading it again would give the same result.
+            raise
+        content = self._closed(checkpoint, packed)
+        digest = hashlib.sha256(content.encode()).hexdigest()
+        self._seen[checkpoint.id] = marks
+        if size_of(content) > checkpoint.bytes_max:
+            # It may have been reported under a larger limit, and refused.
+            self._said[checkpoint.id] = ""
+            self._displaced.note(checkpoint.id, None)
+            raise ClusterError(
+                "too-large",
+                f"compressed it takes {size_of(content)} bytes, and there is room for {checkpoint.bytes_max}. Make it"
+                " smaller, or put it on a disk of the group",
+            )
+        if resource not in self._online:
+            return
+        if digest != self._said.get(checkpoint.id, checkpoint.saved):
+            self._said[checkpoint.id] = digest
+            self._report(resource, checkpoint.id, content)
+        self._clear(slot, {checkpoint.id, f"missing {checkpoint.id}"})
+        with contextlib.suppress(OSError):  # Without the note, a restore merely keeps a copy.
+            self._displaced.note(checkpoint.id, packed)
+
+    def _warn(self, slot: Slot, key: str, text: str) -> None:
+        self._warned.setdefault(slot.spec.resource, set()).add(key)
+        slot.handle.raise_warning(key, text)
+
+    def _clear(self, slot: Slot, keys: set[str]) -> None:
+        for key in keys:
+            self._warned.get(slot.spec.resource, set()).discard(key)
+            slot.handle.clear_warning(key)
 
     def _closed(self, checkpoint: CheckpointSpec, value: bytes) -> str:
         if checkpoint.secret:

@@ -19,8 +19,8 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import MonitorCommand, MonitorReport
 from clussvc.model.tags import tag_of, tagged
 
-FRAME_BYTES_MAX: Final = 1 << 20
-"""The longest frame; private properties are bounded far below it."""
+FRAME_BYTES_MAX: Final = 5 << 18
+"""The longest frame. Checkpoints take up to 683 KiB of it; private properties are bounded far below the rest."""
 
 HUNG_STATUS: Final = 75
 """Exit status of a monitor that had to terminate everything while an online hung, and ended itself to stop it."""

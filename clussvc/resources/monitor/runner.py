@@ -274,7 +274,7 @@ class Monitor(HandleSink):
         self._pool.submit(Call(CallKind.INTERNAL, None, work, HOUSEKEEPING_MS))
 
     def _look_at_files(self) -> None:
-        slots = [each for each in self._books.slots.values() if each.spec.checkpoints]
+        slots = [each for each in self._books.slots.values() if self._checkpoints.concerns(each)]
         slots = [each for each in slots if each.state is ResourceState.ONLINE and each.ending is None]
         if slots:
             self._pool.submit(Call(CallKind.INTERNAL, None, lambda: self._checkpoints.look(slots), LOOK_INTERVAL_MS))

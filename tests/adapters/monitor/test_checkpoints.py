@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import hashlib
+import os
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -13,11 +14,13 @@ import pytest
 from clussvc.linux import archives
 from clussvc.model.monitoring import (
     CheckpointSpec,
+    EventReported,
     OpenResource,
     PropertyChanged,
     ResourceReported,
     ResourceSpec,
     TakeOffline,
+    WarningChanged,
 )
 from clussvc.model.states import ResourceState
 from tests.adapters.monitor.conftest import COMMAND, Driver, spec, wait_until
@@ -122,3 +125,53 @@ def test_what_cannot_be_saved_holds_up_nothing(driver: Driver, tmp_path: Path) -
     driver.send(TakeOffline(resource=SLEEP.resource, epoch=1))
     driver.wait(ResourceReported, lambda report: report.state is ResourceState.OFFLINE)
     assert not [report for report in driver.seen if isinstance(report, PropertyChanged)]
+
+
+def warning(driver: Driver) -> str:
+    return driver.wait(WarningChanged, lambda report: report.key == "app:1").text
+
+
+def test_an_oversized_checkpoint_is_a_warning_and_its_files_survive_a_restore(driver: Driver, tmp_path: Path) -> None:
+    directory = tmp_path / "shop.d"
+    directory.mkdir()
+    (directory / "conf").write_text("1")
+    assert ResourceState.ONLINE is driver.online(follows(directory)).state
+    small = told(driver)
+
+    def restart(content: str, version: int) -> list[Path]:
+        """The group returns from another node. Returns the copies that were kept."""
+        driver.send(TakeOffline(resource=SLEEP.resource, epoch=version))
+        driver.wait_state(SLEEP, ResourceState.OFFLINE)
+        report = driver.online(as_elsewhere(directory, content, version), epoch=version + 1)
+        assert ResourceState.ONLINE is report.state, report.detail
+        return list(tmp_path.glob(".shop.d.clussvc-kept/*/shop.d"))
+
+    (directory / "conf").write_text("2")
+    told(driver)
+    assert restart(small, 1) == [], "what was saved needs no copy"
+
+    # Larger than a message to the service, too.
+    large = os.urandom(2 << 20)
+    (tmp_path / "new").write_bytes(large)
+    (tmp_path / "new").rename(directory / "large")
+    assert "and there is room for 262144" in warning(driver)
+    (directory / "conf").write_text("3")
+    (kept,) = restart(small, 2)
+
+    assert ((kept / "large").read_bytes(), (kept / "conf").read_text()) == (large, "3")
+    assert [(each.name, each.read_text()) for each in directory.iterdir()] == [("conf", "1")]
+    assert any(f"kept in {kept}" in each.text for each in driver.seen if isinstance(each, EventReported))
+
+
+def test_the_warning_ends_with_more_room_or_with_the_checkpoint(driver: Driver, tmp_path: Path) -> None:
+    conf = tmp_path / "shop.conf"
+    conf.write_bytes(os.urandom(1_000))
+    assert ResourceState.ONLINE is driver.online(follows(conf, bytes_max=500)).state
+    assert "there is room for 500" in warning(driver)
+
+    driver.send(OpenResource(spec=follows(conf)))
+    assert warning(driver) == ""
+    driver.send(OpenResource(spec=follows(conf, bytes_max=500)))
+    assert warning(driver)
+    driver.send(OpenResource(spec=SLEEP))
+    assert warning(driver) == ""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 from dataclasses import replace
 
 import pytest
@@ -14,7 +15,7 @@ from clussvc.global_update.update import DeleteResource, SaveCheckpoint, SetChec
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.reports import Report
-from clussvc.resources.checkpoints import checkpoint_id, told_to
+from clussvc.resources.checkpoints import checkpoint_id, room_for, told_to
 from tests.unit.groups.samples import N1, N2, cluster, group, node, resource
 
 R = ResourceId("r")
@@ -101,3 +102,13 @@ def test_paths_that_follow_nothing(config: Config, path: str, words: str) -> Non
 def test_older_nodes_could_not_read_them(config: Config) -> None:
     refused = set_checkpoints(replace(config, level=0), SetCheckpoints(resource=R, add=("/etc/other",)))
     assert isinstance(refused, Report) and "cluster /upgrade" in refused.message
+
+
+@pytest.mark.parametrize(("level", "kib"), [(1, 192), (2, 256)])
+def test_the_monitor_is_told_the_limit_that_the_log_enforces(config: Config, level: int, kib: int) -> None:
+    """From level 2 on the compressed bytes count, and not their base64 text."""
+    config = replace(config, level=level)
+    assert set(room_for(config).values()) == {kib << 10}
+
+    done(saved(config, CONF, base64.b64encode(bytes(kib << 10)).decode()))
+    assert isinstance(saved(config, CONF, base64.b64encode(bytes((kib << 10) + 1)).decode()), Report)
