@@ -18,14 +18,21 @@ _ITEM_BYTES: Final = 5
 
 
 def steps_of(changes: Sequence[Change]) -> Iterator[list[Change]]:
-    """The changes in order, in as few steps as their number and size allow."""
+    """The changes in order, in as few steps as their number and size allow.
+
+    A resource moves into a new group in a later step, because that group must get its owner first.
+    """
+    created: list[str] = []
     step: list[Change] = []
     step_bytes = 0
     for change in changes:
         change_bytes = size_of(change[2:])
-        if step and (len(step) == CHANGES_MAX or step_bytes + change_bytes > STEP_BYTES_MAX):
+        too_early = change[:2] == ("Resource", "move") and any(each in change[2][1:] for each in created)
+        if step and (too_early or len(step) == CHANGES_MAX or step_bytes + change_bytes > STEP_BYTES_MAX):
             yield step
-            step, step_bytes = [], 0
+            step, step_bytes, created = [], 0, []
+        if change[:2] == ("Group", "create") and change[2][1:]:
+            created.append(change[2][0])
         step.append(change)
         step_bytes += change_bytes
     if step:

@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
+from clussvc.model.reports import Report
 from cluster_cli import differences, documents, history_time, render
 from cluster_cli.commands import insight
 from cluster_cli.render import Screen
@@ -24,6 +25,9 @@ STEPS_MAX: Final = 5_000
 """More than the largest configuration needs."""
 INSTANCES_STOP_S: Final = 300.0
 """How long the deletion of a parallel group waits for its instances to stop."""
+PLACEMENT_S: Final = 5.0
+"""How long a move of resources waits for a new group to get its owner."""
+GROUP_NOT_READY: Final = 5016
 RETRY_S: Final = 0.2
 CONTEXT_EVENTS: Final = 200
 """How many events on either side of a time are read to find those that a wrong clock has stamped."""
@@ -124,17 +128,16 @@ def _make(invocation: Invocation, session: Session, *wanted: Any) -> Screen:
 def _apply_steps(session: Session, found: Mapping[str, Any], document: Any, *how: Any) -> None:
     """Apply the difference step by step. An error after the first step reports how far it came."""
     steps, brief = found["steps"], {"brief": True} if "brief" in found else {}
-    done, give_up_s = 0, time.monotonic() + INSTANCES_STOP_S
+    done, since_s = 0, time.monotonic()
     try:
         while found["changed"]:
             try:
                 session.change("Configuration", "apply", document, found["digest"], *how)
-                done, give_up_s = done + 1, time.monotonic() + INSTANCES_STOP_S
+                done, since_s = done + 1, time.monotonic()
                 if found["steps"] <= 1:
                     return
             except CommandRefused as refused:
-                stopping = refused.report.code == "group-in-use" and "(Group.delete " in refused.report.message
-                if not stopping or time.monotonic() > give_up_s:
+                if time.monotonic() - since_s >= _patience_s(refused.report):
                     raise
                 time.sleep(RETRY_S)
             if done >= STEPS_MAX:
@@ -150,6 +153,13 @@ def _apply_steps(session: Session, found: Mapping[str, Any], document: Any, *how
             f" failed: {reason}\nRepeat the command to see what is left."
         )
         raise CommandRefused(replace(report, message=message)) from problem
+
+
+def _patience_s(refusal: Report) -> float:
+    """For how long a refused step is repeated, because it waits for what the step before has started."""
+    if refusal.status != GROUP_NOT_READY:
+        return 0.0
+    return INSTANCES_STOP_S if "(Group.delete " in refusal.message else PLACEMENT_S
 
 
 def supposed(session: Session) -> Screen:

@@ -19,7 +19,7 @@ from clussvc.admin.steps import steps_of
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.codec import to_plain
 from clussvc.global_update.authorship import value_changes
-from clussvc.global_update.update import Update
+from clussvc.global_update.update import AssignGroup, Update
 from clussvc.groups.what_if import Changed, simulate
 from clussvc.model.config import Config
 from clussvc.model.records import HistoryEntry, Selection, ValueChange
@@ -105,6 +105,7 @@ class ConfigurationServant(Servant):
         notes: list[str] = []
         for number, some in enumerate(steps_of(changes)):
             ahead = Supposed(access)
+            _place_new_groups(ahead, before)
             step = prepare(access, some, f"supposed {number}", self.change_on, ahead)
             if isinstance(step, Report):
                 raise Refused(step)
@@ -183,6 +184,13 @@ class ConfigurationServant(Servant):
             if not number or (newest and newest[0].record.number >= number):
                 return
             time.sleep(0.05)
+
+
+def _place_new_groups(ahead: Supposed, before: Config) -> None:
+    """Give each group that was created on a node that owner, as the coordinator will between two steps."""
+    for group in ahead.config().groups.values():
+        if group.id not in before.groups and group.owner is None and group.move and group.move.to is not None:
+            ahead.execute(AssignGroup(group=group.id, epoch=group.epoch, to=group.move.to, because=group.move.because))
 
 
 def _split(config: Config, changes: list[Change]) -> tuple[list[Change], list[Change]]:
