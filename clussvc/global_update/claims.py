@@ -43,6 +43,8 @@ def check_claims(config: Config, resource: Resource, before: Resource | None = N
             continue
         theirs = _things(config, other)
         for thing in sorted(theirs.keys() & mine.keys()):
+            if config.level >= 2 and _are_on_different_disks(resource, other, thing[1]):
+                continue
             owner = f"resource {other.name!r}, which is of type {other.type}"
             return claimed_twice(resource.name, *thing, owner, shared=mine[thing] or theirs[thing])
     for node in config.nodes.values():
@@ -51,6 +53,11 @@ def check_claims(config: Config, resource: Resource, before: Resource | None = N
                 owner = f"node {node.name}, whose own address it is"
                 return claimed_twice(resource.name, "address", address, owner, shared=True)
     return None
+
+
+def _are_on_different_disks(one: Resource, other: Resource, path: str) -> bool:
+    """Whether both name a disk image by a relative path, which starts at a Physical Disk of each one's own group."""
+    return one.type == other.type == "Virtual Machine" and not path.startswith("/") and one.group != other.group
 
 
 def check_ports(config: Config, wanted: Sequence[Resource]) -> Report | None:

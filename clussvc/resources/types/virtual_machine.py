@@ -102,6 +102,7 @@ class VirtualMachine(Server):
         self._resets: ResetWatch | None = None
         self._started_with: Values = {}
         self._disk_identities: dict[Path, tuple[int, ...]] = {}
+        self._arrived = False
         self._outage: ProbeOutage | None = None
 
     @classmethod
@@ -169,6 +170,7 @@ class VirtualMachine(Server):
         journey, migration = self.resource.journey, Migration(self.resource)
         arrived = self._qemu is not None and journey is not None and migration.has_arrived(journey.epoch)
         migration.forget()
+        self._arrived = arrived
         if not arrived:
             self.resource.stop_processes(0)
             self._launch()
@@ -228,7 +230,8 @@ class VirtualMachine(Server):
         """Whether the guest has come up: QEMU has not stopped it, and it listens at its Probe address."""
         if (status := self._status()) in STOPPED:
             raise ClusterError("not-alive", STOPPED[status])
-        self._probe()
+        if not self._arrived:  # A migrated guest may be rebooting; is_alive gives it its ProbeTimeout.
+            self._probe()
         return True
 
     def looks_alive(self) -> bool:
