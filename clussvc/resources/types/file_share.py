@@ -7,6 +7,8 @@ that clients have open in other shares stay open. Without one it runs a server f
 
 from __future__ import annotations
 
+import contextlib
+import hashlib
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
@@ -128,7 +130,7 @@ class FileShare(ResourceType):
     def online(self) -> None:
         """Add the share to its server, and start that first if it is its own."""
         folder, unknown = self._folder(), _unknown(self._values())
-        if not folder.is_dir():
+        if not folder.is_dir() and not self._was_served():
             raise ClusterError("folder-not-found", f"there is no folder {folder}: create it, or correct Path")
         if why := smb_conf.problem_with_path(str(folder)):  # The mount point is a part of it.
             raise ClusterError("bad-property", f"Path is {str(folder)!r}: {why}")
@@ -142,6 +144,25 @@ class FileShare(ResourceType):
         if runs_it:
             server.start(self.resource)
         self._put()
+        with contextlib.suppress(OSError):  # The disk may be full.
+            if (marker := self._marker()) is not None:
+                marker.touch()
+
+    def _was_served(self) -> bool:
+        marker = self._marker()
+        return marker is not None and marker.exists()
+
+    def _marker(self) -> Path | None:
+        """The file which records that this folder on the group's disk was shared; None for any other folder.
+
+        A user of a parent share can rename or delete such a folder. No other node would have it, so that must not make
+        the group fail over, now or at the next start.
+        """
+        folder, servers = self._folder(), self.resource.providers("File Server")
+        if not any(folder.is_relative_to(str(each.MountPoint)) for each in self.resource.providers("Physical Disk")):
+            return None
+        state = (servers[0] if servers else self.resource).properties.get("StateFolder") or STATE_FOLDER.default
+        return on_disk(self.resource, str(state)) / f"served-{hashlib.sha256(bytes(folder)).hexdigest()[:16]}"
 
     def offline(self) -> None:
         """Take it out; clients of other shares notice nothing."""
@@ -165,7 +186,11 @@ class FileShare(ResourceType):
         server = self._server
         if server is None or not server.has(self.resource.id):
             return False
-        if not self._folder().is_dir():
+        if self._folder().is_dir():
+            self.resource.clear_warning("folder")
+        elif self._was_served():
+            self.resource.raise_warning("folder", f"the folder {self._folder()} is gone; restore it, or change Path")
+        else:
             self.resource.log_error(f"the folder {self._folder()} is gone")
             return False
         if self._subfolders() != self._shown:
@@ -185,7 +210,8 @@ class FileShare(ResourceType):
 
     def is_alive(self) -> bool:
         """Whether the folder can be read, and a server of its own answers; a File Server is asked by itself."""
-        os.listdir(self._folder())
+        with contextlib.suppress(FileNotFoundError, NotADirectoryError):  # looks_alive judges these.
+            os.listdir(self._folder())
         return self.looks_alive() and (not self._runs_it or answers(addresses(self.resource)[0]))
 
     @classmethod
@@ -230,7 +256,8 @@ class FileShare(ResourceType):
                 server.take_out(self.resource.id, tell_without_resource)
 
     def _subfolders(self) -> tuple[str, ...]:
-        return tuple(sorted(_folders_in(self._folder()))) if self.resource.properties.get("ShareSubDirs") else ()
+        wanted = self.resource.properties.get("ShareSubDirs") and self._folder().is_dir()
+        return tuple(sorted(_folders_in(self._folder()))) if wanted else ()
 
     def _folder(self) -> Path:
         return on_disk(self.resource, text_property(self.resource, "Path"))

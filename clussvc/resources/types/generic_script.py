@@ -82,7 +82,7 @@ class ScriptResource:
         return places.data_folder(self._resource, path, user=user)
 
     def runtime_folder(self, user: str = "") -> Path:
-        """A directory on this node for generated configuration, which that user can read. It is removed at close."""
+        """A directory on this node for generated configuration, which that user can read. It is removed at the stop."""
         return places.runtime_folder(self._resource, user=user)
 
     def __getattr__(self, name: str) -> Any:
@@ -219,7 +219,6 @@ class GenericScript(ResourceType):
             self._succeed("close")
         finally:
             self._functions = {}
-            places.remove_runtime_folder(self.resource)
 
     def online(self) -> None:
         """Call the script's ``online``."""
@@ -245,10 +244,12 @@ class GenericScript(ResourceType):
     def offline(self) -> None:
         """Call the script's ``offline``."""
         self._succeed("offline")
+        places.remove_runtime_folder(self.resource)
 
     def terminate(self) -> None:
         """Call the script's ``terminate``; a script that could not be loaded has none."""
         self._succeed("terminate")
+        places.remove_runtime_folder(self.resource)
 
     def promote(self) -> None:
         """Call the script's ``promote``."""

@@ -20,7 +20,7 @@ from typing import ClassVar, Final
 from clussvc.linux.files import write_whole
 from clussvc.model.errors import ClusterError
 from clussvc.resources.type_info import Claim, PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.places import addresses, data_folder, link_from_disk, runtime_folder
+from clussvc.resources.types.places import addresses, data_folder, link_from_disk, remove_runtime_folder, runtime_folder
 from clussvc.resources.types.server import Server, Values, items, on_one_line
 from clussvc.resources.types.server_checks import missing_folder, rejection
 from clussvc.resources.types.trial import CANNOT_CHECK, Trial
@@ -162,7 +162,7 @@ class MessageQueuing(Server):
         if self._last.ended is None:
             os.kill(self._last.pid, signal.SIGTERM)
             self._last.wait(self.resource.pending_timeout_ms * 3 // 4)
-        (runtime_folder(self.resource) / "rabbitmqctl").unlink(missing_ok=True)
+        remove_runtime_folder(self.resource)
 
 
 def _settings(values: Values, where: Sequence[str]) -> str:

@@ -59,9 +59,10 @@ class Server(ResourceType):
     def offline(self) -> None:
         """Ask it to end; it is killed before this call takes too long."""
         self.resource.stop_processes(self.resource.pending_timeout_ms * 3 // 4)
+        remove_runtime_folder(self.resource)
 
-    def close(self) -> None:
-        """Remove its generated configuration, which may hold passwords."""
+    def terminate(self) -> None:
+        """Remove its generated configuration, which may hold passwords. Its processes are killed afterwards."""
         remove_runtime_folder(self.resource)
 
     def looks_alive(self) -> bool:

@@ -256,6 +256,22 @@ def test_no_name_of_a_subfolder_harms_the_server(site: Site, homes_first: bool) 
     assert "" == rejected("File Share", upon=(server,), ShareName="anna", **running)
 
 
+def test_a_user_who_renames_the_folder_of_a_share_does_not_fail_it(site: Site) -> None:
+    """No other node would have the folder either. The share works again as soon as the folder is back."""
+    (site.disk / "data" / "plans").mkdir()
+    plans = site.share("plans", Path="data/plans", ShareSubDirs=1)
+    server = replace(SERVER, private={"StateFolder": f".samba-{FIRST}"})
+    plans = replace(plans, providers=(server, *plans.providers[1:]))
+    online(site, site.server(), site.share("data"), plans)
+    site.add_user("games")
+    assert "" == site.client("data", "rename plans old")
+    site.driver.wait(ResourceLogged, lambda each: "is gone; restore it" in each.text)
+    offline(site, plans)
+    online(site, plans)
+    assert "" == site.client("data", "rename old plans")
+    assert "blocks available" in site.client("plans", "ls")
+
+
 def test_a_dfs_root_leads_to_another_server(site: Site) -> None:
     """Two servers on one node; the client asks the root and reads what is on the other."""
     (site.disk / "data" / "there").write_text("x")
