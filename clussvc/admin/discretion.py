@@ -14,15 +14,20 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import PropertyValue
 from clussvc.model.redaction import Redactor, texts_of_secret
 from clussvc.model.secrets import MARKS, embedded_secrets, is_secret_parameter
+from clussvc.model.settings import PROPERTY_BYTES_MAX
 from clussvc.ports import AgentParameters, ClusterAccess
+
+MESSAGE_LENGTH_MAX: Final = 16_000
+"""A refusal may quote an argument of megabytes, and searching that would keep the interpreter from the core."""
 
 
 def discreet(answer: Plain, known: Redactor, arguments: object, *, by_value: bool) -> Plain:
-    """The answer without secrets in its refusal and notes, including the secrets in the ``arguments`` of the call.
+    """The answer without secrets in its refusal and notes.
 
-    ``by_value``: also compare with the secrets of the cluster, which is only safe for an administrator.
+    ``by_value``: also compare with the secrets in the cluster and in the call's ``arguments``, which
+    is only safe for an administrator.
     """
-    given = list(_assignments(arguments))
+    given = [each for each in _assignments(arguments) if len(str(each[1])) <= PROPERTY_BYTES_MAX] if by_value else []
     names = known.names.union(mark.casefold() for name, value in given if name == MARKS for mark in _items(value))
     values = {
         text
@@ -37,6 +42,7 @@ def discreet(answer: Plain, known: Redactor, arguments: object, *, by_value: boo
     own = Redactor(values, names)
 
     def clean(text: str) -> str:
+        text = text if len(text) <= MESSAGE_LENGTH_MAX else f"{text[:MESSAGE_LENGTH_MAX]}..."
         return own.redact(known.by_value(text) if by_value else text)
 
     if "report" in answer:

@@ -13,6 +13,7 @@ from functools import lru_cache
 from typing import Final
 
 from clussvc.model.monitoring import PropertyValue
+from clussvc.model.settings import PROPERTY_BYTES_MAX
 
 MASK: Final = "***"
 """What is shown in place of a secret."""
@@ -34,41 +35,49 @@ _HARMLESS: Final = re.compile(
 _PATH: Final = re.compile(r"/[a-z]+(?:/[\w.@+-]*)+")
 _NO_SECRET: Final = re.compile(r"yes|no|true|false|on|off|none|\$\{\w+\}|\$[A-Z_]+", re.IGNORECASE)
 
-_HINT: Final = re.compile(
-    r"@|://|pass|pw|secret|token|key|credential|community|auth|psk|kg|pin|sig|hook| -[pau]", re.IGNORECASE
-)
-"""A quick test that spares most texts the patterns below."""
-_WORD: Final = r"""'(?:[^'\\]|\\.)+'|"(?:[^"\\]|\\.)+"|\{[^{}]+\}|(?:(?![;&,][\w ]{1,40}=)\S)+"""
+_HINTS: Final = b"pass pw secret token key credential community masterauth psk kg pin webhook".split()
+"""Every secret name contains one of these. Values may be long and are examined by the thread that keeps the lease, so
+the patterns below only run near such a word."""
+_NAME_END: Final = re.compile(rb"""[\w.-]{0,20}[= \t"':]""")
+_NEAR: Final = 120
+_CACHED_FROM: Final = 500
+_QUOTED: Final = r"""'(?:[^'\\]|\\.){1,9999}'|"(?:[^"\\]|\\.){1,9999}\""""
+_WORD: Final = rf"{_QUOTED}|\{{[^{{}}]{{1,999}}\}}|(?:(?![;&,][\w ]{{1,40}}=)\S)+"
 _NAME: Final = r"(?P<name>[A-Za-z_][\w.-]{0,63})"
-_NAMED: Final = (
-    re.compile(rf"(?<![\w.-])-{{0,2}}{_NAME}(?:=| = )(?=(?P<secret>{_WORD}))"),
-    re.compile(rf"; ?{_NAME}=(?P<secret>[^;\n\"']+)(?=;)"),
-    re.compile(rf"(?<![\w-])--?{_NAME} +(?!-)(?=(?P<secret>{_WORD}))"),
-    re.compile(rf"""["']{_NAME}["']: ?(?P<secret>'(?:[^'\\]|\\.)+'|"(?:[^"\\]|\\.)+")"""),
-    re.compile(r"""\b(?P<name>(?:X|x)-[\w-]{1,60}): ?(?P<secret>[^\s"']+)"""),
-)
-"""``NAME=VALUE``, an entry of an ODBC string, ``--NAME VALUE``, JSON, an HTTP header: secret if the name says so."""
-_LINE: Final = re.compile(rf"^[ \t]*{_NAME}[ \t]*=[ \t]*(?P<secret>\S.*)$", re.MULTILINE)
-"""An entry of an environment or a configuration file, whose value may contain spaces."""
-_POSITIONAL: Final = tuple(
-    re.compile(each)
-    for each in (
-        r"://(?P<name>[^\s/:@\[]{0,99}):(?P<secret>[^\s/]{1,999}|(?!\d+[/?,])[^\s@]{1,999})@",
-        r"://(?P<name>[^\s/:@\[]{0,99}):(?!\d+\b)(?P<secret>[^\s@]{1,99}?)['\"]?\.\.\.",  # Cut off before the @.
-        r"iscsi://(?P<name>[^\s/:@%]{1,99})%(?P<secret>\S{1,999})@",
-        r"(?P<name>https?)://(?P<secret>[^\s/:@]{20,999}|\*\*\*)@",
-        r"(?<!\w)(?P<name>\w{1,99}):(?P<secret>\S{1,200})@(?:tcp|unix)\(",
-        r"[?&](?P<name>sig|signature|auth)=(?P<secret>[^\s&\"']+)",
-        r"(?P<name>hooks\.slack\.com/services|/api/webhooks|/webhookb2)/(?P<secret>[^\s\"']+)",
-        r"(?P<name>[Aa]uthorization): ?(?:\w+ )?(?P<secret>[^\s\"'\\]+)",
-        rf"\b(?P<name>mysql|mariadb)[\w-]{{0,20}}(?: [^\n]{{0,200}}?)? -p(?P<secret>{_WORD})",
-        rf"\b(?P<name>sshpass) -p ?(?P<secret>{_WORD})",
-        rf"\b(?P<name>redis-cli)(?: [^\n]{{0,200}}?)? -a (?P<secret>{_WORD})",
-        rf"\b(?P<name>ipmitool)(?: [^\n]{{0,200}}?)? -P ?(?P<secret>{_WORD})",
-        rf"\b(?P<name>curl)(?: [^\n]{{0,200}}?)? (?:-u|--user) ?[^\s:]{{1,99}}:(?P<secret>{_WORD})",
+_NAMED: Final = tuple(
+    (re.compile(before, re.MULTILINE), re.compile(f"(?P<secret>{value})"))
+    for before, value in (
+        (rf"^[ \t]*{_NAME}[ \t]*=[ \t]*", r"\S.*"),
+        (rf"(?<![\w.-])-{{0,2}}{_NAME}(?:=| = )", _WORD),
+        (rf"; ?{_NAME}=", r"[^;\n\"']{1,999}(?=;)"),
+        (rf"(?<![\w-])--?{_NAME} +(?![- ])", _WORD),
+        (rf"""["']{_NAME}["']: ?""", _QUOTED),
+        (r"\b(?P<name>[Xx]-[\w-]{1,60}): ?", r"""[^\s"']+"""),
     )
 )
-"""Places that hold a secret whatever they are called: in URLs, and options of well-known clients."""
+"""A name and the value after it, which is secret if the name says so: a whole line of an environment (only in property
+values), ``NAME=VALUE``, an entry of an ODBC string, ``--NAME VALUE``, JSON, and an HTTP header."""
+_POSITIONAL: Final = tuple(
+    (hints.encode().split(), re.compile(pattern))
+    for hints, pattern in (
+        ("://", r"://(?P<name>[^\s/:@\[]{0,99}):(?P<secret>[^\s/]{1,999}|(?!\d+[/?,])[^\s@]{1,200})@"),
+        # Cut off before the @.
+        ("://", r"://(?P<name>[^\s/:@\[]{0,99}):(?!\d+\b)(?P<secret>[^\s@]{1,99}?)['\"]?\.\.\."),
+        ("iscsi://", r"iscsi://(?P<name>[^\s/:@%]{1,99})%(?P<secret>\S{1,200})@"),
+        ("://", r"(?P<name>https?)://(?P<secret>[^\s/:@]{20,999}|\*\*\*)@"),
+        ("@tcp( @unix(", r"(?<![^\s='\"])(?P<name>\w{1,99}):(?P<secret>\S{1,200})@(?:tcp|unix)\("),
+        ("sig= signature= auth=", r"[?&](?P<name>sig|signature|auth)=(?P<secret>[^\s&\"']+)"),
+        ("hook", r"(?P<name>hooks\.slack\.com/services|/api/webhooks|/webhookb2)/(?P<secret>[^\s\"']+)"),
+        ("authorization", r"(?P<name>[Aa]uthorization): ?(?:\w+ )?(?P<secret>[^\s\"'\\]+)"),
+        ("mysql mariadb", rf"\b(?P<name>mysql|mariadb)[\w-]{{0,20}}(?: [^\n]{{0,200}}?)? -p(?P<secret>{_WORD})"),
+        ("sshpass", rf"\b(?P<name>sshpass) -p ?(?P<secret>{_WORD})"),
+        ("redis-cli", rf"\b(?P<name>redis-cli)(?: [^\n]{{0,200}}?)? -a (?P<secret>{_WORD})"),
+        ("ipmitool", rf"\b(?P<name>ipmitool)(?: [^\n]{{0,200}}?)? -P ?(?P<secret>{_WORD})"),
+        ("curl", rf"\b(?P<name>curl)(?: [^\n]{{0,200}}?)? (?:-u|--user) ?[^\s:]{{1,99}}:(?P<secret>{_WORD})"),
+    )
+)
+"""Places that hold a secret whatever they are called: in URLs, and options of well-known clients. Each
+pattern only runs on a text that contains one of the words before it."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -104,33 +113,61 @@ def _words(name: str) -> str:
     return "_" + re.sub(r"(?<=[a-z0-9])(?=[A-Z])|[\W_]+", "_", name).strip("_").casefold()
 
 
-def spans_in(text: str, *, is_value: bool = False) -> list[Span]:
+def spans_in(text: str, *, is_value: bool = False) -> tuple[Span, ...]:
     """The secrets inside a text, in order and without overlap. ``is_value``: the text is a property value, in which a
     line ``NAME=VALUE`` is one entry, and not a message."""
+    return (_cached_spans if len(text) >= _CACHED_FROM else _merged_spans)(text, is_value)
+
+
+def _merged_spans(text: str, is_value: bool) -> tuple[Span, ...]:
     merged: list[Span] = []
     for span in sorted(_spans(text, is_value=is_value)):
         if merged and span.start < merged[-1].end:
             merged[-1] = Span(merged[-1].start, max(span.end, merged[-1].end), merged[-1].label)
         else:
             merged.append(span)
-    return merged
+    return tuple(merged)
+
+
+_cached_spans: Final = lru_cache(maxsize=1_024)(_merged_spans)
 
 
 def _spans(text: str, *, is_value: bool) -> Iterator[Span]:
-    if not _HINT.search(text):
-        return
-    for pattern in _POSITIONAL:
-        for match in pattern.finditer(text):
-            yield _span(match, exact=text[match.end("secret") :][:1] == "@")
-    for pattern in (*_NAMED, _LINE) if is_value else _NAMED:
-        for match in pattern.finditer(text):
-            span, words = _span(match), _words(match["name"])
-            secret = text[span.start : span.end]
-            if secret and _ends_secret(words, secret) and not (_HARMLESS.search(words) or _NO_SECRET.fullmatch(secret)):
-                yield span
+    lower = text.encode("ascii", "replace").lower()  # Unlike str.lower, this keeps every position.
+    for hints, pattern in _POSITIONAL:
+        for match in pattern.finditer(text) if any(map(lower.__contains__, hints)) else ():
+            yield _span(match, match["name"], exact=text.startswith("@", match.end("secret")))
+    windows = _windows(lower)
+    for before, value in () if not windows else _NAMED if is_value else _NAMED[1:]:
+        reached = 0
+        for name in (each for window in windows for each in before.finditer(text, *window)):
+            words = _words(name["name"])
+            if name.end() < reached or not _ends_secret(words, "") or _HARMLESS.search(words):
+                continue
+            if match := value.match(text, name.end()):
+                span, reached = _span(match, name["name"]), match.end()
+                secret = text[span.start : span.end]
+                if secret and _ends_secret(words, secret) and not _NO_SECRET.fullmatch(secret):
+                    yield span
 
 
-def _span(match: re.Match[str], *, exact: bool = False) -> Span:
+def _windows(lower: bytes) -> list[tuple[int, int]]:
+    """The parts of a text in which a secret name can stand, in order and without overlap."""
+    found = []
+    for hint in _HINTS:
+        at = lower.find(hint)
+        while at >= 0:
+            if _NAME_END.match(lower, at + len(hint)):
+                found.append(at)
+            at = lower.find(hint, at + 1)
+    windows: list[tuple[int, int]] = []
+    for at in sorted(found):
+        start = windows.pop()[0] if windows and at - _NEAR <= windows[-1][1] else max(0, at - _NEAR)
+        windows.append((start, at + _NEAR))
+    return windows
+
+
+def _span(match: re.Match[str], label: str, *, exact: bool = False) -> Span:
     """The matched secret without its quotes, or without the closing quote of the text around it."""
     (start, end), secret = match.span("secret"), match["secret"]
     if not exact:
@@ -138,7 +175,7 @@ def _span(match: re.Match[str], *, exact: bool = False) -> Span:
             start, end = start + 1, end - 1
         elif closing := re.search(r"""\\?["'][\\"'.,:;)\]}]{0,8}$|;$""", secret):
             end = start + closing.start()
-    return Span(start, end, match["name"].casefold())
+    return Span(start, end, label.casefold())
 
 
 def embedded_secrets(value: PropertyValue) -> list[str]:
@@ -152,9 +189,9 @@ def embedded_secrets(value: PropertyValue) -> list[str]:
 
 def masked_text(text: str, mask: str = MASK, *, is_value: bool = False) -> str:
     """The text with ``mask`` in place of each secret inside it."""
-    for span in reversed(spans_in(text, is_value=is_value)):
-        text = text[: span.start] + mask + text[span.end :]
-    return text
+    spans = spans_in(text, is_value=is_value)
+    starts, ends = [0, *(each.end for each in spans)], [*(each.start for each in spans), len(text)]
+    return mask.join(text[start:end] for start, end in zip(starts, ends, strict=True))
 
 
 def masked_value(value: PropertyValue, mask: str = MASK) -> PropertyValue:
@@ -173,6 +210,8 @@ def with_secrets_kept(given: PropertyValue, present: PropertyValue | None, *, wh
         return present
     if isinstance(given, int) or not any(MASK in text for text in _texts(given)):
         return given
+    if sum(map(len, _texts(given))) > PROPERTY_BYTES_MAX:
+        return given  # It will be refused for its length.
     if present is not None and given == masked_value(present):
         return present
     known: dict[str, set[str]] = {}

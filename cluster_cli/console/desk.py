@@ -66,7 +66,6 @@ def answer(socket_path: str, session_id: str, address: str, asked: Mapping[str, 
     session = _Guarded(socket_path=socket_path, json=True)
     try:
         session.client.always = {"behalf": [session_id, address]}
-        session.call("Cluster", "version")  # Refuses an ended session, also where the answer needs no service.
         match asked:
             case {"leave": _}:
                 return session.call("Upkeep", "sign_out")

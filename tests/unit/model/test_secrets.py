@@ -113,6 +113,11 @@ def test_an_edited_listing_keeps_the_password_of_the_same_user_only():
     assert with_secrets_kept("***", None, whole=True) is None
 
 
+def test_a_secret_deep_inside_a_long_value():
+    form = "İ monkey business " * 1_000 + "--token {} " + "x" * 30_000 + "\nPIN={}"
+    assert masked_value(form.format("one", "two")) == form.format("***", "***")
+
+
 KEY = "hmac-sha512:web:" + "Zm9vYmFy" * 11
 
 
