@@ -92,6 +92,7 @@ from clussvc.global_update.update import (
 from clussvc.groups.coordinator import Coordination, coordinate
 from clussvc.groups.estate import LEASE_LEFT_MS, Estate, why_never
 from clussvc.groups.failure_log import FailureLog
+from clussvc.groups.hold_timers import HoldTimers
 from clussvc.groups.ownership import Ownership
 from clussvc.groups.probation import Probation
 from clussvc.groups.replanning import Replanning
@@ -221,7 +222,7 @@ class NodeCore:
         self._whereabouts = Whereabouts(node, home)
         self._fitness = Fitness(node, abilities)
         self._contact = LogContact(leader=None, leads=False, index=index)
-        self._probation, self._timing_trial = Probation(), TimingTrial()
+        self._probation, self._timing_trial, self._holds = Probation(), TimingTrial(), HoldTimers()
         if config is not None:
             self._know_incarnations(config)
             self._use_networks(config)
@@ -581,6 +582,7 @@ class NodeCore:
 
     def _know_incarnations(self, config: Config) -> None:
         self._probation.follow(config, self._now_ms)
+        self._holds.follow(config, self._now_ms)
         for node in config.nodes.values():
             if node.id != self._node:
                 self._table.know_incarnation(node.id, node.incarnation, self._now_ms)
@@ -1285,6 +1287,8 @@ class NodeCore:
             self._report_due = True
             started = (each.resource for each in wanted.commands if isinstance(each, BringOnline))
             self._notices.starting(started, self._config)
+        if wanted.proven:
+            self._notices.proven(wanted.proven)
         for failover in wanted.failovers:
             self._propose(
                 f"failover {failover.group} {failover.epoch} {failover.resource}",
@@ -1415,6 +1419,7 @@ class NodeCore:
             unfit=cannot,
             unbegun=self._beginnings.overdue(config, self._now_ms),
             probation=self._probation,
+            holds_elapsed=self._holds.elapsed(self._now_ms),
         )
         if decided.planned:
             wait_ms = decided.next_wall_ms - self._wall_ms if decided.next_wall_ms is not None else None

@@ -1,12 +1,13 @@
-"""Warnings, events and failed reloads that running resources report."""
+"""What running resources report: warnings, events, failed reloads, and that they have run with new values."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import replace
 
 from clussvc.global_update.instances import copies_of
 from clussvc.global_update.outcome import Done, Result, find_resource, note, with_resources
-from clussvc.global_update.update import ReportReloadFailure, ReportResourceEvent, SetResourceWarning
+from clussvc.global_update.update import ReportReloadFailure, ReportResourceEvent, ResourcesProven, SetResourceWarning
 from clussvc.model.config import Config, ReloadFailure, Resource
 from clussvc.model.monitoring import WARNINGS_MAX
 from clussvc.model.records import Record
@@ -64,6 +65,18 @@ def without_reload_failures(config: Config, resource: Resource) -> Config:
     """Let a resource and its instances try the configured values again."""
     failed = [each for each in (resource, *copies_of(config, resource)) if each.reload_failure is not None]
     return with_resources(config, [replace(each, reload_failure=None) for each in failed])
+
+
+def as_unproven(config: Config, resources: Iterable[Resource]) -> list[Resource]:
+    """These resources, marked as not having run with their present values. Below level 2 there is no such mark."""
+    return [replace(each, unproven=config.changes + 1) if config.level >= 2 else each for each in resources]
+
+
+def resources_proven(config: Config, update: ResourcesProven) -> Result:
+    """Remove the mark from the resources that were not changed again in the meantime."""
+    known = (config.resources[each] for each in update.changes if each in config.resources)
+    proven = [replace(each, unproven=0) for each in known if 0 != each.unproven == update.changes[each.id]]
+    return Done(config=with_resources(config, proven))
 
 
 def _record(name: str, resource: Resource, node: str, what: str, text: str, severity: Severity) -> tuple[Record, ...]:

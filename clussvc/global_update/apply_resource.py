@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from clussvc.global_update.apply_checkpoint import without_checkpoints
 from clussvc.global_update.apply_group import check_expected_private
-from clussvc.global_update.apply_notice import without_reload_failures
+from clussvc.global_update.apply_notice import as_unproven, without_reload_failures
 from clussvc.global_update.apply_ownership import without_failures
 from clussvc.global_update.claims import check_claims
 from clussvc.global_update.eligibility import not_possible
@@ -95,7 +95,7 @@ def create_resource(config: Config, update: CreateResource) -> Result:
         return bad
     message = f"Resource {resource.name} of type {info.name} was created in group {group.name}."
     return Done(
-        config=with_resources(config, [resource]),
+        config=with_resources(config, as_unproven(config, [resource])),
         records=note("resource.created", message, kind="resource", thing=resource.name),
     )
 
@@ -180,9 +180,7 @@ def set_resource_properties(config: Config, update: SetResourceProperties) -> Re
     if changed == resource:
         # Scripts set what they find at every start; that is nothing to remember.
         return Done(config=config)
-    wished = []
-    if changed.persistent_state != resource.persistent_state:
-        wished = [replace(copy, persistent_state=changed.persistent_state) for copy in copies_of(config, resource)]
+    everywhere = _with_copies(config, resource, changed, by_hand=not update.because)
     mended = replace(changed, persistent_state=resource.persistent_state) != resource and not update.because
     if mended and config.level >= 1:
         # Whatever failed so far did so with other properties.
@@ -192,9 +190,19 @@ def set_resource_properties(config: Config, update: SetResourceProperties) -> Re
     message = f"Properties of resource {resource.name} were set: {names}."
     because = update.because or ASKED
     return Done(
-        config=with_resources(config, [changed, *wished]),
+        config=with_resources(config, everywhere),
         records=note("resource.properties", message, kind="resource", thing=resource.name, because=because),
     )
+
+
+def _with_copies(config: Config, resource: Resource, changed: Resource, *, by_hand: bool) -> list[Resource]:
+    """The changed resource, and those of its instances in which something changes that they do not inherit."""
+    wish = changed.persistent_state != resource.persistent_state
+    reconfigured = by_hand and changed.private != resource.private and config.level >= 2
+    copies = copies_of(config, resource) if wish or reconfigured else []
+    if wish:
+        copies = [replace(copy, persistent_state=changed.persistent_state) for copy in copies]
+    return as_unproven(config, [changed, *copies]) if reconfigured else [changed, *copies]
 
 
 def online_resource(config: Config, update: OnlineResource) -> Result:

@@ -44,6 +44,7 @@ NEW_FIELDS: Final[Mapping[tuple[str, str], int]] = {
     ("FoundCluster", "level"): 13,
     ("FoundCluster", "types"): 13,
     ("PauseNode", "drained"): 13,
+    ("SetHold", "left_ms"): 14,
 }
 """The form that brought each later field of an update, which is left out while it is empty."""
 
@@ -87,6 +88,7 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
     "SetResourceWarning": 14,
     "ReportResourceEvent": 14,
     "ReportReloadFailure": 14,
+    "ResourcesProven": 14,
 }
 """The form that brought each later update."""
 
@@ -102,6 +104,7 @@ LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
         "types",
         "checkpoints",
         "holds",
+        "holds_left",
         "certificates",
         "key_exchanges",
         "changes",
@@ -116,6 +119,7 @@ LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
         "standings",
         "alternatives",
         "reload_failure",
+        "unproven",
         "warnings",
         "secret_properties",
     ),

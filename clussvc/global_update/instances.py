@@ -313,6 +313,7 @@ def _copy_of(config: Config, resource: Resource, group: GroupId, number: int) ->
         group=group,
         instance_of=resource.id,
         persistent_state=resource.persistent_state,
+        unproven=resource.unproven,
     )
     return replace(
         present,

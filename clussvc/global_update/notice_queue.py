@@ -7,12 +7,18 @@ level 2 the log has no place for them, and they become plain events of the node.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Final
 
 from clussvc.global_update.forms import allowed
 from clussvc.global_update.object_values import secret_texts
-from clussvc.global_update.update import ReportReloadFailure, ReportResourceEvent, SetResourceWarning, TellTrouble
+from clussvc.global_update.update import (
+    ReportReloadFailure,
+    ReportResourceEvent,
+    ResourcesProven,
+    SetResourceWarning,
+    TellTrouble,
+)
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.monitoring import NOTICE_LENGTH_MAX, EventReported, Notice, ReloadFailed, WarningChanged
@@ -21,10 +27,11 @@ from clussvc.model.state_properties import is_state
 
 QUEUE_MAX: Final = 1_000
 """Further notices are dropped; the service log has their text."""
+PROVEN_PER_ENTRY_MAX: Final = 500
 VALUES_LENGTH_MAX: Final = 100_000
 """Characters of rejected and last good values together that are sure to fit into one log entry."""
 
-NoticeUpdate = SetResourceWarning | ReportResourceEvent | ReportReloadFailure
+NoticeUpdate = SetResourceWarning | ReportResourceEvent | ReportReloadFailure | ResourcesProven
 
 
 class NoticeQueue:
@@ -79,6 +86,14 @@ class NoticeQueue:
             if each in self._warned or (each in config.resources and config.resources[each].warnings):
                 self._warned.discard(each)
                 self._waiting.append(SetResourceWarning(resource=each, node=self._node, key="", text=""))
+
+    def proven(self, changes: Mapping[ResourceId, int]) -> None:
+        """Queue that resources have run with new values, in as few entries as possible."""
+        last = self._waiting[-1] if len(self._waiting) > 1 else None
+        if isinstance(last, ResourcesProven) and len(last.changes) < PROVEN_PER_ENTRY_MAX:
+            self._waiting[-1] = ResourcesProven(changes={**last.changes, **changes})
+        else:
+            self._waiting.append(ResourcesProven(changes=changes))
 
     def settled(self, request: RequestId) -> None:
         """The log has accepted or refused a request."""

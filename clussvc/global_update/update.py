@@ -359,6 +359,8 @@ class SetHold:
     key: str
     until_ms: int = 0
     expired_ms: int = 0
+    left_ms: int = 0
+    """The duration, which then decides; ``until_ms`` is only shown."""
 
 
 @tagged("NoteCertificate")
@@ -494,6 +496,14 @@ class SetResourceWarning:
     node: NodeId
     key: str
     text: str
+
+
+@tagged("ResourcesProven")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ResourcesProven:
+    """These resources have run with the values of these changes; see ``Resource.unproven``."""
+
+    changes: Mapping[ResourceId, int]
 
 
 @tagged("ReportResourceEvent")
@@ -919,6 +929,7 @@ Update = (
     | SetResourceWarning
     | ReportResourceEvent
     | ReportReloadFailure
+    | ResourcesProven
     | SetCopies
     | ReportStandings
     | ForceLeader

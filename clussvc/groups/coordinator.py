@@ -61,6 +61,7 @@ def coordinate(
     unfit: Mapping[NodeId, str] | None = None,
     unbegun: Collection[GroupId] = (),
     probation: Probation | None = None,
+    holds_elapsed: Mapping[str, int] | None = None,
 ) -> Coordination:
     """Decide. ``own_request`` is this node's boot and attempt while it asks to be admitted itself; ``fenced`` is what
     came of fencing; ``jury`` judges silences; ``said_version`` is the version of voters and timing that this node says
@@ -89,12 +90,12 @@ def coordinate(
     if members or plan_due:
         expected = _after(config, members, node, wall_ms) if members else config
         trials = probation.trials(expected, now_ms) if probation is not None else None
-        planned = plan(expected, now_ms=wall_ms, unfit=unfit, trials=trials, most=GROUPS_PER_PLAN_MAX)
-    if unbegun and not members and not (planned and planned.updates):
-        # Nothing else is to change, so these are decided on the configuration as it is.
-        taken_back = take_back(config, unbegun, unfit=unfit, wall_ms=wall_ms)
-    else:
-        taken_back = ()
+        planned = plan(
+            expected, now_ms=wall_ms, unfit=unfit, trials=trials, holds_elapsed=holds_elapsed, most=GROUPS_PER_PLAN_MAX
+        )
+    # When nothing else is to change, these are decided on the configuration as it is.
+    quiet = not members and not (planned and planned.updates)
+    taken_back = take_back(config, unbegun, unfit=unfit, wall_ms=wall_ms) if unbegun and quiet else ()
     return Coordination(
         updates=(*members, *(planned.updates if planned else ()), *taken_back)[:UPDATES_PER_BATCH_MAX],
         planned=planned is not None,

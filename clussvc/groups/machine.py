@@ -16,11 +16,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from clussvc.groups import unproven
 from clussvc.groups.reasons import why_it_came, why_it_stops
 from clussvc.model.config import Group, Resource
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitoring import BringOnline, ResourceReported, TakeOffline, TerminateResource
-from clussvc.model.states import ResourceState, StateChangeReason
+from clussvc.model.states import MoveCause, ResourceState, StateChangeReason
 from clussvc.resources.balancing import drains_connections
 from clussvc.resources.dependency import above, lacks
 from clussvc.resources.machine import LocalResource
@@ -44,6 +45,8 @@ class Step:
 
     commands: list[BringOnline | TakeOffline | TerminateResource] = field(default_factory=list)
     wishes: list[FailoverWish] = field(default_factory=list)
+    proven: dict[ResourceId, int] = field(default_factory=dict)
+    """Resources that have now run with the values of these changes."""
     released: bool = False
     """Everything is stopped and the group may be given away."""
     next_ms: int | None = None
@@ -88,7 +91,12 @@ class GroupMachine:
             elif report.state is ResourceState.FAILED and local.terminating:
                 local.termination_failed(report.detail, now_ms)
             return
-        local.take_report(report, resource, now_ms)
+        alone = report.state is ResourceState.FAILED and self._fails_alone(resource)
+        local.take_report(report, resource, now_ms, alone=alone)
+
+    def _fails_alone(self, resource: Resource) -> bool:
+        members = [each for each in self._seen.values() if each.id in self.locals]
+        return self.locals[resource.id].unproven and unproven.others_would_suffer(resource, members, self.locals)
 
     def monitor_died(self, resource: Resource, why: str, now_ms: int) -> None:
         """The resource's monitor is gone: what ran has failed, and the next monitor terminates it unasked."""
@@ -96,7 +104,8 @@ class GroupMachine:
         if local is None or local.stopped:
             return
         if local.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):
-            local.fail(why, resource, now_ms, terminated=False)
+            alone = local.state is ResourceState.ONLINE_PENDING and self._fails_alone(resource)
+            local.fail(why, resource, now_ms, terminated=False, alone=alone)
         local.begin_terminate(local.epoch)
 
     def step(
@@ -109,6 +118,7 @@ class GroupMachine:
             step.released = True
             return step
         self._meet(group, resources, now_ms, step)
+        self._follow_unproven(group, resources, now_ms, step)
         wanted = self._wanted(group, resources)
         offline = {resource.id for resource in resources if self.locals[resource.id].state is not ResourceState.ONLINE}
         unready = {resource.id for resource in resources if not ready(resource.id)}
@@ -153,6 +163,7 @@ class GroupMachine:
                     fail_ticket=resource.fail_ticket,
                     streak=self._streaks.get(resource.id) or Streak(),
                     start_reason=why_it_came(group) if arrives else StateChangeReason.ADMINISTRATOR,
+                    unproven=not arrives,
                 )
             if local.online_ticket != resource.online_ticket:
                 local.online_ticket = resource.online_ticket
@@ -171,6 +182,21 @@ class GroupMachine:
             _await_termination(local, now_ms, step)
             if local.wants_failover:
                 step.wishes.append(FailoverWish(resource=resource.id, because=local.wants_failover))
+
+    def _follow_unproven(self, group: Group, resources: Sequence[Resource], now_ms: int, step: Step) -> None:
+        """Note which resources have not run with their present values, and report those that now have."""
+        runs = any(local.state is ResourceState.ONLINE for local in self.locals.values())
+        # A failover that cuts the first start of a group short proves nothing.
+        planned = group.move is not None and group.move.cause is not MoveCause.RESOURCE_FAILURE
+        for resource in resources:
+            local = self.locals[resource.id]
+            if (due_ms := unproven.follow(resource, local, now_ms, group_runs=runs)) is not None:
+                if planned or not resource.persistent_state:
+                    local.has_run()
+                else:
+                    step.look_again(due_ms)
+            if resource.unproven and not local.unproven and local.change_told != local.change:
+                step.proven[resource.id] = local.change_told = local.change
 
     def _changed(self, resources: Sequence[Resource]) -> bool:
         """Whether anything was set on any of the resources since the last step that can make a difference."""

@@ -57,6 +57,7 @@ class Wanted:
     commands: list[BringOnline | TakeOffline | TerminateResource] = field(default_factory=list)
     failovers: list[RequestFailover] = field(default_factory=list)
     releases: list[GroupReleased] = field(default_factory=list)
+    proven: dict[ResourceId, int] = field(default_factory=dict)
     moved: list[ResourceId] = field(default_factory=list)
     """Resources that were put into another group, or whose properties were changed while they run; their monitors have
     to learn of it before any command."""
@@ -357,6 +358,7 @@ class Ownership:
                 if isinstance(command, BringOnline):
                     machine.locals[command.resource].monitor = self._configured_monitor(command.resource)
             wanted.commands += step.commands
+            wanted.proven |= step.proven
             if step.next_ms is not None:
                 self._next_ms[group_id] = step.next_ms
             else:

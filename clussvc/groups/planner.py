@@ -29,6 +29,7 @@ from clussvc.global_update.outcome import Done
 from clussvc.global_update.update import AssignGroup, DenyFailover, MoveGroup, OnlineResource, SetHold
 from clussvc.groups.draining import waits_for_resume
 from clussvc.groups.failover_policy import failback, may_fail_over
+from clussvc.groups.hold_timers import due_holds
 from clussvc.groups.journeys import travellers
 from clussvc.groups.leadership import owner_obstacle
 from clussvc.groups.networks import cut_off, doubtful
@@ -86,12 +87,13 @@ def plan(
     busy: frozenset[GroupId] = frozenset(),
     unfit: Mapping[NodeId, str] | None = None,
     trials: Mapping[NodeId, Trial] | None = None,
+    holds_elapsed: Mapping[str, int] | None = None,
     most: int | None = None,
 ) -> Plan:
     """Decide about every group except those in ``busy``; ``now_ms`` is the wall clock. ``unfit``: the nodes that are up
     but cannot act now, each with the reason; they keep what they have and get nothing. ``trials`` is how those
     that are up have fared; of the others nothing bad is known. After ``most`` decisions about groups the others are
-    left to the next plan."""
+    left to the next plan. For ``holds_elapsed`` see :mod:`clussvc.groups.hold_timers`."""
     hosting = Hosting.of(config, unfit)
     draft = _Draft(
         config=config, now_ms=now_ms, resources=config.resources_by_group(), hosting=hosting, trials=trials or {}
@@ -117,11 +119,11 @@ def plan(
             continue
         elif not group.released and (networks_work or not _leaves_failed_network(draft, group)):
             _consider_failback(draft, group)
-    for key, until_ms in config.holds.items():
-        if until_ms <= now_ms:
-            draft.updates.append(SetHold(key=key, expired_ms=until_ms))
+    for due in due_holds(config, holds_elapsed, now_ms):
+        if isinstance(due, SetHold):
+            draft.updates.append(due)
         else:
-            draft.look_again(until_ms)
+            draft.look_again(due)
     return Plan(updates=tuple(draft.updates), blocked=tuple(draft.blocked), next_ms=draft.next_ms)
 
 

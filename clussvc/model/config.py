@@ -316,6 +316,8 @@ class Resource:
     """Raised whenever one of them begins to lead."""
     standings: tuple[Standing, ...] = ()
     """What was last told of each of its copies."""
+    unproven: int = 0
+    """The number of the change that created or reconfigured it, until it has run with those values; then 0."""
     reload_failure: ReloadFailure | None = None
     """Kept until an administrator sets private properties again."""
     warnings: Mapping[str, str] = field(default_factory=dict)
@@ -450,6 +452,8 @@ class Config:
     """Files that follow resources, from functional level 1 on."""
     holds: Mapping[str, int] = field(default_factory=dict)
     """Until when (wall clock); see :mod:`clussvc.model.holds`. Each counts until its end stands in the log."""
+    holds_left: Mapping[str, int] = field(default_factory=dict)
+    """The milliseconds that each hold had left when this was written. Where given, it decides when the hold ends."""
     key_exchanges: int = 0
     """How many were begun. From the first one on, only certificates count that were noted."""
     certificates: tuple[Certificate, ...] = ()

@@ -6,7 +6,7 @@ from typing import Final
 
 from clussvc.model.config import Config, Group, Node
 from clussvc.model.ids import GroupId
-from clussvc.model.log_lines import when
+from clussvc.model.log_lines import lasting, when
 from clussvc.model.tags import tag_of
 
 HOLD_S_MAX: Final = 7 * 86_400
@@ -36,7 +36,8 @@ def held(config: Config, group: Group) -> str:
 def in_words(config: Config, key: str) -> str:
     """One hold; empty if what it is about is gone."""
     thing = thing_of(config, key)
-    return f"{key.partition('/')[0]} {thing.name} is held until {when(config.holds[key])}" if thing else ""
+    left = f" (about {lasting(config.holds_left[key])} more)" if config.holds_left.get(key, 0) >= 120_000 else ""
+    return f"{key.partition('/')[0]} {thing.name} is held until {when(config.holds[key])}{left}" if thing else ""
 
 
 def all_in_words(config: Config) -> list[str]:

@@ -256,6 +256,8 @@ class ResourceReported:
     state: ResourceState
     detail: str = ""
     terminated: bool = False
+    exited: bool = False
+    """It failed because an essential process exited by itself, and not by a signal."""
 
 
 @tagged("CommandRefused")

@@ -35,6 +35,9 @@ is, and nothing above it starts (rule R1)."""
 TOLD_PAUSE_MS = 1_000
 """Nobody notices a shorter pause before a restart."""
 
+PROOF_MS = 5_000
+"""A new or changed resource is proven once it has been online this long. A program that exits sooner did not start."""
+
 DETAIL_LENGTH_MAX = 300
 """Characters of a failure's text that are kept; it travels through the log."""
 
@@ -86,6 +89,17 @@ class LocalResource:
     untold: list[Failure] = field(default_factory=list)
     """Failures that the owner has not fetched yet; it does so after every input."""
     restarts_ms: list[int] = field(default_factory=list)
+    unproven: bool = False
+    """It has not run with its present values yet; for this and the following, see :mod:`clussvc.groups.unproven`."""
+    change: int = 0
+    """The latest value of ``Resource.unproven`` that was seen."""
+    change_told: int = 0
+    """The latest change that was reported as proven."""
+    changed_running_ms: int | None = None
+    """When it was changed during its current run."""
+    was_changed_running: bool = False
+    joined_running: bool | None = None
+    """Whether something else in the group was online when it was to be started; None: it was not to be yet."""
 
     @property
     def stopped(self) -> bool:
@@ -103,6 +117,7 @@ class LocalResource:
         """The monitor is being told to bring it online."""
         assert self.state is ResourceState.OFFLINE, self.state
         self.epoch, self.start_at_ms, self.outdated = epoch, None, False
+        self.changed_running_ms = None
         self.state, self.detail = ResourceState.ONLINE_PENDING, ""
 
     def begin_offline(self, epoch: int) -> None:
@@ -119,8 +134,8 @@ class LocalResource:
         if self.state is not ResourceState.FAILED:
             self.state = ResourceState.OFFLINE_PENDING
 
-    def take_report(self, report: ResourceReported, resource: Resource, now_ms: int) -> None:
-        """Take in a report of the monitor."""
+    def take_report(self, report: ResourceReported, resource: Resource, now_ms: int, *, alone: bool = False) -> None:
+        """Take in a report of the monitor. ``alone``: a failed start must not make the group fail over."""
         if report.epoch != self.epoch:
             return
         match report.state:
@@ -133,7 +148,13 @@ class LocalResource:
                 self._stopped()
             case ResourceState.FAILED:
                 if self.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):
-                    self.fail(report.detail, resource, now_ms, terminated=report.terminated)
+                    exited_at_once = report.exited and now_ms - self.online_since_ms < PROOF_MS
+                    started = self.state is ResourceState.ONLINE and not exited_at_once
+                    if started:
+                        self.has_run()
+                    self.fail(
+                        report.detail, resource, now_ms, terminated=report.terminated, alone=alone and not started
+                    )
                 elif report.terminated:
                     # It failed while it was being stopped; what matters is that it is gone.
                     self._stopped()
@@ -142,7 +163,11 @@ class LocalResource:
             case _:
                 pass
 
-    def fail(self, detail: str, resource: Resource, now_ms: int, *, terminated: bool) -> None:
+    def has_run(self) -> None:
+        """A run that had begun successfully ends. That proves the values with which it was started."""
+        self.unproven = self.unproven and self.changed_running_ms is not None
+
+    def fail(self, detail: str, resource: Resource, now_ms: int, *, terminated: bool, alone: bool = False) -> None:
         """The resource has failed: judge it by its restart policy."""
         detail = detail[:DETAIL_LENGTH_MAX]
         was_online = self.state is ResourceState.ONLINE
@@ -157,6 +182,7 @@ class LocalResource:
             period_ms=resource.restart_period_ms,
             restarts_ms=self.restarts_ms,
             now_ms=now_ms,
+            alone=alone,
         )
         because = decision.because
         if decision.verdict is Verdict.RESTART:

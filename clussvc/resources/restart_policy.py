@@ -89,14 +89,22 @@ class Streak:
         return RETRY_PAUSES_MS[min(self.retries, len(RETRY_PAUSES_MS) - 1)]
 
 
-def decide(*, action: int, threshold: int, period_ms: int, restarts_ms: Sequence[int], now_ms: int) -> Decision:
-    """Decide after a failure at ``now_ms``; ``restarts_ms`` are the times of earlier restarts on this node."""
+def decide(
+    *, action: int, threshold: int, period_ms: int, restarts_ms: Sequence[int], now_ms: int, alone: bool = False
+) -> Decision:
+    """Decide after a failure at ``now_ms``; ``restarts_ms`` are the times of earlier restarts on this node.
+
+    ``alone``: it is new or was just changed and cannot start, and others would suffer from a failover.
+    """
     if action == DO_NOT_RESTART:
         return Decision(verdict=Verdict.STAY_FAILED, because="its RestartAction is 0, do not restart")
     recent = count_recent(restarts_ms, period_ms=period_ms, now_ms=now_ms)
     window = f"{recent} of {threshold} restarts used in the last {_duration(period_ms)}"
     if recent < threshold:
         return Decision(verdict=Verdict.RESTART, because=f"{window}, so it is restarted in place")
+    if action == RESTART_AND_FAIL_OVER and alone:
+        because = f"{window}; it has never run with its present properties, so the running group stays"
+        return Decision(verdict=Verdict.STAY_FAILED, because=because)
     if action == RESTART_AND_FAIL_OVER:
         return Decision(verdict=Verdict.FAIL_OVER, because=f"{window}, so its group should fail over")
     return Decision(verdict=Verdict.STAY_FAILED, because=f"{window}, and its RestartAction is 1, so the group stays")

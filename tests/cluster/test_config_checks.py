@@ -87,3 +87,14 @@ def test_a_failed_reload_keeps_the_last_good_values_through_a_move(cluster, serv
     assert "the server is slow" in cluster.command("validate", "CHECKED")
     cluster.command("res", "SRV", "/priv", "Mode=good")
     eventually(lambda: "the server is slow" not in run(cluster, "res", "SRV").stderr, "the warning is cleared")
+
+
+@pytest.mark.parametrize("command", ["/no/such/program", "sh -c 'sleep 0.2; exit 2'"])
+def test_a_new_resource_that_cannot_start_leaves_its_running_group_alone(cluster, server, command):
+    made = ("/group:CHECKED", "/type:Generic Application", "/priv", f"CommandLine={command}")
+    cluster.command("res", "NEW", "/create", *made)
+    epoch = cluster.ask("group", "CHECKED", on=cluster.lab[1])[0]["epoch"]
+    run(cluster, "res", "NEW", "/online")
+    eventually(lambda: "so the running group stays" in run(cluster, "res", "NEW").stderr, "it fails alone")
+    assert cluster.ask("group", "CHECKED", on=cluster.lab[1])[0]["epoch"] == epoch
+    assert cluster.resource_states(on=cluster.lab[1])["SRV"] == "Online"

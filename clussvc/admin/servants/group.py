@@ -7,6 +7,7 @@ from typing import Any
 
 from clussvc.admin import dto, instances
 from clussvc.admin.dto import Plain
+from clussvc.admin.held_groups import despite_hold
 from clussvc.admin.leadership import placed_anew, target_refusal
 from clussvc.admin.roles import Role
 from clussvc.admin.servant import Derived, Refused, Servant, change, query
@@ -102,7 +103,9 @@ class GroupServant(Servant):
                 raise Refused(found)
             return updates.OnlineGroup(group=found.id)
         if node is None:
-            return placed_anew(self.config, group, updates.OnlineGroup(group=group.id))
+            return despite_hold(
+                self.config, group, placed_anew(self.config, group, updates.OnlineGroup(group=group.id))
+            )
         if (refusal := target_refusal(self.config, group, node.id, online=True)) is not None:
             raise Refused(refusal)
         return updates.OnlineGroup(group=group.id, to=node.id)

@@ -11,6 +11,7 @@ from clussvc.admin.addresses import address_notes, address_refusal
 from clussvc.admin.agent_instances import instance_refusal, with_instance
 from clussvc.admin.dto import Plain
 from clussvc.admin.followed_resources import deleting, renaming
+from clussvc.admin.held_groups import despite_hold
 from clussvc.admin.leadership import force_refusal, placed_anew, possible_owners
 from clussvc.admin.network_names import name_notes, name_refusal
 from clussvc.admin.roles import Role
@@ -129,7 +130,8 @@ class ResourceServant(Servant):
         """Want it and its providers online."""
         resource = self.resource(name)
         online = updates.OnlineResource(resource=resource.id)
-        return placed_anew(self.config, self.config.groups[resource.group], online)
+        group = self.config.groups[resource.group]
+        return despite_hold(self.config, group, placed_anew(self.config, group, online))
 
     @change(Role.OPERATOR)
     def offline(self, name: str) -> Update:

@@ -36,7 +36,8 @@ class UpkeepServant(ConsoleAccess):
         if kind not in ("cluster", "node", "group") or not 0 <= seconds <= HOLD_S_MAX:
             raise Refused(bad_argument("The cluster, a node or a group can be held, for a week at most."))
         thing = self.config if kind == "cluster" else self.node(name or None) if kind == "node" else self.group(name)
-        return SetHold(key=key_of(thing), until_ms=seconds and int(time.time() + seconds) * 1000)
+        left_ms = seconds * 1000 if self.config.level >= 2 else 0
+        return SetHold(key=key_of(thing), until_ms=seconds and int(time.time() + seconds) * 1000, left_ms=left_ms)
 
     @query(Role.ADMINISTRATOR)
     def certificates(self) -> list[Certificate]:

@@ -327,6 +327,7 @@ class Books:
                 state=slot.state,
                 detail=detail,
                 terminated=terminated,
+                exited=slot.state is ResourceState.FAILED and slot.handle.exited_in_run == slot.handle.run_number,
             )
         )
 

@@ -136,6 +136,8 @@ class ResourceHandle:
         self._origin = ResourceOrigin(groups, spec.resource)
         self._permit: int | None = None
         self._run = 0
+        self.exited_in_run = -1
+        """The latest run in which an essential process has exited by itself."""
         self._checkpoint: int | None = None
         self._busy_count = 0
         self._processes: dict[int, ManagedProcess] = {}
@@ -400,6 +402,8 @@ class ResourceHandle:
 
         def ended() -> None:
             self.unwatch_fd(process.pidfd)
+            if (process.ended or 0) >= 0:
+                self.exited_in_run = run
             lines = self._output_from(printed).splitlines() if (process.ended or 0) > 0 else []
             said = " ".join(" ".join(lines[-LAST_LINES:]).split())[-LAST_WORDS_MAX:]
             self._sink.failed(self.id, run, plain_text(process.describe_end() + (f": {said}" if said else "")))
