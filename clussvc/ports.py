@@ -276,6 +276,9 @@ class ClusterAccess(Protocol):
     def statistics(self) -> Mapping[str, int | str]:
         """Counters of the adapters, for diagnosis."""
 
+    def round_trips_ms(self) -> Mapping[str, int]:
+        """The typical round trip between each pair of nodes that hear each other, by a text that names both."""
+
     def measure_timing(self) -> TimingMeasured:
         """How late heartbeats and the core were at most since the last call."""
 

@@ -39,6 +39,7 @@ _READING: Final = (
     "check_config",
     "fence_agent",
     "certificate_ends",
+    "round_trips_ms",
 )
 
 

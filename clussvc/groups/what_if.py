@@ -335,18 +335,26 @@ def _refused(report: Report | None) -> str | None:
 def _quorum(config: Config) -> tuple[bool, str]:
     """Whether the nodes that are up can act, and the sentence about it."""
     if config.quorum.on_disk:
-        up = sum(1 for node in config.nodes.values() if node.up)
-        if up:
-            return True, f"{up} of {len(config.nodes)} nodes would be up; the cluster goes on with the quorum disk."
-        return False, "no node would be up, and every group would stop."
+        up = [node for node in config.nodes.values() if node.up]
+        if not up:
+            return False, "no node would be up, and every group would stop."
+        if all(node.quorum_trouble for node in up):
+            return False, f"{_names(up)} cannot use the quorum disk, and every group would stop."
+        return True, f"{len(up)} of {len(config.nodes)} nodes would be up; the cluster goes on with the quorum disk."
     voters = config.voters
     present = [node for node in config.nodes.values() if node.up and node.id in voters]
     votes = f"{len(present)} of {len(voters)} voters would be up, {needed(len(voters))} are needed"
     if is_majority([node.id for node in present], voters):
         return True, f"{votes}: the cluster goes on."
     if config.witness_open and 2 * len(present) == len(voters) and present:
+        if all(node.quorum_trouble for node in present):
+            return False, f"{votes}: {_names(present)} cannot use the witness, and every group would stop."
         return True, f"{votes}: the cluster goes on if the witness is reached, which decides for this half."
     return False, f"{votes}: no node would hold quorum, and every group would stop."
+
+
+def _names(nodes: list[Node]) -> str:
+    return ", ".join(node.name for node in nodes)
 
 
 def _settle(story: _Story) -> None:

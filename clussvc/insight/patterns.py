@@ -24,7 +24,11 @@ KNOWN: Final[Mapping[str, tuple[int, str, str]]] = {
     "fence.self": (1, "had to end itself", "Try how long its resources take to stop: cluster restype TYPE /check"),
     "service.dies": (1, "had a service that ended itself", "Mend what is named, or report it: cluster log /support"),
     "database.retry": (1, "could not write its disk", "Make room in its data folder, or replace the disk."),
-    "witness.lost": (2, "does not always reach the witness", "Look at the server of the share."),
+    "witness.lost": (1, "does not always reach the witness", "Look at the server of the share."),
+    "quorum.disk-lost": (1, "could not use the quorum disk", "'cluster /quorum' shows which nodes can use it now."),
+    "quorum.disk-rewritten": (1, "found the quorum disk replaced", "Exclude it from restores and file copies."),
+    "log.overruled": (1, "had to discard acknowledged changes", "Check the configuration, and repeat what is missing."),
+    "timing.reverting": (1, "lost its lease after a change of the timing profile", "See 'cluster validate-timing'."),
     "hook.failed": (1, "could not tell of events", "Correct the property of the cluster that is named."),
 }
 """By the event: from how many on, what that says of its object, and the remedy."""

@@ -73,6 +73,8 @@ def trouble_with(
             return Trouble(
                 kind=ails.value, text=f"{_cannot_act(them.name, ails, why)}; it has let go of everything and waits"
             )
+        if why is not None and "certificate" in why:
+            return _other_keys(them.name, my_name, why)
         if why is not None or table.unheard_ms(peer, now_ms) < max(UNHEARD_MS, 2 * timing.lease_ms):
             return None
         return Trouble(
@@ -93,6 +95,15 @@ def trouble_with(
             " the firewalls between them",
         )
     return None
+
+
+def _other_keys(name: str, my_name: str, why: str) -> Trouble:
+    """A node that answers but is not heard, and whose certificate fails, has other keys."""
+    return Trouble(
+        kind="other keys",
+        text=f"{name} and {my_name} have different keys ({why}). A node that was restored to a state before"
+        " 'cluster /rotatekeys' cannot rejoin: evict it, run 'cluster node /forcecleanup' on it, and add it again",
+    )
 
 
 def _cannot_act(name: str, ails: Ailment, why: str | None) -> str:

@@ -79,6 +79,9 @@ def _own(seen: Seen) -> Iterator[Metric]:
     yield write.gauge(
         "quorum_lease_seconds", "For how long the node may act if it hears nothing more.", "", [(lease_s,)]
     )
+    trouble = view.disk_trouble if seen.config.quorum.on_disk else view.witness_trouble
+    usable = [] if trouble is None else [(not trouble,)]
+    yield write.gauge("quorum_device_usable", "Whether the node can use the quorum disk or the witness.", "", usable)
     yield write.gauge("log_index", "The newest entry of the log that the node has applied.", "", [(view.index,)])
     ends = [
         (whose, datetime.datetime.fromisoformat(day).replace(tzinfo=datetime.UTC).timestamp())

@@ -66,6 +66,7 @@ from clussvc.global_update.raft.replicator import (
 from clussvc.global_update.update import AddJoinToken, TellTrouble
 from clussvc.membership.heartbeat import Heard, later_life
 from clussvc.membership.peer_memory import PeerMemory, has_forgotten_others
+from clussvc.membership.round_trips import RoundTrips
 from clussvc.membership.timing_advice import TimingMeasured
 from clussvc.membership.whereabouts import Home
 from clussvc.membership.witness_watch import AskWitness
@@ -86,6 +87,7 @@ from clussvc.native import Heartbeats
 from clussvc.node import NodeCore
 from clussvc.ports import Outcome, OutcomeKind
 from clussvc.quorum.devices import Writer
+from clussvc.quorum_disk.messages import Diverged
 from clussvc.replication.engines import Engine
 from clussvc.replication.logs import LogMakers, Logs
 from clussvc.resources.monitor.host import MonitorHost
@@ -107,6 +109,7 @@ from clussvc.service.key_keeper import KeyKeeper
 from clussvc.service.keys import read_authority, read_key, tls_of
 from clussvc.service.own_logs import OwnLogs, Surroundings
 from clussvc.service.priority import REALTIME_BELOW_MS, change_priority, take_priority
+from clussvc.service.quorum_inquiries import QuorumInquiries
 from clussvc.service.rehearsal import Rehearsal
 from clussvc.service.runtime import Inbox, Runtime, SystemClock
 from clussvc.service.succession import Handover, Succession, hand_over
@@ -220,6 +223,7 @@ class Node(Runtime):
         file = self._file
         self._fences = Fences(file.self_fence, self._clock_, self._inbox.put, self._silence_of)
         self._witness_writer = Writer(node=NodeId(file.node_id), boot=self._boot)
+        self._round_trips = RoundTrips(NodeId(file.node_id))
         self._witness = WitnessKeeper(file.cluster_id, self._witness_writer, self._inbox.put)
 
     def _open_succession(self, came: Handover | None) -> None:
@@ -384,6 +388,9 @@ class Node(Runtime):
         )
 
     def _log_failed(self, error: Exception) -> None:
+        if isinstance(error, Diverged):
+            self._memory.overrule(str(error))
+            self.die(f"{error}. It stops its resources; at its next start it sets its state aside and joins again")
         if isinstance(error, Overruled):
             self._memory.overrule(str(error))
             self.die(f"a majority of the nodes has forgotten what this node knows, and has gone on: {error}")
@@ -404,11 +411,19 @@ class Node(Runtime):
         self._admin = AdminServer(self, file.socket, tls)
         self._metrics = MetricsSwitch(self, file.addresses[0])
         self._console, self._hooks = ConsoleKeeper(file), Hooks()
+        of_quorum = QuorumInquiries(
+            self, file, self._witness_writer, lambda: self._round_trips.medians_ms(self._clock_.now_ms())
+        )
         self._inquiries = Inquiries(
             self,
             file,
             self._inspector,
-            {"keys": self._keys.answer, "restart": self._succession.answer, "nlb": self._balancers.answer},
+            {
+                "keys": self._keys.answer,
+                "restart": self._succession.answer,
+                **of_quorum.topics,
+                "nlb": self._balancers.answer,
+            },
         )
         redact_with(lambda: self._secrets.redactor)
         self._audit = AuditTrail(self, self._clock_, record_to_log)
@@ -517,6 +532,7 @@ class Node(Runtime):
     def _take_heartbeats_of_others(self) -> tuple[Heard, ...]:
         heard = self._heartbeats.take()
         for each in heard:
+            self._round_trips.hear(each)
             applied = self._peer_memory.hear(each.heartbeat, each.received_ms)
             if applied:
                 self._logs.remind(int(each.heartbeat.sender), applied)
@@ -899,7 +915,17 @@ class Node(Runtime):
             sender_late_ms=late_ms,
             core_late_ms=core_late_ms,
             gaps_ms={config.node_name(NodeId(node)): gap_ms for node, gap_ms in sorted(gaps.items())},
+            round_trips_ms=self.round_trips_ms(),
         )
+
+    def round_trips_ms(self) -> Mapping[str, int]:
+        """See ports.ClusterAccess."""
+        found: dict[str, int] = {}
+        for node, said in self.inquire({"topic": "round-trips"}).items():
+            for other, round_trip_ms in said.get("round_trips_ms", {}).items():
+                pair = " and ".join(sorted((node, other)))
+                found[pair] = max(round_trip_ms, found.get(pair, 0))
+        return found
 
     def statistics(self) -> Mapping[str, int | str]:
         """See ports.ClusterAccess."""

@@ -18,6 +18,8 @@ log        its ``lines`` from ``since_ms`` to ``until_ms`` after the first ``ski
 history    its ``entries`` of the event history ``after`` a cursor, up to the first gap
 =========  ===========================================================================================================
 
+The topics about the quorum are in :mod:`clussvc.service.quorum_inquiries`.
+
 Each answer has ``ahead_ms``, by how much the clock of that node is ahead of this one's; or only ``silent``, the reason.
 """
 
@@ -94,7 +96,7 @@ class Inquiries:
             return {**json.loads(self.answer(made())), "ahead_ms": 0}
         peer = view.peers.get(node.id)
         if peer is None or peer.silent_ms is None or peer.silent_ms > self._access.config().timing.silence_ms():
-            return {"silent": "it is not heard"}
+            return {"silent": f"it is not heard: {peer.trouble}" if peer and peer.trouble else "it is not heard"}
         try:
             said = ask_member(node.id, self._address(node), node.port, tls_of(self._file.keys)[1], Kind.INQUIRY, made)
             back_ms, answer = _wall_ms(), json.loads(said)

@@ -56,6 +56,8 @@ class WitnessKeeper:
         self._wake = threading.Condition()
         self._witness: Witness | None = None
         self._question: AskWitness | None = None
+        self._known: tuple[str, Decision] | None = None
+        """The newest decision that this node has read, with the token of its witness."""
         self._look = False
         self._stopping = False
         self._thread = threading.Thread(target=self._run, name="witness", daemon=True)
@@ -107,6 +109,8 @@ class WitnessKeeper:
                 decision = share.decide(wanted)
         except ClusterError as error:
             trouble = error.message
+        if decision is not None:
+            self._known = question.witness.token, decision
         self._tell(WitnessAnswered(version=question.version, decision=decision, trouble=trouble))
 
     def _trouble_of(self, witness: Witness) -> str:
@@ -116,7 +120,10 @@ class WitnessKeeper:
         alarm.daemon = True
         alarm.start()
         try:
-            FileShareWitness(witness, self._cluster, self._writer).check()
+            share = FileShareWitness(witness, self._cluster, self._writer)
+            share.check()
+            if self._known is not None and self._known[0] == witness.token and share.restore(self._known[1]):
+                return "it was restored from a copy and had lost a decision, which this node has written again"
         except ClusterError as error:
             return error.message
         finally:

@@ -6,6 +6,7 @@ of the node that is asked to change the quorum.
 
 from __future__ import annotations
 
+import contextlib
 import secrets
 import time
 from collections.abc import Callable
@@ -181,8 +182,27 @@ def prepare(
     if present is not None and present.on_disk and place == present.device:
         # Its owner has it open, and another look would only disturb it.
         return present
-    if _is_new_file(place):
+    created = _is_new_file(place)
+    if created:
         create_file(place, NEW_FILE_BYTES)
+    try:
+        return _prepare_existing(wanted, place, file, base_index, generation, present, pause)
+    except ClusterError:
+        if created:
+            with contextlib.suppress(OSError):
+                Path(place).unlink()
+        raise
+
+
+def _prepare_existing(
+    wanted: Wanted,
+    place: str,
+    file: NodeFile,
+    base_index: int,
+    generation: int,
+    present: Quorum | None,
+    pause: Callable[[float], None],
+) -> Quorum:
     facts = examine(place)
     if facts.used_by:
         # Not even force helps: something works with it at this moment.

@@ -12,11 +12,14 @@ from pathlib import Path
 
 from clussvc.comms.asking import authorities_of
 from clussvc.comms.authority import Authority, KeyPair, new_signing_request, same_name
+from clussvc.global_update.apply_node import node_down
+from clussvc.global_update.outcome import Done
+from clussvc.global_update.update import NodeDown
 from clussvc.model.config import Config, Node
 from clussvc.model.errors import ClusterError
 from clussvc.setup.backup import Backup
 from clussvc.setup.forced_start import Stored, begin_alone
-from clussvc.setup.lifecycle import Birth, refuse_second_cluster, write_keys
+from clussvc.setup.lifecycle import Birth, raise_boot, refuse_second_cluster, write_keys
 from clussvc.setup.node_file import NodeFile, write_node_file
 from clussvc.setup.own_addresses import check_own
 
@@ -54,9 +57,13 @@ def recover(path: Path, backup: Backup, *, data: Path, socket: Path, self_fence:
         request, node_id=node.id, node_name=node.name
     )
     write_keys(file, authority, KeyPair(certificate=signed, key=key), backup.keys["heartbeat.key"], backup.keys)
+    # The boot number is the time of day, and the log admits only a later one than the backup has.
+    raise_boot(file, node.boot)
     members = {int(each.id): (each.name, each.addresses, each.port) for each in config.nodes.values()}
     birth = Birth(profile=config.timing.profile, members=members, joining=False, found=None)
-    begin_alone(file, birth, Stored(term=0, entry=backup.index, index=backup.index, config=_at_rest(config)))
+    begin_alone(
+        file, birth, Stored(term=0, entry=backup.index, index=backup.index, config=_at_rest(_all_stopped(config)))
+    )
     write_node_file(path, file)
     return file
 
@@ -68,6 +75,22 @@ def _of_this_machine(config: Config) -> Node:
             return node
     known = "; ".join(f"{each.name}: {', '.join(each.addresses)}" for each in config.nodes.values())
     raise ClusterError("bad-address", f"give this machine the addresses of one of the nodes of the backup ({known})")
+
+
+def _all_stopped(config: Config) -> Config:
+    """Record that no node runs and no group has an owner, as the administrator has made sure."""
+    for node in [each for each in config.nodes.values() if each.up]:
+        stopped = NodeDown(
+            node=node.id,
+            incarnation=node.incarnation,
+            voters_version=config.voters_version,
+            because="the cluster was recovered from a backup",
+            stopped=True,
+        )
+        result = node_down(config, stopped, 0)
+        assert isinstance(result, Done), result
+        config = result.config
+    return replace(config, nodes={key: replace(each, quarantined_until_ms=0) for key, each in config.nodes.items()})
 
 
 def _at_rest(config: Config) -> Config:

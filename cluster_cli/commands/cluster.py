@@ -177,6 +177,7 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
             ("Guarded by", guard),
             ("Hold", f"{data['hold_ms']} ms ({'set' if data['hold_is_set'] else 'by the timing profile'})"),
             ("Owner", data["coordinator"] or "(none known)"),
+            *(_seen_by(data) if data["type"] == "Physical Disk" else []),
         ]
     else:
         lines += [
@@ -197,17 +198,24 @@ def _tie_breakers(data: Any) -> list[tuple[str, object]]:
     if data["dynamic_votes"]:
         lines.append(("Dynamic votes", "on"))
     if data["witness"]:
-        trouble = data["witness_trouble"]
-        reached = "not looked at yet" if trouble is None else trouble or "reached"
         state = "breaks a tie" if data["witness_open"] else "waits"
         if len(data["voters"]) % 2:
             state = "not needed with an odd number of votes"
         lines += [
             ("Witness", data["witness"]),
             ("Witness state", state),
-            (f"Seen by {data['asked_node']}", reached),
+            *_seen_by(data),
         ]
     return lines
+
+
+def _seen_by(data: Any) -> list[tuple[str, object]]:
+    """Whether each node reaches the disk or witness. A node of an earlier release reports only on its own witness."""
+    troubles = data.get("seen_by", {data["asked_node"]: data["witness_trouble"]} if data["witness"] else {})
+    return [
+        (f"Seen by {node}", "not checked" if trouble is None else trouble or "reached")
+        for node, trouble in troubles.items()
+    ]
 
 
 def _list(session: Session) -> Screen:

@@ -135,6 +135,7 @@ def _validate_timing(invocation: Invocation, session: Session) -> Screen:
     time.sleep(seconds)
     data = session.call("Cluster", "measure_timing")
     gaps = [f"{name}: {gap_ms} ms between two heartbeats" for name, gap_ms in data["gaps_ms"].items()]
+    gaps += [f"{pair}: round trip {ms} ms" for pair, ms in data.get("round_trips_ms", {}).items()]
     fits = [
         f"{one['profile']}: {'fits' if one['fits'] else 'does not fit'}; {one['because']}" for one in data["profiles"]
     ]

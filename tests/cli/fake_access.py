@@ -149,6 +149,7 @@ class FakeAccess:
             "problems": {},
             "fingerprints": {},
             "lines": [],
+            "trouble": "",
             "steps": 0,
             "next": "",
             "version": "1",
@@ -273,9 +274,18 @@ class FakeAccess:
         """What the story says."""
         return self.missing
 
+    def round_trips_ms(self) -> dict[str, int]:
+        return {"NODE1 and NODE2": self.says.get("NODE2", {}).get("round_trip_ms", 1)}
+
     def measure_timing(self) -> TimingMeasured:
         """As if it had been quiet for a while."""
-        return TimingMeasured(interval_ms=100, sender_late_ms=1, core_late_ms=3, gaps_ms={"NODE2": 104})
+        return TimingMeasured(
+            interval_ms=100,
+            sender_late_ms=1,
+            core_late_ms=3,
+            gaps_ms={"NODE2": 104},
+            round_trips_ms=self.round_trips_ms(),
+        )
 
     def prepare_witness(self, path: str, token: str, *, force: bool) -> None:
         """Everything below /mnt is a share that no node serves."""

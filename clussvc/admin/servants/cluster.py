@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import hashlib
 import time
+from dataclasses import replace
 from typing import Any
 
 from clussvc import __version__
-from clussvc.admin import dto
+from clussvc.admin import dto, quorum_checks
 from clussvc.admin.dto import Plain
 from clussvc.admin.many import Change, prepare
 from clussvc.admin.names import meant
@@ -20,6 +21,8 @@ from clussvc.admin.wire import POLL_WAIT_MS_MAX
 from clussvc.codec import config_digest, to_plain
 from clussvc.global_update import update as updates
 from clussvc.global_update.apply_certificate import is_revoked
+from clussvc.global_update.apply_cluster import set_cluster_properties
+from clussvc.global_update.outcome import Done
 from clussvc.global_update.update import Update
 from clussvc.groups.overview import overview
 from clussvc.groups.progress import Operation, Progress, of_group, of_node, of_quorum, of_resource
@@ -40,6 +43,7 @@ from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.properties import common_values
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
+from clussvc.model.witness import Witness
 
 TOKEN_VALID_S_MAX = 7 * 86_400
 LINES_MAX = 1_000
@@ -47,6 +51,11 @@ PAGE_LINES, PAGE_WAIT_MS, PAGE_LOOK_MS = 50, 5_000, 100
 
 _OUTLOOK = Outlook(time.monotonic)
 """One for everybody who looks on; servants live as long as a connection."""
+
+
+def _check(refusal: Report | None) -> None:
+    if refusal is not None:
+        raise Refused(refusal)
 
 
 class ClusterServant(Servant):
@@ -113,8 +122,9 @@ class ClusterServant(Servant):
 
     @query()
     def quorum(self) -> Plain:
-        """The quorum and who votes."""
-        return dto.quorum_of(self.config, self.access.view())
+        """The quorum and who votes. ``seen_by`` has, for each node, why it cannot use the quorum disk or the witness:
+        empty if it can, None if that is not known."""
+        return {**dto.quorum_of(self.config, self.access.view()), "seen_by": quorum_checks.seen_by(self.access)}
 
     @query()
     def properties(self) -> list[Plain]:
@@ -129,7 +139,10 @@ class ClusterServant(Servant):
     @change(Role.ADMINISTRATOR)
     def set_properties(self, assigned: list[Assigned], reset: list[str]) -> Update:
         """Change common properties; ``reset`` ones go back to their defaults."""
-        return updates.SetClusterProperties(common=common_changes(self.config, assigned, reset), quicker=True)
+        update = updates.SetClusterProperties(common=common_changes(self.config, assigned, reset), quicker=True)
+        if isinstance(supposed := set_cluster_properties(self.config, update), Done):
+            _check(quorum_checks.refusal_of_timing(self.access, supposed.config.timing))
+        return update
 
     @change(Role.ADMINISTRATOR)
     def set_quorum(self, kind: str, max_log_kb: int, hold_ms: int = 0, place: str = "", force: bool = False) -> Update:
@@ -147,16 +160,33 @@ class ClusterServant(Servant):
         if place and wanted is not QuorumKind.DISK:
             raise Refused(reports.bad_argument(f"A {wanted.value} has no place; leave /path out."))
         same = wanted is present.kind if not place else False
+        if not place and wanted is QuorumKind.DISK and same and hold_ms:
+            self._check_leases(replace(present, hold_ms=max(0, hold_ms)))
         if same or (wanted is not QuorumKind.DISK and present.replicated):
             return updates.SetQuorum(kind=known[kind] if kind else None, max_log_kb=max_log_kb, hold_ms=hold_ms)
         where = {QuorumKind.MAJORITY: "majority", QuorumKind.LOCAL: "local"}.get(wanted, place or "auto")
+        self._check_before_preparing(Quorum(kind=wanted, hold_ms=max(0, hold_ms)))
         try:
             quorum = self.access.choose_quorum(place=where, max_log_kb=max_log_kb, hold_ms=hold_ms, force=force)
         except ClusterError as error:
-            raise Refused(reports.quorum_cannot_become(present.kind.value, wanted.value, error.message)) from error
+            refusal = reports.quorum_cannot_become(present.kind.value, wanted.value, error.message.rstrip("."))
+            raise Refused(replace(refusal, message=error.message) if error.code == refusal.code else refusal) from error
         if quorum.disk == present.disk and quorum.on_disk:
             return updates.SetQuorum(max_log_kb=max_log_kb, hold_ms=hold_ms)
+        if quorum.on_disk:
+            self.remarks += quorum_checks.warnings_of_disk(self.access, quorum)
         return updates.SetQuorum(quorum=quorum, voters_version=self.config.voters_version)
+
+    def _check_before_preparing(self, wanted: Quorum) -> None:
+        """Refuse now what would be refused after a disk has been written."""
+        _check(quorum_checks.refusal_without_quorum(self.access))
+        if node := quorum_checks.unheard_node(self.access):
+            why = f"{node} is unreachable; wait until it answers or has been declared down"
+            raise Refused(reports.quorum_cannot_become(self.config.quorum.kind.value, wanted.kind.value, why))
+        self._check_leases(wanted)
+
+    def _check_leases(self, wanted: Quorum) -> None:
+        _check(quorum_checks.refusal_of_timing(self.access, wanted.timing_of(self.config.timing.profile)))
 
     @change(Role.ADMINISTRATOR)
     def renew_log(self) -> Update:
@@ -177,10 +207,12 @@ class ClusterServant(Servant):
 
         def prepared(identifier: str) -> Update:
             token = hashlib.blake2b(identifier.encode(), digest_size=8).hexdigest()
+            _check(quorum_checks.refusal_without_quorum(self.access))
             try:
                 self.access.prepare_witness(path, token, force=force)
             except ClusterError as error:
                 raise Refused(reports.witness_refused(error.message)) from error
+            self.remarks += quorum_checks.warnings_of_witness(self.access, Witness(path=path, token=token))
             return updates.SetWitness(path=path, token=token)
 
         return Derived(prepared)
@@ -262,19 +294,20 @@ class ClusterServant(Servant):
     @query()
     def what_if(self, kind: str, event: str, name: str, to: str | None = None) -> Any:
         """What the production planner would do; changes nothing. See :meth:`_hypothesis`."""
-        return simulate(self.config, self._hypothesis(kind, event, name, to), now_ms=self._wall_ms())
+        config = quorum_checks.config_with_access(self.access)
+        return simulate(config, self._hypothesis(kind, event, name, to), now_ms=self._wall_ms())
 
     @query()
     def any_node_may_fail(self) -> Any:
         """Whether everything would be online again whichever node died now, and what speaks against it."""
-        return any_node_may_fail(self.config, now_ms=self._wall_ms())
+        return any_node_may_fail(quorum_checks.config_with_access(self.access), now_ms=self._wall_ms())
 
     @query()
     def any_may_fail(self, kind: str) -> Any:
         """The same for any ``node``, ``network`` or ``site``."""
         if kind not in ("node", "network", "site"):
             raise Refused(reports.bad_argument("Ask about any node, any network or any site."))
-        return any_may_fail(self.config, kind, now_ms=self._wall_ms())
+        return any_may_fail(quorum_checks.config_with_access(self.access), kind, now_ms=self._wall_ms())
 
     @query()
     def next_page(self, index: int, holds_quorum: bool, matching: str = "") -> Plain:
@@ -352,6 +385,7 @@ class ClusterServant(Servant):
             "sender_late_ms": measured.sender_late_ms,
             "core_late_ms": measured.core_late_ms,
             "gaps_ms": dict(measured.gaps_ms),
+            "round_trips_ms": dict(measured.round_trips_ms),
             "profiles": [{"profile": one.profile, "fits": one.fits, "because": one.because} for one in advice],
             "recommended": next((one.profile for one in advice if one.fits), ""),
         }

@@ -8,6 +8,7 @@ import time
 from collections.abc import Iterator
 from typing import Final
 
+from clussvc.admin import quorum_checks
 from clussvc.admin.console_sessions import LINK
 from clussvc.admin.dto import Plain
 from clussvc.admin.evidence import Evidence, Parts
@@ -85,7 +86,7 @@ class InsightServant(Servant):
         if isinstance(thing, Node):
             yield from self._evidence.tell_node(thing.name, at_ms)
             if thing.up and not (about or at_ms):
-                yield from present.of_switching_off(self.config, thing, _now_ms())
+                yield from present.of_switching_off(quorum_checks.config_with_access(self.access), thing, _now_ms())
         elif about or at_ms:
             yield from self._last(Selection(objects=(thing.name,), until_ms=at_ms))
         else:
@@ -140,7 +141,9 @@ class InsightServant(Servant):
         if not groups:
             question = {"topic": "machine", "devices": self.caller.role is Role.ADMINISTRATOR}
             found += findings.of_machines(self.config, self.access.inquire(question))
-            found += findings.of_configuration(self.config, self.access.certificate_ends(), _now_ms())
+            found += quorum_checks.findings_of(self.access, may_write=self.caller.role is Role.ADMINISTRATOR)
+            config = quorum_checks.config_with_access(self.access)
+            found += findings.of_configuration(config, self.access.certificate_ends(), _now_ms())
         return findings.worst_first(found)
 
     @query()

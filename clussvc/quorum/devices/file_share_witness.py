@@ -63,10 +63,49 @@ class FileShareWitness:
         """See whether the witness can be reached and is the one that was chosen; raises ClusterError
         (``witness-lost``). What this node began to write and gave up is removed: nothing of it is on its way now."""
         with self._opened() as folder:
+            if not os.access(".", os.W_OK, dir_fd=folder):
+                raise ClusterError(
+                    "witness-lost", f"{self._folder.parent} is read-only on this node; mount it writable"
+                )
             for name in os.listdir(folder):
                 if name.startswith(f".decision-{self._writer.node}-"):
                     with suppress(FileNotFoundError):
                         os.unlink(name, dir_fd=folder)
+
+    def write_marker(self, marker: int) -> None:
+        """Create a file by which other nodes can tell that they see the same directory. Raises as :meth:`check`."""
+        with self._opened() as folder:
+            _write(folder, f".marker-{marker}", b"")
+
+    def find_marker(self, marker: int) -> None:
+        """Raises ClusterError(``witness-lost``) unless this node sees the file that another one has just created."""
+        with self._opened() as folder:
+            if _content(folder, f".marker-{marker}") is None:
+                raise ClusterError(
+                    "witness-lost",
+                    f"{self._folder.parent} does not show what another node has written there, so it is a copy; mount"
+                    " the same share on every node",
+                )
+
+    def remove_marker(self, marker: int) -> None:
+        """Delete that file. Raises as :meth:`check`."""
+        with self._opened() as folder, suppress(FileNotFoundError):
+            os.unlink(f".marker-{marker}", dir_fd=folder)
+
+    def restore(self, known: Decision) -> bool:
+        """Write a decision again that the share has lost, and return whether that was necessary.
+
+        Raises as :meth:`read`; ``witness-damaged`` if the share has another decision by now.
+        """
+        if self.read(known.version) == known:
+            return False
+        if self.decide(known) != known:
+            raise ClusterError(
+                "witness-damaged",
+                f"{self._folder.parent} was restored from a copy and has decided one tie in two ways, so both halves"
+                " may be running; stop one of them, and choose the witness again with 'cluster /quorum /witness:PATH'",
+            )
+        return True
 
     def read(self, version: int) -> Decision | None:
         """What was decided for a version, if anything was; or ClusterError (``witness-lost``, ``witness-damaged``)."""
