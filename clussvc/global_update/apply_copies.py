@@ -9,13 +9,25 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
+from clussvc.global_update.apply_ownership import wish_to_move
 from clussvc.global_update.forced_promotion import force_promotion, uses_scores
 from clussvc.global_update.instances import leader_of
-from clussvc.global_update.outcome import ASKED, Done, Result, find_node, find_resource, note, with_resources
+from clussvc.global_update.outcome import (
+    ASKED,
+    Done,
+    Result,
+    find_node,
+    find_resource,
+    note,
+    with_groups,
+    with_resources,
+)
 from clussvc.global_update.update import ForceLeader, ReportStandings, SetCopies
-from clussvc.model.config import Config
+from clussvc.model.config import Config, Resource
+from clussvc.model.copies import History
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report, Severity, bad_argument, stale
+from clussvc.model.states import MoveCause, ResourceState
 
 UNHEARD: Final = "has not caught up with the present leader"
 
@@ -38,6 +50,10 @@ def set_copies(config: Config, update: SetCopies) -> Result:
     nodes = tuple(sorted(set(update.nodes) & config.nodes.keys()))
     if update.node not in nodes:
         return bad_argument(f"Who leads {resource.name!r} is in step with itself.")
+    if update.timeline and config.level >= 2:
+        history = resource.history or History()
+        resource = replace(resource, history=replace(history, allotted=max(history.allotted, update.timeline)))
+        config = with_resources(config, [resource])
     if nodes == resource.in_step:
         return Done(config=config)
     lost = [config.node_name(node) for node in resource.in_step if node not in nodes]
@@ -66,7 +82,20 @@ def report_standings(config: Config, update: ReportStandings) -> Result:
         return stale(f"{config.node_name(update.node)} cannot speak for the copies of {teller.name!r}")
     known = {each.node: each for each in (*leader.standings, *update.standings)}
     standings = tuple(known[node.name] for node in config.nodes.values() if node.name in known)
-    return Done(config=with_resources(config, [replace(leader, standings=standings)]))
+    history = _advanced(leader, update) if config.level >= 2 and teller is leader else leader.history
+    return Done(config=with_resources(config, [replace(leader, standings=standings, history=history)]))
+
+
+def _advanced(leader: Resource, update: ReportStandings) -> History | None:
+    """The history with the reported position. A late report never moves the position back."""
+    history, new = leader.history or History(), update.position
+    if new is None or update.term != leader.term:
+        return leader.history
+    if (old := history.position) is not None and (new.timeline, new.offset) <= (old.timeline, old.offset):
+        return leader.history
+    return History(
+        position=new, allotted=max(history.allotted, new.timeline), started=max(history.started, new.timeline)
+    )
 
 
 def force_leader(config: Config, update: ForceLeader) -> Result:
@@ -81,9 +110,21 @@ def force_leader(config: Config, update: ForceLeader) -> Result:
         return force_promotion(config, resource, node)
     if not resource.in_step:
         return bad_argument(f"Nobody has led {resource.name!r} yet, so any node may.")
-    leader = config.groups[resource.group].owned
-    if leader is not None:
+    group = config.groups[resource.group]
+    leader = group.owned
+    if leader is not None and config.level < 2:
         return bad_argument(f"{resource.name!r} is on {config.node_name(leader)}: move the group to change its leader.")
+    if leader is not None and not _is_idle(config, resource, node.id):
+        return bad_argument(
+            f"{resource.name!r} is on {config.node_name(leader)}: move the group to change its leader, or take it"
+            " offline first to force one."
+        )
+    if leader not in (None, node.id):
+        because = f"{node.name} was forced to lead"
+        config = with_groups(config, [wish_to_move(group, node.id, MoveCause.ADMIN, because)])
+    # An in-sync node that has not had its turn yet loses nothing unless its data went back, so it is still checked.
+    if resource.history is not None and (leader is not None or node.id not in resource.in_step):
+        resource = replace(resource, history=replace(resource.history, position=None))
     message = f"{node.name} may lead {resource.name}, though commits may be missing there."
     return Done(
         config=with_resources(config, [replace(resource, in_step=(node.id,), term=resource.term + 1)]),
@@ -97,6 +138,15 @@ def force_leader(config: Config, update: ForceLeader) -> Result:
             node=node.name,
         ),
     )
+
+
+def _is_idle(config: Config, resource: Resource, forced: NodeId) -> bool:
+    """Whether the owner of the group is no primary, and is not about to become one in place of ``forced``."""
+    group = config.groups[resource.group]
+    if group.owned == forced:
+        return resource.state is not ResourceState.ONLINE
+    wanted = group.persistent_state and resource.persistent_state
+    return not wanted and resource.state in (ResourceState.OFFLINE, ResourceState.FAILED)
 
 
 def _names(config: Config, nodes: tuple[NodeId, ...]) -> str:

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from clussvc.global_update.instances import copies_led_by, leader_of
 from clussvc.global_update.update import ReportStandings, SetCopies
 from clussvc.model.config import Config, Resource
-from clussvc.model.copies import Standing
+from clussvc.model.copies import History
 from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.monitoring import CopiesAnswered, CopiesTold, StandingsTold
 from clussvc.model.reports import Report
@@ -32,7 +32,7 @@ class CopyTalk:
     def __init__(self, node: NodeId) -> None:
         self._node = node
         self._told: dict[ResourceId, _Told] = {}
-        self._standings: dict[ResourceId, tuple[Standing, ...]] = {}
+        self._standings: dict[ResourceId, StandingsTold] = {}
 
     def take(self, monitor: str, report: CopiesTold) -> None:
         """A leader has said something. Of an earlier ticket nobody waits for the answer any more."""
@@ -40,16 +40,21 @@ class CopyTalk:
 
     def take_standings(self, report: StandingsTold) -> None:
         """Only the newest count."""
-        self._standings[report.resource] = report.standings
+        self._standings[report.resource] = report
 
     def news(self, config: Config) -> list[ReportStandings]:
         """The standings that the log does not have. Each is proposed once: what gets lost is told again."""
         found = []
         while self._standings:
-            resource, standings = self._standings.popitem()
+            resource, report = self._standings.popitem()
             teller = config.resources.get(resource)
-            if teller is not None and not set(standings) <= set((leader_of(config, teller) or teller).standings):
-                found.append(ReportStandings(resource=resource, node=self._node, standings=standings))
+            if teller is None:
+                continue
+            update = ReportStandings(resource=resource, node=self._node, standings=report.standings)
+            if config.level >= 2 and report.position not in (None, (teller.history or History()).position):
+                found.append(replace(update, position=report.position, term=report.term))
+            elif not set(report.standings) <= set((leader_of(config, teller) or teller).standings):
+                found.append(update)
         return found
 
     @property
@@ -73,6 +78,8 @@ class CopyTalk:
             ids = {node.name: node.id for node in config.nodes.values()}
             nodes = None if report.nodes is None else tuple(ids[name] for name in report.nodes if name in ids)
             update = SetCopies(resource=resource, node=self._node, epoch=report.epoch, term=report.term, nodes=nodes)
+            if config.level >= 2:
+                update = replace(update, timeline=report.timeline)
             found.append((resource, update, told.request))
         return found
 
@@ -94,6 +101,7 @@ class CopyTalk:
             nodes=tuple(config.node_name(node) for node in known.in_step) if known is not None else (),
             term=known.term if known is not None else 0,
             down=_down(config, known) if known is not None else (),
+            history=(known.history or History()) if known is not None and config.level >= 2 else None,
         )
         return [CommandMonitor(monitor=told.monitor, command=answer)]
 

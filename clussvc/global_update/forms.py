@@ -44,6 +44,9 @@ NEW_FIELDS: Final[Mapping[tuple[str, str], int]] = {
     ("FoundCluster", "level"): 13,
     ("FoundCluster", "types"): 13,
     ("PauseNode", "drained"): 13,
+    ("SetCopies", "timeline"): 14,
+    ("ReportStandings", "position"): 14,
+    ("ReportStandings", "term"): 14,
     ("SetHold", "left_ms"): 14,
 }
 """The form that brought each later field of an update, which is left out while it is empty."""
@@ -117,6 +120,7 @@ LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
         "in_step",
         "term",
         "standings",
+        "history",
         "alternatives",
         "reload_failure",
         "unproven",

@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from clussvc.model.config import Interface
-from clussvc.model.copies import Standing
+from clussvc.model.copies import Position, Standing
 from clussvc.model.ids import FenceDeviceId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.monitoring import PropertyValue
 from clussvc.model.quorum import Quorum, QuorumKind
@@ -457,6 +457,8 @@ class SetCopies:
     term: int = 0
     nodes: tuple[NodeId, ...] | None = None
     """None: it begins a new term, and the nodes stay as they are."""
+    timeline: int = 0
+    """With ``nodes``: the timeline that it reserves for its promotion."""
 
 
 @tagged("ReportStandings")
@@ -467,6 +469,10 @@ class ReportStandings:
     resource: ResourceId
     node: NodeId
     standings: tuple[Standing, ...]
+    position: Position | None = None
+    """The position that all in-sync nodes have reached."""
+    term: int = 0
+    """The term in which ``position`` was observed."""
 
 
 @tagged("ForceLeader")

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
-from clussvc.model.copies import Standing
+from clussvc.model.copies import History, Standing
 from clussvc.model.ids import ClusterId, FenceDeviceId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.index import index_of
 from clussvc.model.monitoring import PropertyValue
@@ -316,6 +316,8 @@ class Resource:
     """Raised whenever one of them begins to lead."""
     standings: tuple[Standing, ...] = ()
     """What was last told of each of its copies."""
+    history: History | None = None
+    """The recorded position and timelines of the database that it leads."""
     unproven: int = 0
     """The number of the change that created or reconfigured it, until it has run with those values; then 0."""
     reload_failure: ReloadFailure | None = None

@@ -30,3 +30,26 @@ class Leader:
     address: str
     """The first one of that node."""
     term: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Position:
+    """A point in the write-ahead log of a replicated database."""
+
+    system: str
+    """The identifier of the database system."""
+    timeline: int
+    offset: int
+    """In bytes from the beginning of the log."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class History:
+    """What the cluster has recorded about a replicated database. It needs functional level 2."""
+
+    position: Position | None = None
+    """Every in-sync node has reached it, and a node is promoted only if its data contain it."""
+    allotted: int = 0
+    """The highest timeline that was reserved for a promotion."""
+    started: int = 0
+    """The highest timeline on which a primary reported a position."""

@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum, unique
 
-from clussvc.model.copies import Leader, Standing
+from clussvc.model.copies import History, Leader, Position, Standing
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.settings import CHECKPOINT_BYTES_MAX
 from clussvc.model.states import ResourceState, StateChangeReason
@@ -214,6 +214,8 @@ class CopiesAnswered:
     term: int = 0
     down: tuple[str, ...] = ()
     """Those of them that do not run."""
+    history: History | None = None
+    """None below functional level 2."""
 
 
 MonitorCommand = (
@@ -329,6 +331,8 @@ class CopiesTold:
     term: int = 0
     nodes: tuple[str, ...] | None = None
     """None: it begins to lead, and asks which they are."""
+    timeline: int = 0
+    """The timeline that it reserves for its promotion."""
 
 
 @tagged("StandingsTold")
@@ -338,6 +342,9 @@ class StandingsTold:
 
     resource: ResourceId
     standings: tuple[Standing, ...]
+    position: Position | None = None
+    """The position that all in-sync nodes have reached, as observed in ``term``."""
+    term: int = 0
 
 
 @tagged("ResourceLogged")

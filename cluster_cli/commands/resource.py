@@ -125,6 +125,8 @@ def status(
             )
         if able := one.get("in_step"):
             session.remark(f"In step with '{one['name']}', and able to lead it: {', '.join(able)}.")
+        if name and (position := one.get("position")):
+            session.remark(f"A node is promoted only if its data reach {_position(position)}.")
         for copy in one.get("copies", ()) if name else ():
             session.remark(f"The copy on {copy['node']} {copy['words'] or 'has the fitness ' + str(copy['fitness'])}.")
     whom = f"resource '{screen.data[0]['name']}'" if name and screen.data else "all available resources"
@@ -173,8 +175,21 @@ def _force_leader(session: Session, name: str, node: str, *, sure: bool) -> Scre
             f" Everything is on {', '.join(able)}: bring one of these back if you can. If not, add /yes.",
             "may-lose-commits",
         )
+    if able and one.get("position") and one["node"] and one["state"] != "Online" and not sure:
+        raise Failed(
+            87,
+            f"The data on {node} would be promoted without a check that they reach the recorded position"
+            f" ({_position(one['position'])}). Commits that they lack are then removed from all nodes. If you have"
+            " restored a backup there, or accept the loss, add /yes.",
+            "may-lose-commits",
+        )
     session.change("Resource", "force_leader", name, node)
     return status(session, name, None)
+
+
+def _position(position: Mapping[str, Any]) -> str:
+    high, low = divmod(position["offset"], 1 << 32)
+    return f"timeline {position['timeline']}, WAL position {high:X}/{low:X}"
 
 
 def _loss(copies: Sequence[Mapping[str, Any]], able: Sequence[str], node: str) -> str:

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any, Final, TypeVar
 from urllib.parse import quote
 
-from clussvc.model.copies import FITNESS_MAX, WORDS_MAX, Standing
+from clussvc.model.copies import FITNESS_MAX, WORDS_MAX, Position, Standing
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitoring import LogLevel, Notice, PropertyValue, ReloadFailed, ResourceSpec
@@ -92,11 +92,13 @@ class HandleSink:
         """A private property was set, or removed."""
         raise NotImplementedError
 
-    def tell_copies(self, resource: ResourceId, term: int, nodes: Iterable[str] | None) -> Copies:
+    def tell_copies(self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0) -> Copies:
         """See ``Resource.tell_copies``; this one waits."""
         raise NotImplementedError
 
-    def tell_standings(self, resource: ResourceId, standings: tuple[Standing, ...]) -> None:
+    def tell_standings(
+        self, resource: ResourceId, standings: tuple[Standing, ...], position: Position | None = None, term: int = 0
+    ) -> None:
         """See ``Resource.tell_standings``."""
         raise NotImplementedError
 
@@ -333,11 +335,11 @@ class ResourceHandle:
         """See the interface."""
         return providers_in(self.spec, type_name)
 
-    def tell_copies(self, nodes: Iterable[str] | None, *, term: int = 0) -> Copies:
+    def tell_copies(self, nodes: Iterable[str] | None, *, term: int = 0, timeline: int = 0) -> Copies:
         """See the interface."""
-        return self._sink.tell_copies(self.id, term, nodes)
+        return self._sink.tell_copies(self.id, term, nodes, timeline)
 
-    def tell_standings(self, standings: Iterable[Standing]) -> None:
+    def tell_standings(self, standings: Iterable[Standing], *, position: Position | None = None, term: int = 0) -> None:
         """See the interface."""
         bounded = (
             replace(
@@ -347,7 +349,7 @@ class ResourceHandle:
             )
             for each in standings
         )
-        self._sink.tell_standings(self.id, tuple(bounded))
+        self._sink.tell_standings(self.id, tuple(bounded), position, term)
 
     def local_copy(self, name: str) -> LocalCopy:
         """See the interface."""

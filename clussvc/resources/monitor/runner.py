@@ -35,7 +35,7 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Final, assert_never
 
-from clussvc.model.copies import Standing
+from clussvc.model.copies import Position, Standing
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitoring import (
@@ -337,21 +337,28 @@ class Monitor(HandleSink):
         """See HandleSink."""
         self._loop.post(lambda: self._link.report(PropertyChanged(resource=resource, name=name, value=value)))
 
-    def tell_copies(self, resource: ResourceId, term: int, nodes: Iterable[str] | None) -> Copies:
+    def tell_copies(self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0) -> Copies:
         """See HandleSink."""
-        return self._copy_word.ask(resource, term, nodes)
+        return self._copy_word.ask(resource, term, nodes, timeline)
 
-    def _tell_copies(self, resource: ResourceId, ticket: int, term: int, nodes: tuple[str, ...] | None) -> None:
+    def _tell_copies(
+        self, resource: ResourceId, ticket: int, term: int, nodes: tuple[str, ...] | None, timeline: int
+    ) -> None:
         def tell() -> None:
             slot = self._books.slots.get(resource)
             epoch = slot.epoch if slot is not None else 0
-            self._link.report(CopiesTold(resource=resource, epoch=epoch, ticket=ticket, term=term, nodes=nodes))
+            self._link.report(
+                CopiesTold(resource=resource, epoch=epoch, ticket=ticket, term=term, nodes=nodes, timeline=timeline)
+            )
 
         self._loop.post(tell)
 
-    def tell_standings(self, resource: ResourceId, standings: tuple[Standing, ...]) -> None:
+    def tell_standings(
+        self, resource: ResourceId, standings: tuple[Standing, ...], position: Position | None = None, term: int = 0
+    ) -> None:
         """See HandleSink."""
-        self._loop.post(lambda: self._link.report(StandingsTold(resource=resource, standings=standings)))
+        report = StandingsTold(resource=resource, standings=standings, position=position, term=term)
+        self._loop.post(lambda: self._link.report(report))
 
     def local_copy(self, name: str) -> RunningCopy:
         """See HandleSink."""

@@ -30,7 +30,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, ClassVar, Final, Protocol, TypeVar
 
-from clussvc.model.copies import Leader, Standing
+from clussvc.model.copies import History, Leader, Position, Standing
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitoring import Journey, PropertyValue
@@ -118,6 +118,8 @@ class Copies:
     term: int
     down: frozenset[str] = frozenset()
     """Those of them that do not run, as the log has it."""
+    history: History | None = None
+    """The recorded position and timelines; None below functional level 2, where nothing is recorded."""
 
 
 class LocalCopy(Protocol):
@@ -300,16 +302,21 @@ class Resource(Protocol):
     def unwatch_fd(self, fd: int) -> None:
         """Watch ``fd`` no more; afterwards it may be closed. A handler that runs just now is not waited for."""
 
-    def tell_copies(self, nodes: Iterable[str] | None, *, term: int = 0) -> Copies:
+    def tell_copies(self, nodes: Iterable[str] | None, *, term: int = 0, timeline: int = 0) -> Copies:
         """Have the log know which nodes may lead what this resource leads (:mod:`clussvc.resources.copies`).
 
         None: begin a term, before anything is written; the answer says who is in step, and the term that is to be given
         from then on. Returns when the log has taken it. Raises ClusterError: ``copies-refused`` (nothing was changed;
         another node leads by now, say), ``outcome-unknown`` (ask for the same once more).
+
+        ``timeline`` reserves that number for a promotion, so that no later primary takes it again.
         """
 
-    def tell_standings(self, standings: Iterable[Standing]) -> None:
-        """Say how the copies stand that it leads. What is new becomes an entry of the log, so every few seconds."""
+    def tell_standings(self, standings: Iterable[Standing], *, position: Position | None = None, term: int = 0) -> None:
+        """Say how the copies stand that it leads. What is new becomes an entry of the log, so every few seconds.
+
+        ``position`` is what all in-sync nodes have reached. It is recorded if ``term`` is still the current one.
+        """
 
     def local_copy(self, name: str) -> LocalCopy:
         """The instance of that resource which is online here. Raises ClusterError(``no-copy``)."""

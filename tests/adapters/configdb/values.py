@@ -21,7 +21,7 @@ from clussvc.model.config import (
     ReloadFailure,
     Resource,
 )
-from clussvc.model.copies import Standing
+from clussvc.model.copies import History, Position, Standing
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.monitoring import PropertyValue
 from clussvc.model.quorum import Quorum, QuorumKind
@@ -78,6 +78,7 @@ def every_field(cls: type[Any], **given: st.SearchStrategy[Any]) -> st.SearchStr
 
 _BY_TYPE["tuple[Interface, ...]"] = st.lists(every_field(Interface), max_size=2).map(tuple)
 _BY_TYPE["tuple[Standing, ...]"] = st.lists(every_field(Standing), max_size=2).map(tuple)
+_BY_TYPE["History | None"] = st.none() | st.builds(History, position=every_field(Position), allotted=st.integers(0, 9))
 
 _MOVES = every_field(Move)
 _REQUESTED = every_field(FailoverRequest)
