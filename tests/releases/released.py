@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
@@ -14,6 +15,17 @@ from laboratory.lab import REPOSITORY
 
 BUILT = REPOSITORY / ".venv" / "releases"
 """Beside the programs of today, and as easily made anew."""
+
+
+class Release(NamedTuple):
+    """A released version, its commit, and the newest functional level that it supports."""
+
+    version: str
+    commit: str
+    level: int
+
+
+RELEASES = (Release("0.1.0", "fab5760", 0), Release("0.2.0", "9b6ec63", 1))
 
 _BUILD = "import setuptools; setuptools.setup()"
 

@@ -1,4 +1,4 @@
-"""A cluster of fab5760 is brought to today's release node by node, while a client asks its service without end."""
+"""A cluster of each earlier release is upgraded node by node, while a client keeps using its service."""
 
 from __future__ import annotations
 
@@ -9,32 +9,37 @@ from pathlib import Path
 import pytest
 
 from clussvc.admin.client import connect
+from clussvc.model.levels import LEVEL_MAX
 from laboratory.formation import GROUP, WEB_RESOURCES, Cluster
 from laboratory.lab import Lab, Node, eventually
 from laboratory.probe import longest_gap
-from tests.releases.released import released
+from tests.releases.released import RELEASES, Release, released
 
-FIRST = "fab5760"
 GAP_S_MAX = 5.0
 """A planned move takes some tenths of a second, on a busy machine more; waiting for a lease or a person, longer."""
 
 
+@pytest.fixture(scope="module", params=RELEASES, ids=lambda each: each.version)
+def release(request: pytest.FixtureRequest) -> Release:
+    return request.param
+
+
 @pytest.fixture(scope="module")
-def old() -> Path:
+def old(release: Release) -> Path:
     """The programs of the older release."""
-    return released(FIRST)
+    return released(release.commit)
 
 
 @pytest.fixture(scope="module")
 def cluster(folder: Path, old: Path) -> Iterator[Cluster]:
     """Three nodes of the older release, formed by its own commands."""
-    with Lab(folder=folder) as lab:
+    with Lab(folder=folder / old.name) as lab:
         for node in lab.nodes:
             node.release = old
         made = Cluster(lab)
         made.form("loopback")
         made.create_web_group(failback=False)
-        made.command("group", GROUP, "/prop", "Description=made by fab5760")
+        made.command("group", GROUP, "/prop", "Description=made before the upgrade")
         yield made
 
 
@@ -56,7 +61,7 @@ def replace_release(cluster: Cluster, node: Node, release: Path | None) -> None:
     cluster.wait_all_up()
 
 
-def test_a_rolling_upgrade_under_load(cluster: Cluster, old: Path) -> None:
+def test_a_rolling_upgrade_under_load(cluster: Cluster, old: Path, release: Release) -> None:
     """Nothing of the configuration is lost, every node comes to the same one, programs of both releases are understood
     by nodes of both, and clients miss no more than planned moves take."""
     lab = cluster.lab
@@ -72,11 +77,11 @@ def test_a_rolling_upgrade_under_load(cluster: Cluster, old: Path) -> None:
             before, asked.release = asked.release, programs
             name = f"{asked.name} {replaced.name}"
             cluster.command("group", name, "/create", on=asked)
-            assert "made by fab5760" in cluster.command("group", GROUP, "/prop", on=asked)
+            assert "made before the upgrade" in cluster.command("group", GROUP, "/prop", on=asked)
             cluster.command("group", name, "/delete", on=asked)
             asked.release = before
         if replaced is lab[2]:
-            assert "knows level 0 at most" in lab[2].cluster("/upgrade").stderr
+            assert f"knows level {release.level} at most" in lab[2].cluster("/upgrade").stderr
     cluster.command("group", GROUP, f"/moveto:{lab[2].name}", "/wait:60")
     probe.wait_answered(since_s=time.monotonic())
     gap = longest_gap(probe.end(), since_s=begun_s)
@@ -98,6 +103,6 @@ def test_a_node_may_go_back_until_the_level_is_raised(cluster: Cluster, old: Pat
 
 def test_the_level_is_raised_when_all_are_new(cluster: Cluster, old: Path) -> None:
     """From then on an older release says that it is too old, and harms nobody."""
-    assert "level 1" in cluster.command("/upgrade")
+    assert f"level {LEVEL_MAX}" in cluster.command("/upgrade")
     eventually(lambda: in_step(cluster), "all nodes have one configuration")
     assert "already" in cluster.command("/upgrade", on=cluster.lab[2])

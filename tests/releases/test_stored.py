@@ -1,4 +1,4 @@
-"""What fab5760 has stored is opened by today's release, and the other way round."""
+"""What an earlier release has stored is opened by today's release, and the other way round."""
 
 from __future__ import annotations
 
@@ -8,24 +8,24 @@ import pytest
 
 from laboratory.formation import Cluster
 from laboratory.lab import Lab, eventually
-from tests.releases.released import released
-from tests.releases.test_rolling import FIRST
+from tests.releases.released import RELEASES, released
 
 
-@pytest.fixture(scope="module")
-def old(folder):
+@pytest.fixture(scope="module", params=RELEASES, ids=lambda each: each.version)
+def old(folder, request):
     """The older release, but that it makes a snapshot after ten entries and not after thousands."""
+    copy = folder / request.param.commit
     for package in ("clussvc", "cluster_cli"):
-        shutil.copytree(released(FIRST) / package, folder / "old" / package)
-    values = folder / "old/clussvc/global_update/raft/values.py"
+        shutil.copytree(released(request.param.commit) / package, copy / package)
+    values = copy / "clussvc/global_update/raft/values.py"
     values.write_text(values.read_text().replace("compaction_entries: int = 5_000", "compaction_entries: int = 10"))
-    return folder / "old"
+    return copy
 
 
 @pytest.mark.parametrize("kind", ["snapshot", "disk"])
 def test_a_lone_node_finds_everything_in_its_log(folder, old, kind):
     """Nobody else could tell it, and its database is taken away each time."""
-    with Lab(folder=folder / kind, nodes=1) as lab:
+    with Lab(folder=old / kind, nodes=1) as lab:
         cluster, node = Cluster(lab), lab[1]
         node.release = old
         cluster.create("loopback", "majority" if kind == "snapshot" else str(lab.folder / "quorum.disk"))

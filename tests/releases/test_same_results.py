@@ -1,0 +1,114 @@
+"""At a released level, today's ``apply`` reaches the same configuration as that release, entry by entry."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+from dataclasses import replace
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from clussvc import codec
+from clussvc.global_update import update as updates
+from clussvc.global_update.apply import apply
+from clussvc.global_update.apply_type import with_types
+from clussvc.global_update.forms import allowed, sayable
+from clussvc.model.errors import ClusterError
+from clussvc.model.properties import PROPERTIES
+from clussvc.resources.first_types import FIRST_TYPES
+from clussvc.resources.types.catalogue import built_in_declarations
+from tests.releases.released import RELEASES, released
+from tests.unit.global_update import test_apply_laws as laws
+
+OLD_NODE = """
+import sys
+from clussvc import codec
+from clussvc.global_update.apply import apply
+for line in sys.stdin:
+    config, proposal = map(bytes.fromhex, line.split())
+    applied = apply(codec.decode_config(config), codec.decode_proposal(proposal))
+    print(codec.encode_config(applied.config).hex(), flush=True)
+"""
+OLD_TYPES = """
+import json
+from clussvc.codec import to_plain
+from clussvc.resources.types.catalogue import built_in_declarations
+print(json.dumps(to_plain(built_in_declarations())))
+"""
+
+
+def _properties(kind):
+    """Changes of every common property that exists today, also those of later levels."""
+    return st.dictionaries(
+        st.sampled_from([each.name for each in PROPERTIES[kind]]), laws.VALUES, min_size=1, max_size=1
+    )
+
+
+PROPERTY_CHANGES = st.one_of(
+    st.builds(updates.SetClusterProperties, common=_properties("cluster"), private=st.just({})),
+    st.builds(updates.SetNodeProperties, node=laws.NODES, common=_properties("node"), private=st.just({})),
+    st.builds(updates.SetGroupProperties, group=laws.GROUPS, common=_properties("group"), private=st.just({})),
+    st.builds(
+        updates.SetResourceProperties, resource=laws.RESOURCES, common=_properties("resource"), private=laws.PRIVATE
+    ),
+)
+STEPS = st.lists(laws.STEPS | st.tuples(laws.REQUESTS, st.just(True), PROPERTY_CHANGES), min_size=15, max_size=50)
+
+
+@pytest.fixture(scope="module", params=RELEASES, ids=lambda each: each.version)
+def old_node(request):
+    """The level of a release, and a function that applies a proposal with its code."""
+    environment = {**os.environ, "PYTHONPATH": str(released(request.param.commit))}
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+    with subprocess.Popen([sys.executable, "-c", OLD_NODE], cwd="/", env=environment, **pipes) as process:
+
+        def applied(config, entry):
+            print(codec.encode_config(config).hex(), entry.hex(), file=process.stdin, flush=True)
+            return bytes.fromhex(process.stdout.readline())
+
+        yield request.param.level, applied
+
+
+@given(steps=STEPS, base=st.sampled_from([laws.BASE, laws.PARALLEL]))
+@settings(laws.LIMITS, max_examples=60)
+def test_both_releases_reach_the_same_configuration(old_node, steps, base):
+    level, old_apply = old_node
+    config = replace(base, level=level, recent={})
+    if level:
+        config = with_types(config, [each.declaration for each in FIRST_TYPES.values()])
+    for request, fit, drawn in steps:
+        proposal = laws.proposal(request, laws.fitted(config, drawn) if fit else drawn)
+        proposal = replace(proposal, author=sayable(config, proposal.author))
+        if isinstance(proposal.update, updates.SetLevel) or not allowed(config, proposal.update):
+            continue
+        try:
+            entry = codec.encode_proposal(proposal)
+        except ClusterError:
+            continue
+        expected = old_apply(config, entry)
+        config = apply(config, codec.decode_proposal(entry)).config
+        assert codec.decode_config(expected) == config, proposal.update
+        assert expected == codec.encode_config(config), proposal.update
+
+
+@pytest.mark.parametrize("release", [each for each in RELEASES if each.level], ids=lambda each: each.version)
+def test_old_nodes_can_run_resources_under_todays_declarations(release):
+    """The first upgraded node registers its declarations, and old nodes pass their defaults to their own types."""
+    environment = {**os.environ, "PYTHONPATH": str(released(release.commit))}
+    printed = subprocess.run(
+        [sys.executable, "-c", OLD_TYPES], cwd="/", env=environment, capture_output=True, check=True
+    )
+    today = {each["name"]: each for each in codec.to_plain(built_in_declarations())}
+
+    for old in json.loads(printed.stdout):
+        new = today[old["name"]]
+        assert new == old or new["version"] > old["version"], f"{old['name']} has changed: raise its version"
+        properties = {each["name"]: each for each in new["private"]}
+        for each in old["private"]:
+            assert properties.pop(each["name"])["kind"] == each["kind"], (old["name"], each["name"])
+        for name, each in properties.items():
+            assert each["default"] is None and not each["required"], f"{old['name']}: {name} needs default=None"

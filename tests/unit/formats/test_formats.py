@@ -1,0 +1,88 @@
+"""Released formats stay as they are: what each functional level accepts, and what a restart in place hands over."""
+
+from __future__ import annotations
+
+import typing
+from pathlib import Path
+
+import pytest
+
+from clussvc.global_update import forms
+from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
+from clussvc.model.levels import FORM_OF_LEVEL, LEVEL_MAX
+from clussvc.model.monitoring import MonitorCommand, MonitorReport
+from clussvc.model.tags import tag_of
+from clussvc.resources.monitor.protocol import Ping, Pong
+from clussvc.service.succession import PROTOCOL_VERSION, Handover
+from tests.unit.formats.layout import lines_of, log_lines
+
+HERE = Path(__file__).parent
+RELEASED_LEVELS = (0, 1)
+PLACES = {
+    "Config": Config,
+    "Config.nodes.<value>": Node,
+    "Config.groups.<value>": Group,
+    "Config.resources.<value>": Resource,
+    "Config.fence_devices.<value>": FenceDevice,
+    "Config.networks.<value>": Network,
+}
+
+
+def is_declared_newer(line, level):
+    """Whether forms.py keeps this out of what is written at that level."""
+    path, _, kind = line.partition(": ")
+    tag, field, *_ = *path.split("."), ""
+    if tag.startswith("property resourcetype "):
+        return forms._NEW_UPDATES["SetTypeProperties"] > FORM_OF_LEVEL[level]
+    if tag == "Config":
+        later = (f"{at}.{name}." for at, cls in PLACES.items() for name in forms.LATER_FIELDS.get(tag_of(cls), ()))
+        return f"{path}.".startswith(tuple(later))
+    words = {
+        (of, name, f"= {getattr(word, 'value', word)}"): form for (of, name, word), form in forms._NEW_WORDS.items()
+    }
+    needed = forms._NEW_UPDATES.get(tag, 0), forms.NEW_FIELDS.get((tag, field), 0), words.get((tag, field, kind), 0)
+    return max(needed) > FORM_OF_LEVEL[level]
+
+
+@pytest.mark.parametrize("level", RELEASED_LEVELS)
+def test_a_released_level_accepts_what_its_release_did(level):
+    pinned = set((HERE / f"level-{level}.txt").read_text().splitlines())
+    today = log_lines(tag_of, level)
+    # A field that a later release already has is no longer excused by being in LATER_FIELDS: that release writes it.
+    released_fields = {line.partition(": ")[0] for line in pinned}
+
+    assert sorted(pinned - today) == [], "A released tag, field, value or property cannot be renamed or removed."
+    new = [
+        line
+        for line in sorted(today - pinned)
+        if not is_declared_newer(line, level) or (line.startswith("Config") and _is_inside(line, released_fields))
+    ]
+    assert new == [], (
+        f"Nodes at level {level} would ignore or refuse this, and diverge. Give a property level={LEVEL_MAX}, and list"
+        f" an update, a field or a value with format {FORM_OF_LEVEL[-1]} in clussvc/global_update/forms.py."
+    )
+
+
+def _is_inside(line, released_fields):
+    """Whether the line extends a value that the release stores, other than by a new field of a class that may grow."""
+    path = line.partition(": ")[0]
+    place = max((each for each in PLACES if path.startswith(f"{each}.")), key=len)
+    field = f"{place}.{path.removeprefix(f'{place}.').partition('.')[0]}"
+    return any(f"{each}.".startswith(f"{field}.") for each in released_fields)
+
+
+def test_every_level_but_the_newest_is_pinned():
+    assert set(range(LEVEL_MAX)) <= set(RELEASED_LEVELS)
+
+
+def test_the_protocol_version_changes_with_what_is_handed_over(rewrite):
+    classes = (Handover, Ping, Pong, *typing.get_args(MonitorCommand), *typing.get_args(MonitorReport))
+    today = sorted({line for cls in classes for line in lines_of(tag_of(cls), cls)})
+    pinned = HERE / f"handover-{PROTOCOL_VERSION}.txt"
+    if rewrite:
+        pinned.write_text("\n".join(today) + "\n")
+
+    assert today == pinned.read_text().splitlines(), (
+        "Monitors of another release would misread this. If this version was released, raise PROTOCOL_VERSION in"
+        " clussvc/service/succession.py. Then run this test with --rewrite."
+    )
