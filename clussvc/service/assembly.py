@@ -410,7 +410,7 @@ class Node(Runtime):
         file.socket.parent.mkdir(parents=True, exist_ok=True)
         self._admin = AdminServer(self, file.socket, tls)
         self._metrics = MetricsSwitch(self, file.addresses[0])
-        self._console, self._hooks = ConsoleKeeper(file), Hooks()
+        self._console, self._hooks = ConsoleKeeper(file), Hooks(self._report_trouble)
         of_quorum = QuorumInquiries(
             self, file, self._witness_writer, lambda: self._round_trips.medians_ms(self._clock_.now_ms())
         )
@@ -839,6 +839,11 @@ class Node(Runtime):
             node = self._view.node
             self.execute(TellTrouble(node=node, because=f"On {config.node_name(node)} {trouble}"))
 
+    def _report_trouble(self, trouble: str) -> None:
+        """Add a warning about this node to the event history, if the node has quorum and the level allows it."""
+        node = self.node_id()
+        self.execute(TellTrouble(node=node, because=f"On {self.config().node_name(node)} {trouble}"))
+
     def certificate_ends(self) -> Mapping[str, str]:
         """See ports.ClusterAccess."""
         config, own = self.config(), self._certificates.ends()
@@ -890,6 +895,7 @@ class Node(Runtime):
             for address in self._interfaces.missing
         ]
         troubles = (self._logs.trouble if self._memory.why else "", self._mover.trouble, self._metrics.trouble)
+        missing += self._hooks.troubles(self._core.config) if self._core.config is not None else ()
         now = (*troubles, self._keys.trouble, self._succession.trouble, self._file_changed, *missing)
         return (*self._shortcomings, *(each for each in now if each and each not in self._shortcomings))
 
