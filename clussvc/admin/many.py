@@ -46,10 +46,12 @@ _READING: Final = (
 class Ahead:
     """A way into the cluster on which changes are only thought: each sees what those before it would have done."""
 
-    def __init__(self, access: ClusterAccess) -> None:
+    def __init__(self, access: ClusterAccess, *, restoring: bool = False) -> None:
         self._access = access
         # What is proposed here was not proposed to anybody, and its ids would only fill the memory of the real ones.
         self._config = replace(access.config(), recent={})
+        self.restoring = restoring
+        """The changes bring back an earlier configuration, so objections to their values are only notes."""
         self.updates: list[Update] = []
         self.notes: list[str] = []
         """What the administrator should know of these changes."""

@@ -10,6 +10,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from clussvc.admin.list_values import FREE_TEXT_LISTS, how_to_quote
+from clussvc.admin.many import Ahead
+from clussvc.admin.typing_check import refusal_of_mistakes
 from clussvc.global_update.object_values import secret_texts
 from clussvc.global_update.outcome import with_resources
 from clussvc.global_update.update import Batch, CreateResource, SetResourceProperties, Update
@@ -24,7 +27,18 @@ from clussvc.resources.known_types import check_private, find_type
 
 
 def refusal_of_types(access: ClusterAccess, config: Config, update: Update, remarks: list[str]) -> Report | None:
-    """The first thing that a type says against the update; None: nothing. What could not be asked is remarked."""
+    """The first thing that a type says against the update; None: nothing. What could not be asked is remarked.
+
+    A restore is never refused for these reasons: the cluster has accepted its values once.
+    """
+    refusal = refusal_of_mistakes(config, update, remarks) or _first_objection(access, config, update, remarks)
+    if refusal is not None and isinstance(access, Ahead) and access.restoring:
+        remarks.append(f"{refusal.message.removesuffix(' Nothing was changed.')} It is restored all the same.")
+        return None
+    return refusal
+
+
+def _first_objection(access: ClusterAccess, config: Config, update: Update, remarks: list[str]) -> Report | None:
     if not config.types:
         return None  # Then every node judges as the first release did.
     for resource, names in _given(config, update):
@@ -37,8 +51,15 @@ def refusal_of_types(access: ClusterAccess, config: Config, update: Update, rema
             remarks.append(f"The values of {owner} were not checked by their type: {error.message}.")
             continue
         if problems := problems or _server_problems(access, config, resource, names, remarks):
-            return bad_property(owner, ", ".join(names)[:255], "; ".join(problems))
+            return bad_property(owner, ", ".join(names)[:255], "; ".join(problems) + _hint(resource, names))
     return None
+
+
+def _hint(resource: Resource, names: tuple[str, ...]) -> str:
+    """How to write a comma, if a list of several items was refused."""
+    lists = (name for name in names if isinstance(value := resource.private.get(name), tuple) and len(value) > 1)
+    name = next((each for each in lists if each in FREE_TEXT_LISTS), None)
+    return f". {how_to_quote(name)}" if name else ""
 
 
 def _server_problems(

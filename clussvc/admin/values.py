@@ -10,6 +10,7 @@ import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 
+from clussvc.admin.list_values import items_of
 from clussvc.model import reports
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
 from clussvc.model.monitoring import PropertyValue
@@ -103,6 +104,8 @@ def private_changes(
             kind = "D" if isinstance(present[name], int) else "M" if isinstance(present[name], tuple) else "S"
         else:
             kind = "S"
+        if info is not None and kind == "M" and one.format is None:
+            one = replace(one, parts=items_of(info.name, name, one.text, one.parts))
         secret = name.casefold() in marked or looks_secret(name, one.text) or bool(declared and declared.secret)
         value = with_secrets_kept(_value(one, kind), present.get(name), whole=secret)
         if value is None:

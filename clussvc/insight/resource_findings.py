@@ -1,4 +1,4 @@
-"""Validation findings from what resources have reported: failed reloads and warnings."""
+"""Validation findings about properties: failed reloads, warnings of resources, and mistakes in stored values."""
 
 from __future__ import annotations
 
@@ -7,11 +7,29 @@ from collections.abc import Collection, Iterator
 from clussvc.insight.findings import FAIL, WARNING, Finding
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
+from clussvc.model.known_settings import Owner
+from clussvc.model.properties import kind_of
 from clussvc.resources.checkpoints import unsaved
+from clussvc.resources.mistakes import mistakes_of
 
 
-def of_resources(config: Config, groups: Collection[GroupId] = ()) -> Iterator[Finding]:
-    """The findings for the resources of these groups, or of all groups."""
+def of_properties(config: Config, groups: Collection[GroupId] = ()) -> Iterator[Finding]:
+    """The findings for these groups and their resources, or for the whole cluster."""
+    chosen = [each for each in config.groups.values() if each.instance_of is None and (not groups or each.id in groups)]
+    owners: list[Owner] = [*chosen, *(each for group in chosen for each in config.resources_of(group.id))]
+    if not groups:
+        owners += [config, *config.nodes.values(), *config.all_networks]
+    for owner in owners:
+        for mistake in mistakes_of(config, owner):
+            text = f"Property {mistake.name} of {kind_of(owner)} {owner.name}: {mistake.why}."
+            whose = "" if owner is config else f' {kind_of(owner)} "{owner.name}"'
+            remedy = f"Correct it, or remove it: cluster{whose} /priv:{mistake.name} /usedefault"
+            private = mistake.name.casefold() in map(str.casefold, owner.private)
+            yield Finding(FAIL if mistake.certain else WARNING, "configuration", text, remedy if private else "")
+    yield from _reported(config, groups)
+
+
+def _reported(config: Config, groups: Collection[GroupId]) -> Iterator[Finding]:
     for resource in config.resources.values():
         if groups and resource.group not in groups and config.groups[resource.group].instance_of not in groups:
             continue

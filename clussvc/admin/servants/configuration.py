@@ -11,7 +11,7 @@ from clussvc.admin import dto, restoring
 from clussvc.admin.discretion import Unprivileged
 from clussvc.admin.document import BadDocument, changes_to, document_of
 from clussvc.admin.dto import Plain
-from clussvc.admin.many import Change, Supposed, prepare
+from clussvc.admin.many import Ahead, Change, Supposed, prepare
 from clussvc.admin.past import NoWayBack, document_of_past, past, renames
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.servant import Derived, Refused, Servant, change, query
@@ -67,7 +67,7 @@ class ConfigurationServant(Servant):
         }
         if brief:
             return plan
-        found = previewer._supposed(now, always=bool(waiting))
+        found = previewer._supposed(now, always=bool(waiting), restores=_restores(document, cursor))
         deleted = [ValueChange(kind="group", object=name, name="Name", old=name) for _, _, (name,), _ in waiting]
         values = [*found["values"], *map(dto.change_of, deleted)]
         return {**found, **plan, "values": values, "notes": notes + found["notes"], "brief": False}
@@ -82,7 +82,8 @@ class ConfigurationServant(Servant):
             if _digest(changes) != digest:
                 raise Refused(_CHANGED)
             now, waiting = _split(self.config, changes)
-            batch = prepare(self.access, next(steps_of(now or waiting), []), identifier, self.change_on)
+            ahead = Ahead(self.access, restoring=_restores(document, cursor))
+            batch = prepare(self.access, next(steps_of(now or waiting), []), identifier, self.change_on, ahead)
             if isinstance(batch, Report):
                 raise Refused(batch)
             self.judged = True
@@ -97,14 +98,14 @@ class ConfigurationServant(Servant):
         access = cast("ClusterAccess", Unprivileged(self.access))
         return ConfigurationServant(access, Caller(who=self.caller.who, role=Role.ADMINISTRATOR), self.kinds)
 
-    def _supposed(self, changes: list[Change], *, always: bool = False) -> Plain:
+    def _supposed(self, changes: list[Change], *, always: bool = False, restores: bool = False) -> Plain:
         if not changes and not always:
             return {"changed": False, "values": [], "notes": [], "what_if": None}
         before, access = self.config, self.access
         updates: list[Update] = []
         notes: list[str] = []
         for number, some in enumerate(steps_of(changes)):
-            ahead = Supposed(access)
+            ahead = Supposed(access, restoring=restores)
             _place_new_groups(ahead, before)
             step = prepare(access, some, f"supposed {number}", self.change_on, ahead)
             if isinstance(step, Report):
@@ -184,6 +185,10 @@ class ConfigurationServant(Servant):
             if not number or (newest and newest[0].record.number >= number):
                 return
             time.sleep(0.05)
+
+
+def _restores(document: Plain, cursor: int | None) -> bool:
+    return cursor is not None or restoring.IDENTIFIERS in document
 
 
 def _place_new_groups(ahead: Supposed, before: Config) -> None:

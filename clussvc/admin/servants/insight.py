@@ -19,7 +19,7 @@ from clussvc.groups.resilience import against, loss_of_network
 from clussvc.insight import findings, past, patterns, present
 from clussvc.insight.findings import PASS, Finding
 from clussvc.insight.lanes import Lane, lanes
-from clussvc.insight.resource_findings import of_resources
+from clussvc.insight.resource_findings import of_properties
 from clussvc.insight.ways import of_ways
 from clussvc.model import reports
 from clussvc.model.config import Group, Network, Node, Resource
@@ -137,7 +137,7 @@ class InsightServant(Servant):
     def _findings(self, groups: list[str]) -> list[Finding]:
         wanted = [self.group(each).id for each in groups]
         found = list(findings.of_groups(self.access.inquire({"topic": "ready", "groups": wanted})))
-        found += of_resources(self.config, wanted)
+        found += of_properties(self.config, wanted)
         if not groups:
             question = {"topic": "machine", "devices": self.caller.role is Role.ADMINISTRATOR}
             found += findings.of_machines(self.config, self.access.inquire(question))

@@ -13,6 +13,7 @@ from clussvc.admin.dto import Plain
 from clussvc.admin.followed_resources import deleting, renaming
 from clussvc.admin.held_groups import despite_hold
 from clussvc.admin.leadership import force_refusal, placed_anew, possible_owners
+from clussvc.admin.list_values import comma_notes
 from clussvc.admin.network_names import name_notes, name_refusal
 from clussvc.admin.roles import Role
 from clussvc.admin.servant import Derived, Refused, Servant, change, query
@@ -93,6 +94,7 @@ class ResourceServant(Servant):
         blank = Resource(id=ResourceId(""), name=name, type=info.name, group=home)
         common_values_ = common_changes(blank, common or [], [])
         private_values = refuse_reports(private_changes(f"resource {name!r}", {}, info, private or [], []))
+        self.remarks += comma_notes(info, private or [])
 
         def build(identifier: str) -> Update:
             # An earlier attempt of the same request may have come true: its resource is no other one.
@@ -233,6 +235,7 @@ class ResourceServant(Servant):
         changes = refuse_reports(found)
         self._check_place(resource, changes)
         self._tell_effect(resource, changes)
+        self.remarks += comma_notes(info, assigned)
         return updates.SetResourceProperties(
             resource=resource.id,
             private=changes,

@@ -25,6 +25,7 @@ from clussvc.resources.types.base import STILL_RUNNING, Finished, Resource, Reso
 from clussvc.resources.types.needs import may_come_with_a_disk
 from clussvc.resources.types.ocf_calls import POLL_LIMIT_MS, AgentCalls, ask_agent, end_left, said_words
 from clussvc.resources.types.ocf_metadata import as_text
+from clussvc.resources.types.trial import Trial
 
 CHECK_LIMIT_MS: Final = 7_000
 READY_LIMIT_MS: Final = 1_700
@@ -101,6 +102,27 @@ class OcfAgent(ResourceType):
         if said.status not in (ocf.BAD_ARGUMENTS, ocf.NOT_CONFIGURED):
             return ()
         return (f"the agent {agent} does not take these values: it answers {said_words(said)}",)
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """The same on the owner, which has the agent even if the node that took the command has not.
+
+        Where the resource is online its disk is mounted, so a missing file or program is a mistake too.
+        """
+        agent, given = ocf.find_agent(str(values.get("Agent") or "")), _given(values)
+        if not agent.is_installed():
+            return ()
+        wrong = _problems(agent, given)
+        if (
+            wrong
+            or "validate-all" not in agent.metadata().timeouts_ms
+            or (_waits_for_a_disk(given) and not trial.online)
+        ):
+            return wrong
+        said = ask_agent(agent, given, "validate-all", CHECK_LIMIT_MS, _instance(values))
+        if said.status not in (ocf.CANNOT_RUN if trial.online else (ocf.BAD_ARGUMENTS, ocf.NOT_CONFIGURED)):
+            return ()
+        return (f"validate-all of the agent {agent} rejects these values: {said_words(said)}",)
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
