@@ -36,6 +36,7 @@ from clussvc.admin.dto import Plain
 from clussvc.admin.names import meant, new_name
 from clussvc.admin.pieces import Transfers
 from clussvc.admin.roles import Caller, Role, find_role, on_behalf
+from clussvc.admin.stored_output import without_printed_secrets
 from clussvc.admin.type_check import refusal_of_types
 from clussvc.codec import from_plain, to_plain
 from clussvc.global_update import update as updates
@@ -115,7 +116,7 @@ def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
         def attempt(self: Servant, /, *args: Any, **kwargs: Any) -> Plain:
             try:
                 self.require(role)
-                request = None
+                request, self._only_shows = None, not changes and method.__name__ != "fingerprint"
                 if not changes and kwargs.pop("fresh", False) is not False:
                     self.catch_up()
                 if changes:
@@ -218,11 +219,14 @@ class Servant:
         """The types have been asked about everything in the change."""
         self.among_others = False
         """Its change is one of several, or only supposed."""
+        self._only_shows = False
+        """The call is a query whose answer must not quote secrets, and not one that needs the exact configuration."""
 
     @property
     def config(self) -> Config:
         """The configuration as this node has applied it."""
-        return self.access.config()
+        config = self.access.config()
+        return without_printed_secrets(config, self.access.redactor()) if self._only_shows else config
 
     def require(self, role: Role) -> None:
         """Refuse a caller of a smaller role."""
@@ -276,6 +280,8 @@ class Servant:
         """What somebody said with /reason, as far as it can be kept."""
         if not isinstance(given, str) or len(given) > REASON_LENGTH_MAX:
             raise Refused(reports.bad_argument(f"A reason is a text of at most {REASON_LENGTH_MAX} characters."))
+        if not given:
+            return ""
         reason, redactor = harmless(" ".join(given.split())), self.access.redactor()
         return redactor.redact(reason) if self.caller.role is Role.ADMINISTRATOR else redactor.by_form(reason)
 

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING
 from clussvc import __version__
 from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import QuorumKind
+from clussvc.model.secrets import masked_text
 from clussvc.model.text import as_name
 from clussvc.service.switches import Switches, spelled_out
 from clussvc.setup.node_file import (
@@ -343,7 +344,7 @@ def _create(options: argparse.Namespace) -> int:
     file = _node_file(options, addresses, cluster=options.cluster, cluster_id=new_cluster_id())
     wanted = Wanted(place=options.quorum, max_log_kb=options.max_log_size, force=options.force)
     quorum = create_cluster(options.config, file, profile=options.profile, wanted=wanted)
-    where = f" on {quorum.device}" if quorum.on_disk else ""
+    where = f" on {masked_text(quorum.device)}" if quorum.on_disk else ""
     print(f"Cluster {file.cluster} is created with a {quorum.kind.value}{where}; {file.node} is its first node.")
     if quorum.on_disk:
         for hint in examine(quorum.device).hints:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import unquote
@@ -43,7 +44,10 @@ def answer_probes(
     # The cluster may have started a resource meanwhile.
     managed |= _managed(access, run)
     found |= {each.resource: _MANAGED for each in probes if each.resource in managed}
-    return {"active": codec.to_plain(found)}
+    redactor = access.redactor()  # An agent may print its parameters.
+    return {
+        "active": codec.to_plain({key: replace(each, text=redactor.redact(each.text)) for key, each in found.items()})
+    }
 
 
 def _may_tell(inspector: TypeInspector, type_name: str) -> bool:

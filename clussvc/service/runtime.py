@@ -6,11 +6,13 @@ action belongs to which adapter.
 
 from __future__ import annotations
 
+import contextlib
 import os
 import threading
 import time
 from collections import deque
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import Any
 
 import structlog
@@ -385,8 +387,9 @@ class Runtime:
         return config
 
     def view(self) -> LiveView:
-        """What this node knows besides."""
-        return self._view
+        """What this node knows besides. Its note may quote the quorum path."""
+        view = self._view
+        return replace(view, note=self._secrets.redactor.redact(view.note)) if view.note else view
 
     def execute(
         self,
@@ -437,7 +440,8 @@ class Runtime:
 
     def redactor(self) -> Redactor:
         """See ports.ClusterAccess."""
-        self._secrets.learn_from_history()
+        with contextlib.suppress(ClusterError):  # Without its history a node still knows the present secrets.
+            self._secrets.learn_from_history()
         return self._secrets.redactor
 
     def wait_for_index(self, index: int, timeout_ms: int) -> bool:

@@ -33,6 +33,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.configdb.store import SqliteConfigStore
+from clussvc.global_update.secret_values import shown_quorum_path
 from clussvc.linux.files import sync_folder, write_whole
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -345,7 +346,8 @@ def _elsewhere(file: NodeFile) -> Iterator[str]:
         return
     if config.quorum.on_disk:
         yield (
-            f"On the quorum disk {config.quorum.device} nothing was changed. The slot of {file.node} there keeps nobody"
+            f"On the quorum disk {shown_quorum_path(config)} nothing was changed."
+            f" The slot of {file.node} there keeps nobody"
             " from owning the disk" + ("." if others else "; another cluster takes the disk with /force.")
         )
     if config.witness.chosen:

@@ -10,7 +10,9 @@ import click.testing
 import pytest
 
 from clussvc.admin.client import CommandRefused
+from clussvc.codec import config_digest
 from clussvc.global_update.secret_values import shown_quorum_path, texts_to_hide
+from clussvc.model.states import ResourceState
 from cluster_cli.main import main
 from tests.cli.fake_access import marker
 
@@ -139,6 +141,16 @@ def test_a_refused_precondition_does_not_quote_the_secret(local, remote, place, 
         local.change("Resource", "set_private", "R", [], [], [{"name": name, "text": "x"}], request="a-request")
     outcome = remote(place.administrator("read-only")).call("Upkeep", "outcome", "a-request")
     assert "hunter" not in f"{refused.value} {outcome['refusal']['message']}"
+
+
+@pytest.mark.usefixtures("secrets")
+def test_a_failure_that_an_earlier_release_stored_is_shown_without_the_secret(run, place, local):
+    config = place.access.config()
+    failed = replace(config.resource_named("R"), state=ResourceState.FAILED, detail="the server refuses hunter-5")
+    place.access._config = replace(config, resources={**config.resources, failed.id: failed})
+    shown = run("res", "--output", "json") + run("explain", "R") + run("group", "G") + run("explain")
+    assert ("hunter" in shown, "the server refuses ***" in shown) == (False, True)
+    assert local.call("Cluster", "fingerprint")["sha256"] == config_digest(place.access.config())
 
 
 def test_a_refused_value_is_not_quoted(run, place, monkeypatch):
