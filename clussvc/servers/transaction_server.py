@@ -22,7 +22,7 @@ from urllib.parse import parse_qs
 
 import psycopg
 
-from clussvc.servers.transactions import Coordinator
+from clussvc.servers.transactions import Coordinator, PartsOmitted
 
 AT_ONCE: Final = 32
 """Further clients wait in the kernel's queue."""
@@ -63,6 +63,9 @@ class Front:
             return 400, {"error": f"name its databases, of these: ?in={','.join(self.coordinator.databases)}"}
         try:
             self.coordinator.commit(transaction, parts)
+        except PartsOmitted as omitted:
+            why = f"the transaction has prepared parts that ?in= does not name: {omitted}; name all of them, or abort"
+            return 409, {"error": why, "id": transaction, "state": self.coordinator.state(transaction)}
         except psycopg.Error as error:
             return 503, {"error": f"a database cannot be asked; ask again, or abort: {error}"}
         return self._state(transaction, pending=self.coordinator.resolve(parts, transaction))

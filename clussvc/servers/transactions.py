@@ -5,11 +5,15 @@ for the commit. The log decides, once: a transaction goes from *open* to *commit
 disk before any database hears of it. Committed is only what all its databases have prepared. Everything else follows
 from the log and may be repeated at any time, by this process or by its successor on another node.
 
+All prepared parts of a transaction share its outcome. A commit that omits a part is refused. A part that turns up after
+the commit, because it was prepared late or its database was unreachable, is committed as well.
+
 What the log does not know is never touched: it may be another coordinator's, or the log may be the wrong one.
 """
 
 from __future__ import annotations
 
+import contextlib
 import json
 import sqlite3
 import threading
@@ -27,6 +31,16 @@ KEEP_S: Final = 7 * 86_400
 """For how long an outcome can be asked for."""
 LIMIT_S: Final = 5
 PREPARED: Final = "select gid from pg_prepared_xacts where database = current_database()"
+PARTS: Final = "select gid, database = current_database() from pg_prepared_xacts where starts_with(gid, %s)"
+"""The parts of one transaction on a whole server, which may have databases that the coordinator does not know."""
+ID_LENGTH: Final = len("clussvc-") + 32
+
+
+class PartsOmitted(Exception):
+    """A commit does not name all prepared parts of its transaction."""
+
+    def __init__(self, parts: Collection[str]) -> None:
+        super().__init__(", ".join(sorted(parts)))
 
 
 class Coordinator:
@@ -37,6 +51,7 @@ class Coordinator:
         self.databases = databases
         self._timeout_s = timeout_s
         self._lock = threading.Lock()
+        self._unreachable: set[str] = set()
         self._log = sqlite3.connect(log, isolation_level=None, check_same_thread=False)
         self._log.executescript(
             "pragma locking_mode = exclusive; pragma journal_mode = wal; pragma synchronous = full;"
@@ -55,10 +70,24 @@ class Coordinator:
         return "".join(state for (state,) in self._do("select state from transactions where id = ?", transaction))
 
     def commit(self, transaction: str, parts: Collection[str]) -> None:
-        """Decide an open one. Raises psycopg.Error when a database cannot be asked; then it stays open."""
-        if self.state(transaction) == OPEN:
-            whole = all(f"{transaction}:{name}" in self._prepared(name) for name in parts)
-            self._decide(transaction, COMMITTED if whole else ABORTED, parts)
+        """Decide an open one.
+
+        Raises psycopg.Error if a named database cannot be queried, and PartsOmitted. In both cases it stays open.
+        """
+        if self.state(transaction) != OPEN:
+            return
+        found = {name: self._parts(name, transaction) for name in parts}
+        if not all(found[name].get(f"{transaction}:{name}") for name in parts):
+            self._decide(transaction, ABORTED, parts)
+            return
+        # An outage of a database that was not named must not hold up the others; its part would be committed later.
+        for name in self.databases.keys() - found.keys() - self._unreachable:
+            with contextlib.suppress(psycopg.Error):
+                found[name] = self._parts(name, transaction)
+        named = {f"{transaction}:{name}" for name in parts}
+        if omitted := {part for each in found.values() for part in each} - named:
+            raise PartsOmitted(omitted)
+        self._decide(transaction, COMMITTED, parts)
 
     def abort(self, transaction: str) -> None:
         """Decide an open one."""
@@ -74,20 +103,20 @@ class Coordinator:
         for name in names:
             try:
                 with self._connect(name) as database:
+                    self._unreachable.discard(name)
                     for (part,) in database.execute(PREPARED).fetchall():
                         if part.startswith(only) and (trouble := self._finish(database, part)):
                             troubles[name] = trouble
             except psycopg.Error as error:
+                self._unreachable.add(name)
                 troubles[name] = " ".join(str(error).split())
         return troubles
 
     def _finish(self, database: psycopg.Connection[Any], part: str) -> str:
-        transaction, _, name = part.partition(":")
-        decided = "select state, parts from transactions where id = ? and state <> ?"
-        for state, parts in self._do(decided, transaction, OPEN):
-            counts = state == COMMITTED and name in json.loads(parts)
+        for (state,) in self._do("select state from transactions where id = ? and state <> ?", part[:ID_LENGTH], OPEN):
+            statement = "commit prepared {}" if state == COMMITTED else "rollback prepared {}"
             try:
-                database.execute(sql.SQL("commit prepared {}" if counts else "rollback prepared {}").format(part))
+                database.execute(sql.SQL(statement).format(part))
             except psycopg.errors.UndefinedObject:
                 pass  # Another thread was quicker.
             except psycopg.Error as error:
@@ -104,9 +133,10 @@ class Coordinator:
             self._do("delete from transactions where state in (?, ?) and begun < ?", COMMITTED, ABORTED, now_s - KEEP_S)
         return troubles
 
-    def _prepared(self, name: str) -> set[str]:
+    def _parts(self, name: str, transaction: str) -> dict[str, bool]:
+        """The prepared parts on the server of a database, each with whether it is in that database."""
         with self._connect(name) as database:
-            return {part for (part,) in database.execute(PREPARED)}
+            return dict(database.execute(PARTS, [transaction]).fetchall())
 
     def _connect(self, name: str) -> psycopg.Connection[Any]:
         return psycopg.connect(

@@ -74,6 +74,34 @@ def test_both_commit_or_none_whenever_the_coordinator_dies(site):
     assert bank.ask("POST", f"{undecided}/commit?in=a,b")["state"] == "aborted"
 
 
+@needs(curl="curl")
+@pytest.mark.skipif(not (PROGRAMS / "initdb").exists(), reason="needs the package postgresql")
+def test_no_part_of_a_committed_transaction_is_rolled_back(site):
+    bank = Bank(site)
+    databases = ("a=postgresql://postgres@127.0.0.1/a", "b=postgresql://keeper@127.0.0.1/b")
+    site.online(site.resource(TYPE, Databases=databases, Token=TOKEN, TransactionTimeout=600))
+
+    omitted = bank.prepare("omitted", "ab")
+    refused = bank.ask("POST", f"{omitted}/commit?in=a")
+    assert refused["state"] == "open" and f"{refused['id']}:b" in refused["error"]
+    assert bank.ask("POST", f"{omitted}/commit?in=a,b")["state"] == "committed"
+
+    # A part with a misspelled name, and one in a database of the same server that the coordinator does not know.
+    for database, suffix in (("b", "-b"), ("postgres", ":postgres")):
+        stray = bank.prepare("stray", "a")
+        bank.sql(database, f"begin; prepare transaction '{stray.partition('/')[2]}{suffix}'")
+        assert suffix in bank.ask("POST", f"{stray}/commit?in=a")["error"]
+        assert bank.ask("POST", f"{stray}/abort")["state"] == "aborted"
+
+    late = bank.prepare("late", "a")
+    made = bank.ask("POST", f"{late}/commit?in=a")["id"]
+    bank.sql("b", f"begin; insert into booked values ('late'); prepare transaction '{made}:b'")
+    wait_until(lambda: bank.booked() == [["late", "omitted"]] * 2, "the late part follows the decision")
+
+    bank.sql("a", "alter role keeper nologin")
+    assert bank.ask("POST", f"{bank.prepare('alone', 'a')}/commit?in=a")["state"] == "committed"
+
+
 def test_wrong_values_are_named_and_not_shown():
     said = refusal(TYPE, Databases=("postgresql://me:hidden@db/a",), Token="tiny")
     assert "NAME=postgresql://" in said and "Token must" in said
