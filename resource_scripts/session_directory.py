@@ -6,7 +6,7 @@
     GET /sessions/USER: the server, or 404        DELETE /sessions/USER: it is over
     DELETE /servers/SERVER: all of its sessions are over
 
-Each request has the header 'Authorization: Bearer TOKEN'. Names of users are compared without regard to case.
+Each request has the header 'Authorization: Bearer TOKEN'. Names of users and servers ignore case.
 A relative path begins at the disk on which the resource depends.
 """
 
@@ -65,7 +65,7 @@ def answer(data: Any, method: str, kind: str, name: str, server: str) -> tuple[i
     user = name.casefold()
     match method, kind:
         case "DELETE", "servers":
-            return 200, str(data.execute("delete from sessions where server = ?", [name]).rowcount)
+            return 200, str(data.execute("delete from sessions where casefold(server) = ?", [name.casefold()]).rowcount)
         case "DELETE", "sessions":
             return 200, str(data.execute("delete from sessions where user = ?", [user]).rowcount)
         case "PUT", "sessions" if server and user and (server + user).isprintable():
@@ -96,6 +96,7 @@ def serve(address: str, port: int) -> None:
         os.fsync(token)
     wanted, lock = b"Bearer " + Path("token").read_bytes().strip(), threading.Lock()
     data = sqlite3.connect("sessions.db", isolation_level=None, check_same_thread=False)
+    data.create_function("casefold", 1, str.casefold)
     data.executescript(
         "pragma synchronous = extra; create table if not exists sessions (user text primary key, server)"
     )

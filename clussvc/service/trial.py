@@ -7,6 +7,7 @@ its processes are killed to see whether that is noticed. Nothing is left afterwa
 from __future__ import annotations
 
 import contextlib
+import re
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -16,7 +17,7 @@ from typing import Final
 
 from clussvc.linux.cgroups import ControlGroup
 from clussvc.model.errors import ClusterError
-from clussvc.model.ids import GroupId, ResourceId
+from clussvc.model.ids import GroupId
 from clussvc.model.monitoring import (
     BringOnline,
     CloseResource,
@@ -44,6 +45,7 @@ from clussvc.resources.monitor.processes import (
     tree_of,
 )
 from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.resources.types.generic_script import ALIVE_WHILE_STOPPED, TRIAL_ID, GenericScript
 from clussvc.resources.types.questions import ask_check, ask_ready
 from clussvc.service.driven_monitor import DrivenMonitor
 
@@ -54,7 +56,9 @@ NOTICE_S: Final = 10.0
 """How long the end of its processes may go unnoticed."""
 SLOW_S: Final = 5.0
 TROUBLE_MAX: Final = 500
-NAME: Final = ResourceId("trial")
+NAME: Final = TRIAL_ID
+_SCRIPT_ERROR: Final = re.compile(rf"\w+ of the script (failed:|returned) .*|{ALIVE_WHILE_STOPPED}.*", re.DOTALL)
+"""What a cluster only logs about a script, although it is a mistake."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -198,7 +202,7 @@ class _Life:
         if not living(chosen):
             self._outcome.remarks.append("It has no processes of its own, so their end could not be tried.")
             return
-        with self._step("its processes killed"):
+        with self._step("its processes killed") as trouble:
             kill_all(chosen, limit_ms=2_000)
             try:
                 self._settled(ResourceState.FAILED, limit_s=NOTICE_S)
@@ -207,6 +211,8 @@ class _Life:
                     f"Nothing was noticed for {NOTICE_S:.0f} s when its processes were killed. If it needs them,"
                     " is_alive has to find out whether it works."
                 )
+                if self._spec.type == GenericScript.info.name:
+                    trouble.append("the health checks of the script report it alive although nothing runs")
 
     def _settled(self, *states: ResourceState, limit_s: float | None = None) -> ResourceReported:
         def wanted(report: MonitorReport) -> bool:
@@ -252,6 +258,10 @@ class _Life:
             if isinstance(report, ResourceLogged) and report.level is not LogLevel.INFORMATION
         ]
         self._outcome.said += dict.fromkeys(warned)
+        known = " ".join(step.trouble for step in self._outcome.steps)
+        errors = dict.fromkeys(found[0] for found in map(_SCRIPT_ERROR.search, warned) if found)
+        if new := [error[:TROUBLE_MAX] for error in errors if error not in known]:
+            self._outcome.steps.append(Step(name="entry points", took_ms=0, trouble="; ".join(new)))
         for log in (self._folder / "monitor.log", *self._folder.glob("log/*.log")):
             self._outcome.said += _last_lines(log)
 

@@ -17,7 +17,7 @@ online; one that says yes even then is stopped first, and if that changes nothin
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final, cast
 
@@ -29,12 +29,17 @@ from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types import places
 from clussvc.resources.types.base import Properties, Resource, ResourceType, text_property
 from clussvc.resources.types.questions import sentences
-from clussvc.resources.types.script_file import Functions, explain, load_functions, read_script
+from clussvc.resources.types.script_file import Functions, Script, explain, load_functions, load_script, read_script
+from clussvc.resources.types.script_mistakes import fatal_mistakes, find_mistakes, is_blind, returns_exit_status
+from clussvc.resources.types.script_results import ExitStatus, RunResult, misleading
 from clussvc.resources.types.trial import CANNOT_CHECK, Trial
 from clussvc.resources.value_rules import check_absolute
 
 DOUBTS_MAX: Final = 3
 """The yes that comes after ``offline`` and ``terminate`` have changed nothing."""
+TRIAL_ID: Final = ResourceId("trial")
+"""The id of the resource in ``cluster restype /check``."""
+ALIVE_WHILE_STOPPED: Final = "is_alive of the script says yes although everything was stopped"
 _NOTICES: Final = ("raise_warning", "clear_warning", "report_event")
 
 
@@ -85,6 +90,11 @@ class ScriptResource:
         """A directory on this node for generated configuration, which that user can read. It is removed at the stop."""
         return places.runtime_folder(self._resource, user=user)
 
+    def run(self, words: Sequence[str], **options: Any) -> RunResult:
+        """Run a command to its end; see ``Resource.run``."""
+        finished = self._resource.run(words, **options)
+        return RunResult(ExitStatus(finished.status), finished.output)
+
     def __getattr__(self, name: str) -> Any:
         if name in self._resource.properties:
             return self._resource.properties[name]
@@ -116,10 +126,8 @@ class _Silent:
         return getattr(self._resource, name)
 
 
-def _is_blind(function: Callable[..., object]) -> bool:
-    """Whether it looks at nothing, such as one that returns True and does nothing else."""
-    code = getattr(function, "__code__", None)
-    return code is not None and not code.co_names and not code.co_freevars
+def _mistakes(script: Script) -> list[str]:
+    return find_mistakes(script, [name for name in {*dir(ScriptResource), *dir(Resource)} if not name.startswith("_")])
 
 
 class GenericScript(ResourceType):
@@ -147,6 +155,7 @@ class GenericScript(ResourceType):
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
         self._functions: Functions = {}
+        self._script: Script | None = None
         self._view = ScriptResource(resource)
         self._path = ""
         self._has_said_no = False
@@ -158,10 +167,10 @@ class GenericScript(ResourceType):
         if wrong := check_absolute(values, "ScriptFilepath"):
             return wrong
         try:
-            functions = load_functions(str(values.get("ScriptFilepath") or ""))
+            script = load_script(str(values.get("ScriptFilepath") or ""))
         except ClusterError:
             return ()
-        return cls._ask(functions, "check", values)
+        return fatal_mistakes(script) or cls._ask(script.functions, "check", values)
 
     @classmethod
     def has_config_checker(cls, values: Mapping[str, PropertyValue]) -> bool:
@@ -188,8 +197,10 @@ class GenericScript(ResourceType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Whether the script can be loaded on this node, and what its ``ready`` says."""
-        return cls._ask(load_functions(str(values.get("ScriptFilepath") or "")), "ready", values)
+        """Whether the script can be loaded on this node, its visible mistakes, and what its ``ready`` says."""
+        script = load_script(str(values.get("ScriptFilepath") or ""))
+        mistakes = [f"in the script {script.path}, {each}" for each in _mistakes(script)]
+        return (*mistakes, *cls._ask(script.functions, "ready", values))
 
     @classmethod
     def fingerprint(cls, values: Mapping[str, PropertyValue]) -> str:
@@ -210,7 +221,8 @@ class GenericScript(ResourceType):
         self._path = text_property(self.resource, "ScriptFilepath")
         if not self._path:
             return  # Created but not configured yet; online will say what is missing.
-        self._functions = load_functions(self._path)
+        self._script = load_script(self._path)
+        self._functions = self._script.functions
         self._succeed("open")
 
     def close(self) -> None:
@@ -287,7 +299,7 @@ class GenericScript(ResourceType):
         # What an instance of a parallel group asks may be served by the others.
         if not self._functions or self.resource.instance or self.resource.id in self._cannot_tell:
             return False
-        if _is_blind(self._functions["is_alive"]):
+        if is_blind(self._functions["is_alive"]):
             return False
         if not self._seems_alive():
             self._has_said_no = True
@@ -299,7 +311,7 @@ class GenericScript(ResourceType):
             return True
         self._cannot_tell.add(self.resource.id)
         self.resource.log_warning(
-            "is_alive of the script says yes although everything was stopped, so it cannot tell whether the service is"
+            f"{ALIVE_WHILE_STOPPED}, so it cannot tell whether the service is"
             " gone, and is not asked that any more. If a service runs there that the cluster has not started, stop it"
         )
         return False
@@ -307,8 +319,13 @@ class GenericScript(ResourceType):
     def _seems_alive(self) -> bool:
         silent = ScriptResource(cast(Resource, _Silent(self.resource)))
         try:
-            return all(self._functions[name](silent) for name in ("looks_alive", "is_alive"))
-        except Exception:  # noqa: BLE001 -- a service that cannot be asked in its usual way is not alive
+            if self._truth("looks_alive", self._functions["looks_alive"](silent)):
+                return self._truth("is_alive", self._functions["is_alive"](silent))
+            # A trial can afford the slow check of a stopped service.
+            if self.resource.id == TRIAL_ID and self._truth("is_alive", self._functions["is_alive"](silent)):
+                self.resource.log_warning(f"{ALIVE_WHILE_STOPPED}, so no failure would be noticed")
+            return False
+        except (Exception, SystemExit):  # noqa: BLE001 -- a service that cannot be asked in its usual way is not alive
             return False
 
     def _succeed(self, name: str) -> None:
@@ -317,11 +334,28 @@ class GenericScript(ResourceType):
     def _judge(self, name: str, result: object) -> None:
         if result is None or result is True or (result == 0 and result is not False):
             return
-        raise ClusterError("script-said-no", f"{name} of the script returned {result!r}; success is True, 0 or None")
+        hint = ", so return its status" if isinstance(result, RunResult) else ""
+        raise ClusterError(
+            "script-said-no", f"{name} of the script returned {result!r}; success is True, 0 or None{hint}"
+        )
 
     def _alive(self, name: str) -> bool:
         # A truth value is asked for here: 0 means no, unlike in the calls that follow the other convention.
-        return bool(self._call(name))
+        result = self._call(name)
+        if result is None and name == "is_alive":
+            why = "returned None, which counts as not alive; if it lacks a return statement, add one"
+            raise ClusterError("script-said-no", f"is_alive of the script {why}")
+        return self._truth(name, result)
+
+    def _truth(self, name: str, result: object) -> bool:
+        """The answer of a health check. Raises ClusterError for one that is true or false only by accident."""
+        if isinstance(result, bool):
+            return result
+        if type(result) is int and self._script is not None and returns_exit_status(self._script, name):
+            result = ExitStatus(result)
+        if why := misleading(result):
+            raise ClusterError("script-said-no", f"{name} of the script returned {why}")
+        return bool(result)
 
     def _call(self, name: str, *more: object) -> object:
         function = self._functions.get(name)
@@ -329,5 +363,5 @@ class GenericScript(ResourceType):
             return None
         try:
             return function(self._view, *more)
-        except Exception as error:
+        except (Exception, SystemExit) as error:
             raise ClusterError("script-failed", f"{name} of the script failed: {explain(error, self._path)}") from error

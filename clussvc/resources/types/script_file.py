@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import traceback
 from collections.abc import Callable
+from dataclasses import dataclass
 from types import CodeType
 from typing import Any, Final
 
@@ -15,33 +16,66 @@ SCRIPT_BYTES_MAX: Final = 1 << 20
 COMPILED_MAX: Final = 64
 """Scripts that are kept compiled, by their text: a restart reads the file again, and clients wait meanwhile."""
 
-_FUNCTIONS: Final = ("open", "online", "offline", "terminate", "looks_alive", "is_alive", "close")
+FIRST_FUNCTIONS: Final = ("open", "online", "offline", "terminate", "looks_alive", "is_alive", "close")
+
+_OPEN_MISCALLED: Final = ("TypeError: open() takes 1 positional", "TypeError: open() got an unexpected keyword")
 
 Functions = dict[str, Callable[..., object]]
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Script:
+    """A script that has been executed."""
+
+    path: str
+    text: bytes
+    code: CodeType
+    names: dict[str, Any]
+    """Its globals."""
+    functions: Functions
+    """Its entry points."""
+
+
+def folded(name: str) -> str:
+    """A name without case and underscores, so that LooksAlive and looks_alive compare equal."""
+    return name.casefold().replace("_", "")
+
+
 def load_functions(path: str) -> Functions:
-    """The entry points that a script defines. It is executed for that.
+    """The entry points that a script defines. Raises what :func:`load_script` raises."""
+    return load_script(path).functions
+
+
+def load_script(path: str) -> Script:
+    """Execute a script and find its entry points.
 
     Raises ClusterError: ``script-unreadable``, ``script-too-long``, ``script-syntax``, ``script-failed``,
     ``script-incomplete``.
     """
-    code = _compile(path, read_script(path))
+    text = read_script(path)
+    code = _compile(path, text)
     names: dict[str, Any] = {"__name__": "clussvc_script", "__file__": path}
     try:
         exec(code, names)  # noqa: S102 -- the administrator configured this program, like any other
-    except Exception as error:
+    except (Exception, SystemExit) as error:
         raise ClusterError("script-failed", f"the script failed while it was loaded: {explain(error, path)}") from error
-    functions = {name: names[name] for name in _FUNCTIONS if callable(names.get(name))}
+    functions = {name: names[name] for name in FIRST_FUNCTIONS if callable(names.get(name))}
     for name, parameters in LATER_FUNCTIONS.items():
         if callable(names.get(name)) and takes(names[name], *parameters):
             functions[name] = names[name]
     missing = [name for name in ("looks_alive", "is_alive") if name not in functions]
     if missing:
+        hints = [
+            f"; rename {own} to {name}"
+            for name in missing
+            for own in names
+            if own != name and folded(own) == folded(name)
+        ]
         raise ClusterError(
-            "script-incomplete", f"the script {path} does not define {' and '.join(missing)}, which it must"
+            "script-incomplete",
+            f"the script {path} does not define {' and '.join(missing)}, which it must{''.join(hints)}",
         )
-    return functions
+    return Script(path=path, text=text, code=code, names=names, functions=functions)
 
 
 def read_script(path: str) -> bytes:
@@ -76,8 +110,12 @@ def _compile(path: str, text: bytes) -> CodeType:
         ) from error
 
 
-def explain(error: Exception, path: str) -> str:
+def explain(error: BaseException, path: str) -> str:
     """The error with the line of the script in which it arose."""
     text = str(error) if isinstance(error, ClusterError) else f"{type(error).__name__}: {error}"
-    lines = [frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == path]
-    return f"{text} ({path}, line {lines[-1]})" if lines else text
+    frames = [frame for frame in traceback.extract_tb(error.__traceback__) if frame.filename == path]
+    if isinstance(error, SystemExit):
+        text += "; a script must return or raise instead of calling exit"
+    elif any(frame.name == "open" for frame in frames[1:]) or text.startswith(_OPEN_MISCALLED):
+        text += "; an entry point named open hides Python's open(), so use io.open or pathlib.Path.open for files"
+    return f"{text} ({path}, line {frames[-1].lineno})" if frames else text
