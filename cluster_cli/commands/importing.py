@@ -28,7 +28,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
         found = pacemaker.translate(read_text(text))
     except ValueError as error:
         raise Failed(87, f"{invocation.name} cannot be used: {error}.", "bad-argument") from error
-    lines = [*found.lines()]
+    lines = [*found.lines(), *found.fencing_lines()]
     if not found.homes:
         lines.append("Nothing of it can be made here.")
     elif invocation.has("yes"):

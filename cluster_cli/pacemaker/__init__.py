@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from cluster_cli.pacemaker.cib import read_cib
 from cluster_cli.pacemaker.constraints import constrain
+from cluster_cli.pacemaker.fencing import translate_fencing
 from cluster_cli.pacemaker.plan import Plan
 from cluster_cli.pacemaker.resources import take_resources
 
@@ -17,5 +18,6 @@ def translate(text: str) -> Plan:
     cib, plan = read_cib(text), Plan()
     take_resources(cib, plan)
     constrain(cib, plan)
+    translate_fencing(cib, plan)
     plan.left_out += cib.beyond_resources()
     return plan

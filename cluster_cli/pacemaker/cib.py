@@ -22,7 +22,6 @@ _BOOKKEEPING: Final = frozenset(
 )
 """Properties of the cluster that nobody has set, and the one that is translated."""
 _SECTIONS: Final = {
-    "fencing-topology": "the devices of a node are tried by their property Order",
     "alerts": "set NotifyProgram or NotifyMail of the cluster",
     "acls": "roles come with certificates: cluster admincert NAME /role:ROLE",
 }

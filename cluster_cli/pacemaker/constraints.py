@@ -171,10 +171,16 @@ def _join(constraint: Element, cib: Cib, plan: Plan) -> None:
             home.want(node, score)
         plan.homes.remove(other)
 
-    if (score := _score(constraint)) == INFINITY:
-        _each(_companions(constraint, cib), join)
-    elif score > 0:
-        raise _Untranslated("what only should be together stays apart; give both the same preferred owners")
+    def prefer(first: _Named, second: _Named) -> None:
+        _whole(first, plan), _whole(second, plan)
+        if first.how.casefold() not in _PROMOTED or first.name not in plan.leaders:
+            raise _Untranslated("what only should be together stays apart; give both the same preferred owners")
+        # Preferred owners cannot follow a takeover: the address of a database would stay behind.
+        join(first, second)
+        raise _Untranslated(f"{second.name} always runs with the promoted {first.name} here, in the same group")
+
+    if (score := _score(constraint)) > 0:
+        _each(_companions(constraint, cib), join if score == INFINITY else prefer)
 
 
 def _repel(constraint: Element, cib: Cib, plan: Plan) -> None:

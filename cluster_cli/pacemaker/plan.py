@@ -71,6 +71,15 @@ class Home:
         return found
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Stonith:
+    """A fence device of Pacemaker, which may serve several nodes."""
+
+    name: str
+    agent: str
+    parameters: dict[str, str]
+
+
 @dataclass(slots=True, kw_only=True)
 class Plan:
     """What it means here, and sentences on what it does not."""
@@ -82,6 +91,10 @@ class Plan:
     """What the promoted role of a clone has become."""
     fences: set[str] = field(default_factory=set)
     """Names of fence devices, which have no place of their own here."""
+    stonith: dict[str, Stonith] = field(default_factory=dict)
+    fence_notes: list[str] = field(default_factory=list)
+    fence_commands: list[str] = field(default_factory=list)
+    """Commands that set up the same fencing; the administrator runs them."""
     left_out: list[str] = field(default_factory=list)
 
     def home_of(self, part: Part) -> Home:
@@ -115,6 +128,13 @@ class Plan:
         if self.left_out:
             yield from ("", "Not translated:", *(f"  {sentence}" for sentence in self.left_out))
 
+    def fencing_lines(self) -> Iterator[str]:
+        """What the fencing of the configuration means here, for people."""
+        yield from ("", "Fencing:", *(f"  {line}" for line in self.fence_notes))
+        if self.fence_commands:
+            yield "  The import does not set up fencing. Run this once Pacemaker is stopped (replace any SECRET):"
+            yield from (f"    {command}" for command in self.fence_commands)
+
     def data(self) -> dict[str, Any]:
         """The same for programs."""
         groups = [
@@ -127,7 +147,8 @@ class Plan:
             }
             for home in self.homes
         ]
-        return {"groups": groups, "not_translated": self.left_out}
+        fencing = {"note": " ".join(self.fence_notes), "commands": self.fence_commands}
+        return {"groups": groups, "not_translated": self.left_out, "fencing": fencing}
 
 
 def _plain(part: Part) -> dict[str, Any]:

@@ -10,7 +10,7 @@ from xml.etree.ElementTree import Element
 from clussvc.model.agents import ALSO_ALONE, why_useless
 from clussvc.model.settings import INSTANCES_MAX
 from cluster_cli.pacemaker.cib import INFINITY, Cib, is_true, score_of, time_ms
-from cluster_cli.pacemaker.plan import Home, Part, Plan
+from cluster_cli.pacemaker.plan import Home, Part, Plan, Stonith
 
 Meta = Mapping[str, str]
 
@@ -109,6 +109,7 @@ class _Taking:
             given |= self._cib.values(layer, "instance_attributes")
         if kind == "stonith":
             self._plan.fences.add(name)
+            self._plan.stonith[name] = Stonith(name=name, agent=agent, parameters=given)
         if why := _why_no_part(kind, agent, given):
             self._plan.left_out.append(f"{name} ({kind}:{agent}): {why}")
             return None

@@ -190,3 +190,65 @@ def test_what_has_no_counterpart_is_named(said, words):
 def test_what_is_no_configuration_is_refused(text):
     with pytest.raises(Failed):
         translate(text)
+
+
+def stonith(name, kind, **said):
+    pairs = "".join(f'<nvpair name="{key}" value="{text}"/>' for key, text in said.items())
+    inside = f"<instance_attributes>{pairs}</instance_attributes>"
+    return f'<primitive id="{name}" class="stonith" type="{kind}">{inside}</primitive>'
+
+
+DEVICES = (
+    stonith("ipmi", "fence_ipmilan", ip="192.0.2.1", password="hunter2", pcmk_host_list="NODE1")
+    + stonith("left", "fence_apc", ip="192.0.2.8", pcmk_host_map="NODE1:1;NODE2:2")
+    + stonith("right", "fence_apc", ip="192.0.2.9", pcmk_host_map="NODE1:5;NODE2:6", pcmk_reboot_action="off")
+)
+
+
+def fence_orders(plan):
+    return {words[2]: words[7] for words in map(str.split, plan.fence_commands) if words[1] == "fence"}
+
+
+def test_a_fencing_topology_becomes_levels():
+    topology = """<fencing-topology>
+        <fencing-level id="b" target="NODE1" index="2" devices="left,right"/>
+        <fencing-level id="a" target="NODE1" index="1" devices="ipmi"/>
+        <fencing-level id="c" target-pattern="NODE[12]" index="1" devices="left,right"/>
+        <fencing-level id="d" target="NODE3" index="1" devices="left,missing"/>
+    </fencing-topology>"""
+    plan = translate(cib(DEVICES, more=topology))
+
+    assert fence_orders(plan) == {
+        "ipmi-NODE1-1": "Order=100",
+        "left-NODE1-2": "Order=200",
+        "right-NODE1-2": "Order=200",
+        "left-NODE2-1": "Order=100",
+        "right-NODE2-1": "Order=100",
+    }
+    assert plan.fence_commands[2].endswith("/agent:fence_apc /prop Order=200 Action=off /priv ip=192.0.2.9 plug=5")
+    assert any("level 1 of NODE3" in line and "missing cannot be used" in line for line in plan.left_out)
+    assert "hunter2" not in repr([*plan.fencing_lines(), plan.data()])
+
+
+def test_devices_without_a_topology_are_alternatives():
+    orders = fence_orders(translate(cib(DEVICES)))
+    assert ["Order=100", "Order=200", "Order=300"] == [order for name, order in orders.items() if "NODE1" in name]
+
+
+def test_stonith_is_enabled_unless_the_file_disables_it():
+    assert ["cluster /prop FencingRequired=1"] == translate(cib(ABC)).fence_commands
+    disabled = translate(cib(ABC, more=f"<crm_config>{values('cluster_property_set', stonith_enabled=0)}</crm_config>"))
+    assert [] == disabled.fence_commands and "FencingRequired=0" in disabled.fence_notes[0]
+
+
+@pytest.mark.parametrize("kind", ["pgsqlms", "SAPHana", "SAPHanaController"])
+def test_agents_that_need_their_peers_attributes_are_left_out(kind):
+    plan = translate(cib(f'<clone id="db">{agent("one", kind=kind)}{values(promotable="true")}</clone>'))
+    assert [] == plan.homes and "attributes of its peers" in plan.left_out[0]
+
+
+def test_an_address_that_prefers_the_promoted_role_joins_its_group():
+    clone = f'<clone id="db">{agent("one", kind="Stateful")}{values(promotable="true")}</clone>'
+    wish = '<rsc_colocation id="c" rsc="ip" with-rsc="db" with-rsc-role="Promoted" score="2000"/>'
+    plan = translate(cib(clone + agent("ip"), wish))
+    assert ["one-leader", "ip"] == [part.name for part in plan.home_of(plan.leaders["db"]).parts]
