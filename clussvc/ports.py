@@ -330,8 +330,13 @@ class ClusterAccess(Protocol):
         """Have this node use a device now, and wait for the outcome; raises ClusterError when it failed.
 
         ``monitor``: see whether it answers and knows the machine (``fence-says-off``: which is off). ``validate-all``:
-        have the agent look at the parameters (``fence-parameters``: they will not do). ``off``: switch its node off,
-        and on again later, if the device reboots.
+        have the agent look at the parameters (``fence-parameters``: they will not do).
+        """
+
+    def fence_level(self, devices: Sequence[FenceDevice], why: str) -> None:
+        """Switch a node off with all devices of one level, and record that; those that reboot switch on again later.
+
+        Raises ClusterError if any device failed, or if this node does not hold quorum.
         """
 
     def ask_balancer(self, resource: ResourceId, question: Mapping[str, object]) -> Mapping[str, Any]:

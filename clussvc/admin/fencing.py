@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import time
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Final
 
 from clussvc.admin.dto import Plain
+from clussvc.global_update.update import Batch, NodeFenced, NoteFencing, Update
+from clussvc.membership.fencing import fence_levels, level_name
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import PropertyValue
+from clussvc.model.records import Author
 from clussvc.model.reports import Report, bad_property
 from clussvc.ports import AgentParameters, ClusterAccess
 
@@ -125,24 +128,74 @@ def check_verification(known: AgentParameters, device: FenceDevice, verify: bool
     return bad_property(owner, "Verify", f"{device.agent} {lacks}; with /prop Verify=0 its word is believed")
 
 
-def fence_by_hand(access: ClusterAccess, config: Config, node: Node, devices: list[FenceDevice]) -> Report | str:
-    """Switch a node off by the first device that can; the sentence for the history, or why none could."""
-    failures = []
-    for device in devices:
+def level_notes(config: Config, device: FenceDevice) -> list[str]:
+    """A remark if the device shares its Order with others, since the default Order makes that easy to do unawares."""
+    others = [each for each in config.fence_devices_of(device.node) if each.order == device.order]
+    if not (names := [each.name for each in others if each.name != device.name]):
+        return []
+    return [
+        f"Fence device {device.name} has the same Order ({device.order}) as {', '.join(names)}, so all of them must"
+        f" succeed to fence {config.node_name(device.node)}, as with redundant power feeds. If it is a fallback,"
+        " give it a higher Order."
+    ]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Fenced:
+    """A node that was switched off, and the update that declares it down."""
+
+    node: str
+    level: str
+    update: Update
+
+    def unconfirmed(self, code: str) -> Report:
+        """The answer if the update fails. It must not claim that nothing was changed, nor invite a retry."""
+        return Report(
+            code="fenced-unconfirmed",
+            status=5050 if code == "no-quorum" else 1460,
+            message=f"Fence device {self.level} switched node {self.node} off, but the cluster could not confirm that"
+            f" afterwards ({code}). Check 'cluster node'; if quorum depended on {self.node}, start it again.",
+        )
+
+
+def fence_by_hand(access: ClusterAccess, config: Config, node: Node, author: Author) -> Report | Fenced:
+    """Switch a node off with the first level that succeeds; or why none did."""
+    why = f"{author.who} asked for it"
+    failures: list[str] = []
+    for level in fence_levels(config, node.id):
+        name = level_name(level)
+        # Only a commit proves quorum: a node that was just cut off still holds its lease for a moment.
+        intent = NoteFencing(node=node.id, device=name, step="requested", because=why)
+        refusal = access.execute(intent if config.level >= 2 else Batch(updates=()), author=author)
+        if refusal is not None and not failures:
+            return _not_started(node, refusal)
+        if refusal is not None:
+            failures.append(f"{name}: not tried, because this node could not confirm its quorum")
+            break
         try:
-            access.use_fence_device(device, "off", min(device.timeout_ms, HAND_TIMEOUT_MS))
+            access.fence_level([replace(each, timeout_ms=min(each.timeout_ms, HAND_TIMEOUT_MS)) for each in level], why)
         except ClusterError as error:
-            failures.append(f"{device.name}: {error.message}")
+            failures.append(f"{name}: {error.message}")
             continue
         if node.up and not _falls_silent(access, config, node):
-            failures.append(f"{device.name}: it said that {node.name} is off, but {node.name} is still heard")
+            failures.append(f"{name}: it said that {node.name} is off, but {node.name} is still heard")
             continue
-        return f"fence device {device.name} switched it off, as an administrator asked"
+        because = f"fence device {name} switched it off, as an administrator asked"
+        down = NodeFenced(node=node.id, incarnation=node.incarnation, because=because)
+        return Fenced(node=node.name, level=name, update=down if node.up else Batch(updates=()))
     message = (
         f"Node {node.name} could not be fenced: {'; '.join(failures)}. Switch it off yourself and confirm it with"
         f" 'cluster node {node.name} /confirmdown'."
     )
     return Report(code="fencing-failed", status=1, message=message)
+
+
+def _not_started(node: Node, refusal: Report) -> Report:
+    """Whatever became of the entry that was to prove quorum, it is certain that no device was used."""
+    if refusal.code != "outcome-unknown":
+        return refusal
+    message = f"Node {node.name} was not fenced, because this node could not confirm its quorum."
+    return Report(code="no-quorum", status=5050, message=f"{message} Ask a node of the majority. Nothing was changed.")
 
 
 def _falls_silent(access: ClusterAccess, config: Config, node: Node) -> bool:

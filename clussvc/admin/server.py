@@ -18,6 +18,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import json
 import logging
 import os
 import socket
@@ -66,6 +67,7 @@ UNIX_PATH_BYTES_MAX = 107
 """The kernel's limit on the path of a Unix socket."""
 
 _HEADER_BYTES = 40
+_GREETING_BYTES_MAX = 1024
 _FORBIDDEN_FLAGS = (
     Pyro5.protocol.FLAGS_COMPRESSED
     | Pyro5.protocol.FLAGS_ONEWAY
@@ -84,6 +86,8 @@ class TlsSettings:
     certificate: Path
     key: Path
     authority: Path
+    load_named: Callable[[ssl.SSLContext, tuple[str, ...]], None] | None = None
+    """Replaces the certificate of a context by one that is also valid for these host names and addresses."""
 
 
 @dataclass(slots=True)
@@ -167,7 +171,10 @@ class AdminServer:
         try:
             if not plain.recv(1, socket.MSG_PEEK):  # A silent connection is not worth reading the keys for.
                 raise ConnectionError("closed before the handshake")
-            wrapped = _server_context(self._tls).wrap_socket(plain, server_side=True)
+            config = self._access.config()
+            names = (config.node_name(self._access.node_id()), socket.gethostname())
+            context = _named_context(self._tls, names, (self._tls.host, plain.getsockname()[0]))
+            wrapped = context.wrap_socket(plain, server_side=True)
         except (OSError, ValueError) as problem:
             seat.counters.failed_handshakes += 1
             log.info("admin.handshake-failed: %s", problem)
@@ -340,12 +347,25 @@ class _Connection(Pyro5.socketutil.SocketConnection):  # type: ignore[misc]
         self._header = bytearray(super().recv(_HEADER_BYTES))
         header = Pyro5.protocol.ReceivingMessage(bytes(self._header))
         if header.serializer_id != SERIALIZER_ID and header.type != Pyro5.protocol.MSG_PING:
+            if (
+                header.type == Pyro5.protocol.MSG_CONNECT
+                and header.data_size + header.annotations_size <= _GREETING_BYTES_MAX
+            ):
+                self._name_serializer(header)
             raise Pyro5.errors.ProtocolError(f"serializer {header.serializer_id} is not accepted, only {SERIALIZER}")
         if header.flags & _FORBIDDEN_FLAGS:
             raise Pyro5.errors.ProtocolError(f"message flags {header.flags:#x} are not accepted")
         if header.data_size + header.annotations_size > MESSAGE_BYTES_MAX:
             raise Pyro5.errors.ProtocolError(f"a message of {header.data_size} bytes; {MESSAGE_BYTES_MAX} are allowed")
         return int(header.type)
+
+    def _name_serializer(self, greeting: Any) -> None:
+        """Tell a proxy with Pyro5's default serializer what to set. Its greeting is discarded without being decoded."""
+        super().recv(greeting.data_size + greeting.annotations_size)
+        text = json.dumps(f'only JSON is accepted; set Pyro5.config.SERIALIZER = "{SERIALIZER}"').encode()
+        self.send(
+            Pyro5.protocol.SendingMessage(Pyro5.protocol.MSG_CONNECTFAIL, 0, greeting.seq, SERIALIZER_ID, text).data
+        )
 
     def recv(self, size: int) -> bytes:
         """What the library reads: the examined header first, then from the wire."""
@@ -424,6 +444,35 @@ def _server_context(tls: TlsSettings) -> ssl.SSLContext:
             f"the certificates for remote administration cannot be used ({tls.certificate}, {tls.key},"
             f" {tls.authority}): {problem}; join the node again or restore these files",
         ) from problem
+    return context
+
+
+def _named_context(tls: TlsSettings, names: tuple[str, ...], addresses: tuple[str, ...]) -> ssl.SSLContext:
+    """A context whose certificate passes the host name check of an ordinary TLS client, such as plain Pyro5.
+
+    It also covers the node's names in whatever domain the client asks for, so the node needs no DNS lookup.
+    """
+    context, load_named = _server_context(tls), tls.load_named
+    if load_named is None:
+        return context
+    own = tuple(dict.fromkeys(each.lower() for each in (*names, *addresses)))
+
+    def load(into: ssl.SSLContext, hosts: tuple[str, ...]) -> None:
+        try:
+            load_named(into, hosts)
+        except (OSError, ClusterError) as problem:
+            # Our own clients check the identity instead, and must still get in.
+            log.warning("admin.certificate-without-names: %s", problem)
+
+    def qualify(connection: ssl.SSLObject | ssl.SSLSocket, asked: str | None, _context: object) -> None:
+        short = {name.lower().partition(".")[0] for name in names}
+        if asked and asked.lower() not in own and asked.lower().partition(".")[0] in short:
+            qualified = _server_context(tls)
+            load(qualified, (*own, asked.lower()))
+            connection.context = qualified
+
+    load(context, own)
+    context.sni_callback = qualify
     return context
 
 

@@ -15,7 +15,10 @@ from __future__ import annotations
 
 import datetime
 import hashlib
+import ipaddress
+import re
 import ssl
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 from urllib.parse import quote, unquote
@@ -111,8 +114,17 @@ class Authority:
         key, name = ec.generate_private_key(ec.SECP256R1()), self._certificate.subject
         return self._certified(self.cluster_id, key, name).pair, _pem(_of_authority(name, key.public_key(), self._key))
 
-    def renew(self, certificate: bytes, former: bytes = b"", *, now: datetime.datetime | None = None) -> bytes:
+    def renew(
+        self,
+        certificate: bytes,
+        former: bytes = b"",
+        *,
+        now: datetime.datetime | None = None,
+        hosts: Sequence[str] = (),
+    ) -> bytes:
         """The same certificate (PEM) with a later end: for the same key, and for whom it was issued.
+
+        ``hosts`` are names and addresses for which it is to be valid as well.
 
         Raises ClusterError(``bad-certificate``) for one that neither this authority nor one of the ``former`` issued.
         """
@@ -123,7 +135,9 @@ class Authority:
         if not ours or not isinstance(key, ec.EllipticCurvePublicKey):
             raise ClusterError("bad-certificate", "the certificate is not one of this cluster's authority", remote=True)
         common_name = old.subject.get_attributes_for_oid(NameOID.COMMON_NAME)[0].value
-        return self._issue(key, names.get_values_for_type(x509.UniformResourceIdentifier)[0], str(common_name), now)
+        return self._issue(
+            key, names.get_values_for_type(x509.UniformResourceIdentifier)[0], str(common_name), now, hosts
+        )
 
     def is_succeeded_by(self, certificate: bytes) -> bool:
         """Whether this is a later certificate (PEM) of the same authority. Of two with one end, everybody prefers the
@@ -169,8 +183,14 @@ class Authority:
         return KeyPair(certificate=self._issue(key.public_key(), uri, name, now), key=_key_pem(key))
 
     def _issue(
-        self, key: ec.EllipticCurvePublicKey, uri: str, common_name: str, now: datetime.datetime | None = None
+        self,
+        key: ec.EllipticCurvePublicKey,
+        uri: str,
+        common_name: str,
+        now: datetime.datetime | None = None,
+        hosts: Sequence[str] = (),
     ) -> bytes:
+        names = [x509.UniformResourceIdentifier(uri), *filter(None, map(_host_name, hosts))]
         builder = (
             _builder(_name(common_name), self._certificate.subject, key, now)
             .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
@@ -179,7 +199,7 @@ class Authority:
                 x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]),
                 critical=False,
             )
-            .add_extension(x509.SubjectAlternativeName([x509.UniformResourceIdentifier(uri)]), critical=False)
+            .add_extension(x509.SubjectAlternativeName(names), critical=False)
             .add_extension(x509.SubjectKeyIdentifier.from_public_key(key), critical=False)
             .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(self._key.public_key()), critical=False)
         )
@@ -316,6 +336,14 @@ def _builder(
         .not_valid_before(BEGIN)
         .not_valid_after((max(now, EARLIEST) if now else today()) + datetime.timedelta(days=VALID_DAYS))
     )
+
+
+def _host_name(host: str) -> x509.GeneralName | None:
+    """An address or a DNS name; None for a text that is neither, as the name of a node may be."""
+    try:
+        return x509.IPAddress(ipaddress.ip_address(host.partition("%")[0]))
+    except ValueError:
+        return x509.DNSName(host) if re.fullmatch(r"[\w-]{1,63}(\.[\w-]{1,63})*", host, re.ASCII) else None
 
 
 def _usage(*, signs_certificates: bool) -> x509.KeyUsage:

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import time
 import xml.etree.ElementTree as ElementTree
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -134,15 +134,25 @@ def validate(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> s
     return next((line[line.index(_IGNORED) :].strip() for line in run.errors.splitlines() if _IGNORED in line), "")
 
 
-def switch_off(agent: str, parameters: Mapping[str, str], *, timeout_ms: int, verify: bool) -> None:
+def switch_off(
+    agent: str,
+    parameters: Mapping[str, str],
+    *,
+    timeout_ms: int,
+    verify: bool,
+    guard: Callable[[], None] = lambda: None,
+) -> None:
     """Have a machine switched off, and with ``verify`` make sure that the agent's own status says so afterwards.
 
     ``parameters`` are those of the device; the action is added here. Raises ClusterError as :func:`run_agent`, and
-    ``fence-failed`` when the agent says no or the machine is not off in time.
+    ``fence-failed`` when the agent says no or the machine is not off in time. ``guard`` is called immediately before
+    each action that switches, and raises to prevent it.
     """
     end_s = time.monotonic() + timeout_ms / 1000
+    guard()
     run = run_agent(agent, {**parameters, "action": "off"}, timeout_ms=timeout_ms)
     if run.status != 0 and not verify and _only_resets(agent):
+        guard()
         run = run_agent(agent, {**parameters, "action": "reboot"}, timeout_ms=timeout_ms)
     if run.status != 0:
         raise ClusterError("fence-failed", f"fence agent {agent} could not switch it off ({run.detail})")

@@ -7,11 +7,11 @@ from dataclasses import replace
 
 from clussvc.global_update.names import check_new_name
 from clussvc.global_update.outcome import Done, Result, find_node, note
-from clussvc.global_update.update import CreateFenceDevice, DeleteFenceDevice, SetFenceDeviceProperties
+from clussvc.global_update.update import CreateFenceDevice, DeleteFenceDevice, NoteFencing, SetFenceDeviceProperties
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.ids import FenceDeviceId
 from clussvc.model.properties import common_changes, private_changes
-from clussvc.model.reports import Report, bad_property, fence_device_not_found, limit_reached, object_exists
+from clussvc.model.reports import Report, Severity, bad_property, fence_device_not_found, limit_reached, object_exists
 from clussvc.model.settings import FENCE_DEVICES_MAX
 
 _AGENT = re.compile(r"(/[A-Za-z0-9_.+-]+)*/?[A-Za-z0-9_.+-]+", re.ASCII)
@@ -72,6 +72,23 @@ def set_fence_device_properties(config: Config, update: SetFenceDeviceProperties
     return Done(
         config=_with(config, changed),
         records=note("fence.properties", message, kind="fence", thing=device.name, node=config.node_name(device.node)),
+    )
+
+
+def note_fencing(config: Config, update: NoteFencing) -> Result:
+    """Only an event. It is accepted whatever has become of the node and the device since."""
+    node = config.node_name(update.node)
+    name, severity, what = {
+        "requested": ("fence.requested", Severity.WARNING, "is about to switch off"),
+        "off": ("fence.switched-off", Severity.WARNING, "switched off"),
+        "off-failed": ("fence.switch-failed", Severity.ERROR, "did not confirm that it switched off"),
+        "on": ("fence.switched-on", Severity.INFORMATION, "switched on"),
+        "on-failed": ("fence.switch-failed", Severity.ERROR, "failed to switch on"),
+    }[update.step]
+    message = f"Fence device {update.device} {what} node {node}: {update.because}."
+    return Done(
+        config=config,
+        records=note(name, message, kind="node", thing=node, because=update.because, severity=severity, node=node),
     )
 
 

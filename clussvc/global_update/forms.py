@@ -86,6 +86,7 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
     "ForceLeader": 13,
     "SetCheckpoints": 13,
     "SaveCheckpoint": 13,
+    "NoteFencing": 14,
     "ReportQuorumAccess": 14,
     "RecordAudit": 14,
     "SetResourceWarning": 14,

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from typing import Literal
 
 from clussvc.model.config import Interface
 from clussvc.model.copies import Position, Standing
@@ -749,6 +750,20 @@ class NodeFenced:
     because: str
 
 
+FenceStep = Literal["requested", "off", "off-failed", "on", "on-failed"]
+
+
+@tagged("NoteFencing")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NoteFencing:
+    """A fence device is about to switch a node, or has tried to. Changes nothing but the event history."""
+
+    node: NodeId
+    device: str
+    step: FenceStep
+    because: str
+
+
 @tagged("FencingFailed")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FencingFailed:
@@ -953,6 +968,7 @@ Update = (
     | NodeFenced
     | NodeSettled
     | FencingFailed
+    | NoteFencing
     | TellTrouble
     | ReportQuorumAccess
     | AssignGroup

@@ -1,9 +1,10 @@
 """Fencing: which nodes the coordinator has switched off, by which device, and what follows from the result.
 
 Pure. A node is fenced when it is *suspected*: a majority has heard nothing of it for a whole lease, so that it must
-have let go, or it is heard and says itself that it cannot let go. Its devices are tried one after the other, and again
-after a pause when all have failed. A device that has done its work confirms the death, and nobody waits for the rest
-of the silence (rule R1: a group changes hands when its owner was fenced).
+have let go, or it is heard and says itself that it cannot let go. Its devices with the same Order form a *level*,
+such as the two power feeds of one server. The levels are tried one after the other, and again after a pause when all
+have failed. A level whose devices have all succeeded confirms the death, and nobody waits for the rest of the silence
+(rule R1: a group changes hands when its owner was fenced).
 
 Fencing never stands in the way of anything by itself: the silence of a node goes on being judged beside it (rule R3),
 unless an administrator wants fencing to be required; and then the devices are tried for ever, and the word of an
@@ -22,7 +23,8 @@ What a device says is not simply believed. A node that is heard after it was sai
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import itertools
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from clussvc.global_update.update import FencingFailed, NodeDown, NodeFenced
@@ -43,6 +45,9 @@ means of its own."""
 RUNS_MAX = 4
 """How often a device's agent may run for one order, its questions for the status included."""
 
+LEVEL_RUNS_MAX = RUNS_MAX + 2
+"""The same in a level of several devices, which checks all of them again and may have to switch them back on."""
+
 IN_FLIGHT_MS = 200
 """What was sent before a node was switched off may be heard so long after that."""
 
@@ -52,11 +57,21 @@ WHY_LENGTH_MAX = 1_000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FenceOrder:
-    """Have this device switch the node off. ``ticket`` comes back with the result."""
+    """Have all devices of one level switch the node off. ``ticket`` comes back with the result."""
 
     ticket: int
-    device: FenceDevice
+    devices: tuple[FenceDevice, ...]
     why: str
+
+
+def fence_levels(config: Config, node: NodeId) -> list[tuple[FenceDevice, ...]]:
+    """The devices of a node grouped by Order, in the order in which the levels are tried."""
+    return [tuple(level) for _, level in itertools.groupby(config.fence_devices_of(node), lambda each: each.order)]
+
+
+def level_name(devices: Sequence[FenceDevice]) -> str:
+    """A level in messages: ``PDU-A + PDU-B``."""
+    return " + ".join(device.name for device in devices)
 
 
 @dataclass(slots=True)
@@ -69,7 +84,7 @@ class _Attempt:
     ticket: int | None = None
     """The order whose result is awaited."""
     device: str = ""
-    """The name of the device of that order, or of the one that did it."""
+    """The name of the level of that order, or of the one that succeeded."""
     off_ms: int | None = None
     """When the device said that the node is off."""
     failures: list[str] = field(default_factory=list)
@@ -205,14 +220,13 @@ class Fencing:
     def _next(
         self, config: Config, table: HeartbeatTable, member: Node, attempt: _Attempt, now_ms: int
     ) -> FenceOrder | None:
-        """The next device, if it is time for one."""
+        """The next level, if it is time for one."""
         if attempt.off_ms is not None and self._heard_after(table, member, attempt.off_ms):
             # It lies, or switches another machine off.
             attempt.failures.append(f"{attempt.device}: it said that {member.name} is off, but {member.name} was heard")
             attempt.off_ms = None
         if attempt.ticket is not None or attempt.off_ms is not None:
             return None
-        devices = config.fence_devices_of(member.id)
         if attempt.again_ms is not None:
             if now_ms < attempt.again_ms:
                 return None
@@ -223,18 +237,21 @@ class Fencing:
             attempt.again_ms, attempt.why = None, why
             attempt.tried.clear()
             attempt.failures.clear()
-        left = [device for device in devices if device.id not in attempt.tried]
+        levels = fence_levels(config, member.id)
+        left = [level for level in levels if any(device.id not in attempt.tried for device in level)]
         if not left:
             failures = "; ".join(attempt.failures) or "it has no fence device any more"
             attempt.told = failures[:WHY_LENGTH_MAX]
             attempt.again_ms = now_ms + RETRY_MS
             return None
         self._ticket += 1
-        attempt.tried.append(left[0].id)
-        attempt.ticket, attempt.device = self._ticket, left[0].name
-        lease_ms = config.timing.lease_ms
-        self._at_work[self._ticket] = left[0], now_ms + RUNS_MAX * left[0].timeout_ms, lease_ms
-        return FenceOrder(ticket=self._ticket, device=left[0], why=attempt.why)
+        level = left[0]
+        attempt.tried += [device.id for device in level]
+        attempt.ticket, attempt.device = self._ticket, level_name(level)
+        slowest = max(level, key=lambda device: device.timeout_ms)
+        limit_ms = (RUNS_MAX if len(level) == 1 else LEVEL_RUNS_MAX) * slowest.timeout_ms
+        self._at_work[self._ticket] = slowest, now_ms + limit_ms, config.timing.lease_ms
+        return FenceOrder(ticket=self._ticket, devices=level, why=attempt.why)
 
     @staticmethod
     def _heard_after(table: HeartbeatTable, member: Node, off_ms: int) -> bool:

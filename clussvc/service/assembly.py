@@ -47,6 +47,7 @@ from clussvc.comms.authority import ends
 from clussvc.comms.heartbeats import PHASES, HeartbeatNetwork, marks_of
 from clussvc.comms.interfaces import InterfaceWatcher
 from clussvc.comms.key_ring import KeyRing
+from clussvc.comms.named_certificate import load_named_certificate
 from clussvc.comms.stream_tcp import StreamCallbacks, StreamTransport
 from clussvc.configdb.store import SqliteConfigStore
 from clussvc.eventlog.log import record_to_log, redact_with
@@ -100,6 +101,7 @@ from clussvc.service.audit import AuditTrail
 from clussvc.service.certificates import CertificateKeeper
 from clussvc.service.clocks import NodeClocks
 from clussvc.service.console_keeper import ConsoleKeeper
+from clussvc.service.fence_recorder import FenceRecorder
 from clussvc.service.fences import Fences, with_suspects
 from clussvc.service.folder_watch import FolderWatch
 from clussvc.service.hooks import Hooks
@@ -221,7 +223,17 @@ class Node(Runtime):
     def _open_tie_breakers(self) -> None:
         """What decides between nodes that do not hear each other: fences, and the witness."""
         file = self._file
-        self._fences = Fences(file.self_fence, self._clock_, self._inbox.put, self._silence_of)
+        self._fence_recorder = FenceRecorder(
+            lambda note, request: self.execute(note, request=request), lambda: self.config().level
+        )
+        self._fences = Fences(
+            file.self_fence,
+            self._clock_,
+            self._inbox.put,
+            self._silence_of,
+            holds_quorum=self.holds_quorum,
+            record=self._fence_recorder.record,
+        )
         self._witness_writer = Writer(node=NodeId(file.node_id), boot=self._boot)
         self._round_trips = RoundTrips(NodeId(file.node_id))
         self._witness = WitnessKeeper(file.cluster_id, self._witness_writer, self._inbox.put)
@@ -406,6 +418,7 @@ class Node(Runtime):
                 certificate=file.keys / "node.pem",
                 key=file.keys / "node.key",
                 authority=file.keys / "ca.pem",
+                load_named=lambda context, hosts: load_named_certificate(file.keys, context, hosts),
             )
         file.socket.parent.mkdir(parents=True, exist_ok=True)
         self._admin = AdminServer(self, file.socket, tls)
@@ -511,6 +524,7 @@ class Node(Runtime):
         self._console.stop()
         self._balancers.stop()
         self._monitors.close()
+        self._fence_recorder.stop()
         self._fences.stop(disarm=self._core.holds_nothing)
         self._logs.stop()
         self._witness.stop()
@@ -777,7 +791,7 @@ class Node(Runtime):
         self._fences.fence_self(with_suspects(action.why, config, self._view.node) if config else action.why)
 
     def _fence_node(self, action: FenceNode) -> None:
-        self._fences.fence_node(action.order, self.config().node_name(action.order.device.node))
+        self._fences.fence_node(action.order, self.config().node_name(action.order.devices[0].node))
 
     def installed_types(self) -> Sequence[TypeDeclaration]:
         """See ports.ClusterAccess."""
@@ -799,6 +813,10 @@ class Node(Runtime):
         """See ports.ClusterAccess."""
         with self._secrets.hidden_from_errors():
             self._fences.use(device, action, self.config().node_name(device.node), timeout_ms=timeout_ms)
+
+    def fence_level(self, devices: Sequence[FenceDevice], why: str) -> None:
+        """See ports.ClusterAccess."""
+        self._fences.switch_level_off(devices, self.config().node_name(devices[0].node), why)
 
     def _silence_of(self, node: NodeId) -> tuple[int | None, int]:
         peer = self.view().peers.get(node)

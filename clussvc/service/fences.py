@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 import structlog
 
@@ -13,7 +13,8 @@ from clussvc.events import FenceEnded
 from clussvc.fencing import agents
 from clussvc.fencing.means import Means, parse_means, problem_of, use_means
 from clussvc.fencing.watchdog import Clock, Watchdog, WatchdogFeeder
-from clussvc.membership.fencing import FenceOrder, parameters_of
+from clussvc.global_update.update import FenceStep, NoteFencing
+from clussvc.membership.fencing import WHY_LENGTH_MAX, FenceOrder, level_name, parameters_of
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
@@ -36,10 +37,14 @@ class Fences:
         clock: Clock,
         ended: Callable[[FenceEnded], None],
         silence: Callable[[NodeId], tuple[int | None, int]],
+        *,
+        holds_quorum: Callable[[], bool],
+        record: Callable[[NoteFencing], None],
     ) -> None:
         """``entries`` is ``self_fence`` of the node file; ``ended`` takes the results of orders, from any thread.
         ``silence``: for how many milliseconds a node has not been heard (None: it never was), and after how many it has
-        let go of everything.
+        let go of everything. ``holds_quorum`` is checked immediately before a device switches off, and ``record``
+        is given every switch; both are called from any thread.
 
         Raises ClusterError(``self-fence-bad``).
         """
@@ -47,6 +52,9 @@ class Fences:
         self._clock = clock
         self._ended = ended
         self._silence = silence
+        self._holds_quorum = holds_quorum
+        self._record = record
+        self._last_failure: dict[str, str] = {}
         self._leaves_running: dict[str, bool] = {}
         """What is known of agents: whether they only cut machines off."""
         self._feeder: WatchdogFeeder | None = None
@@ -138,19 +146,75 @@ class Fences:
 
     def fence_node(self, order: FenceOrder, node: str) -> None:
         """Carry out an order; its result is told later."""
-        log.warning("fence.begins", node=node, device=order.device.name, because=order.why)
+        log.warning("fence.begins", node=node, device=level_name(order.devices), because=order.why)
         threading.Thread(target=self._carry_out, args=(order, node), name=f"fence-{node}", daemon=True).start()
 
     def _carry_out(self, order: FenceOrder, node: str) -> None:
         try:
-            self.switch_off(order.device, node)
+            self.switch_level_off(order.devices, node, order.why)
         except ClusterError as error:
-            log.error("fence.failed", node=node, device=order.device.name, because=error.message)
             self._ended(FenceEnded(ticket=order.ticket, off=False, detail=error.message))
             return
-        log.warning("fence.done", node=node, device=order.device.name)
         self._ended(FenceEnded(ticket=order.ticket, off=True, detail=""))
-        self.switch_on_again(order.device, node)
+
+    def switch_level_off(self, devices: Sequence[FenceDevice], node: str, why: str) -> None:
+        """Switch all devices of a level off together; those with Action=reboot are switched on again afterwards.
+
+        Raises ClusterError unless all were off at the same time. Those that did switch are then switched on again.
+        """
+        problems = _for_each(devices, lambda device: self._switch_and_record(device, node, why))
+        switched = [device for device in devices if device.name not in problems]
+        if not problems and len(devices) > 1:
+            # One feed may have come back before the last one went off, and then the machine never lost power.
+            problems = _for_each(devices, lambda device: self._still_off(device, node))
+        if problems:
+            stuck = _for_each(switched, lambda device: self._switch_on(device, node, "its level has failed"))
+            said = [text if len(devices) == 1 else f"{name}: {text}" for name, text in problems.items()]
+            for device in switched:
+                end = "could not be switched on again" if device.name in stuck else "on again"
+                said.append(f"{device.name} was switched off, and {end}")
+            raise ClusterError("fence-failed", "; ".join(said))
+        if rebooting := [device for device in devices if device.action == "reboot"]:
+            work = (rebooting, lambda device: self._switch_on(device, node, "its Action is reboot"))
+            threading.Thread(target=_for_each, args=work, name="fence-on", daemon=True).start()
+
+    def _switch_and_record(self, device: FenceDevice, node: str, why: str) -> None:
+        try:
+            self.switch_off(device, node)
+        except ClusterError as error:
+            log.error("fence.failed", node=node, device=device.name, because=error.message)
+            # Required fencing is retried for ever, and a broken device must not fill the history.
+            if error.code != "no-quorum" and self._last_failure.get(device.id) != error.message:
+                self._last_failure[device.id] = error.message
+                self._note(device, "off-failed", error.message)
+            raise
+        log.warning("fence.done", node=node, device=device.name, because=why)
+        self._last_failure.pop(device.id, None)
+        self._note(device, "off", why)
+
+    def _require_quorum(self) -> None:
+        if not self._holds_quorum():
+            raise ClusterError("no-quorum", "this node does not hold quorum, so the device was not switched")
+
+    @staticmethod
+    def _still_off(device: FenceDevice, node: str) -> None:
+        parameters = parameters_of(device, "status", node)
+        if device.verify and not agents.is_off(device.agent, parameters, timeout_ms=device.timeout_ms):
+            raise ClusterError("fence-failed", "it was on again before all devices of its level were off")
+
+    def _switch_on(self, device: FenceDevice, node: str, why: str) -> None:
+        """Undo this node's own switch. That needs no quorum, which may depend on the fenced node coming back."""
+        try:
+            agents.switch_on(device.agent, parameters_of(device, "on", node), timeout_ms=device.timeout_ms)
+        except ClusterError as error:
+            log.error("fence.not-on", node=node, device=device.name, remedy="switch the machine on by hand")
+            self._note(device, "on-failed", error.message)
+            raise
+        log.info("fence.on", node=node, device=device.name, because=why)
+        self._note(device, "on", why)
+
+    def _note(self, device: FenceDevice, step: FenceStep, because: str) -> None:
+        self._record(NoteFencing(node=device.node, device=device.name, step=step, because=because[:WHY_LENGTH_MAX]))
 
     def use(self, device: FenceDevice, action: str, node: str, *, timeout_ms: int) -> None:
         """What administrators ask for; see ports.ClusterAccess. Raises ClusterError."""
@@ -161,9 +225,6 @@ class Fences:
                 wrong = agents.validate(device.agent, parameters_of(device, action, node), timeout_ms=timeout_ms)
                 if wrong:
                     raise ClusterError("fence-parameters", wrong)
-            case "off":
-                self.switch_off(device, node, timeout_ms=timeout_ms)
-                threading.Thread(target=self.switch_on_again, args=(device, node), name="fence-on", daemon=True).start()
             case _:
                 raise ClusterError("fence-failed", f"fence devices are not asked for {action!r} by hand")
 
@@ -178,15 +239,20 @@ class Fences:
         if agents.is_off(device.agent, parameters_of(device, "status", node), timeout_ms=left_ms):
             raise ClusterError("fence-says-off", f"fence agent {device.agent} says that {node} is off")
 
-    def switch_off(self, device: FenceDevice, node: str, *, timeout_ms: int | None = None) -> None:
+    def switch_off(self, device: FenceDevice, node: str) -> None:
         """Have the device do it, and see that it was done. Raises ClusterError."""
         # Its metadata are read meanwhile, so that nobody waits for them.
         learning = threading.Thread(target=self._learn, args=(device.agent,), name="fence-metadata", daemon=True)
         if device.agent not in self._leaves_running:
             learning.start()
-        timeout_ms = timeout_ms or device.timeout_ms
-        end_s = time.monotonic() + timeout_ms / 1000
-        agents.switch_off(device.agent, parameters_of(device, "off", node), timeout_ms=timeout_ms, verify=device.verify)
+        end_s = time.monotonic() + device.timeout_ms / 1000
+        agents.switch_off(
+            device.agent,
+            parameters_of(device, "off", node),
+            timeout_ms=device.timeout_ms,
+            verify=device.verify,
+            guard=self._require_quorum,
+        )
         if learning.ident is not None:
             learning.join()
         if self._leaves_running[device.agent]:
@@ -214,16 +280,25 @@ class Fences:
                 )
             time.sleep(LOOK_S)
 
-    @staticmethod
-    def switch_on_again(device: FenceDevice, node: str) -> None:
-        """If the device is to reboot the node; it was off, so what follows has nothing to do with safety."""
-        if device.action != "reboot":
-            return
-        with contextlib.suppress(ClusterError):
-            agents.switch_on(device.agent, parameters_of(device, "on", node), timeout_ms=device.timeout_ms)
-            log.info("fence.on", node=node, device=device.name)
-            return
-        log.error("fence.not-on", node=node, device=device.name, remedy="switch the machine on by hand")
+
+def _for_each(devices: Sequence[FenceDevice], work: Callable[[FenceDevice], None]) -> dict[str, str]:
+    """Run ``work`` for all devices at the same time. Returns the errors by device name."""
+    problems = {device.name: "an internal error occurred; see the service log" for device in devices}
+
+    def run(device: FenceDevice) -> None:
+        try:
+            work(device)
+        except ClusterError as error:
+            problems[device.name] = error.message
+        else:
+            del problems[device.name]
+
+    threads = [threading.Thread(target=run, args=(device,), name="fence-device", daemon=True) for device in devices]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    return problems
 
 
 def with_suspects(why: str, config: Config, node: NodeId) -> str:

@@ -279,6 +279,7 @@ class Runtime:
         self._perform: dict[type[Action], Callable[[Any], None]] = {}
         self._stopped = threading.Event()
         self._view: LiveView = core.view(clock.now_ms())
+        self._quorum_until_ms = 0
         self._applied = threading.Condition()
         self._replies: dict[RequestId, _Waiting] = {}
         self._replies_lock = threading.Lock()
@@ -323,7 +324,9 @@ class Runtime:
         index, begun_ms = self._core.index, self._clock.now_ms()
         actions = self._core.handle(event, now_ms=begun_ms, wall_ms=self._clock.wall_ms())
         # Whoever is woken by a new index finds it here.
-        self._view = self._core.view(self._clock.now_ms())
+        viewed_ms = self._clock.now_ms()
+        self._view = self._core.view(viewed_ms)
+        self._quorum_until_ms = viewed_ms + self._view.quorum_lease_ms
         if isinstance(event, Committed | ConfigInstalled) and event.index > index:
             self._remember(event)
         self._log_some(LINES_PER_TURN_MAX)
@@ -390,6 +393,10 @@ class Runtime:
         """What this node knows besides. Its note may quote the quorum path."""
         view = self._view
         return replace(view, note=self._secrets.redactor.redact(view.note)) if view.note else view
+
+    def holds_quorum(self) -> bool:
+        """Whether the quorum lease runs at this moment. Unlike the view, this is right while the main loop stalls."""
+        return self._clock.now_ms() < self._quorum_until_ms
 
     def execute(
         self,

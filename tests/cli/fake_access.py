@@ -326,6 +326,11 @@ class FakeAccess:
         if action == "off" and device.name not in self.liars:
             self._off.add(device.node)
 
+    def fence_level(self, devices: Sequence[FenceDevice], why: str) -> None:
+        """As the story says."""
+        for device in devices:
+            self.use_fence_device(device, "off", device.timeout_ms)
+
     def ask_balancer(self, resource: ResourceId, question: Mapping[str, object]) -> Mapping[str, Any]:
         """As the story says; the real answers come from a process that a fake has not."""
         answer = self.balancer.get(str(question["ask"]))

@@ -128,6 +128,20 @@ def test_fencing_by_hand(cluster: Cluster, strip: PowerStrip) -> None:
     cluster.command("node", first.name, "/fence", on=second)
     assert strip.switched == [first.name]
     cluster.wait_group(second.name, on=second)
+    wanted = [f"STRIP NODE1 {what} node NODE1" for what in ("is about to switch off", "switched off", "switched on")]
+    eventually(lambda: all(each in cluster.command("events", on=second) for each in wanted), "the switches are events")
+
+
+def test_a_node_without_quorum_switches_nothing(cluster: Cluster, strip: PowerStrip) -> None:
+    """Neither at once, while its lease still runs, nor later. Its own device is miswired, so it is left running."""
+    first, second, third = cluster.lab.nodes
+    cluster.command("fence", "STRIP NODE3", "/priv", "ip=nothing")
+    cluster.command("/prop", "FencingRequired=0")
+    third.mute()
+    for target in (first, second):
+        refused = third.cluster("node", target.name, "/fence")
+        assert refused.returncode and "Nothing was changed" in refused.stdout + refused.stderr
+    assert strip.switched == []
 
 
 def test_when_no_device_works_it_is_said_and_a_word_ends_the_wait(cluster: Cluster, strip: PowerStrip) -> None:

@@ -154,9 +154,11 @@ def change_instances(rng: Random, world: World, group: GroupId) -> Script:
         yield OnlineGroup(group=one)
 
 
-def create_fence_device(name: str, node: NodeId) -> Script:
-    """One more way to switch a node off."""
-    yield CreateFenceDevice(device=FenceDeviceId(name), name=name, node=node, agent="fence_sim")
+def create_fence_device(name: str, node: NodeId, order: int = 100) -> Script:
+    """One more device that switches a node off."""
+    yield CreateFenceDevice(
+        device=FenceDeviceId(name), name=name, node=node, agent="fence_sim", common={"Order": order}
+    )
 
 
 def require_fencing(required: int) -> Script:

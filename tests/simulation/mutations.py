@@ -49,6 +49,7 @@ from clussvc.groups import failover_policy
 from clussvc.groups import machine as machine_module
 from clussvc.groups.machine import GroupMachine, Step, _Support
 from clussvc.groups.placement import Hosting
+from clussvc.membership import fencing as fencing_rules
 from clussvc.membership import regroup
 from clussvc.membership.fencing import FenceOrder, Fencing, _Attempt
 from clussvc.membership.heartbeat import Heard, HeartbeatTable, _Peer
@@ -440,6 +441,10 @@ def _fenced_by_the_order(
     return order
 
 
+def _one_device_each(config: Config, node: NodeId) -> list[tuple[object, ...]]:
+    return [(device,) for device in config.fence_devices_of(node)]
+
+
 _declare_down = regroup.declare_down
 
 
@@ -613,6 +618,15 @@ MUTATIONS: tuple[Mutation, ...] = (
         broken=broken_by((Fencing, "_next", _fenced_by_the_order)),
         plot=with_fence_devices(again_and_again("stopped service and monitor", every_ms=4_000, for_ms=(2_000, 3_000))),
         seeds_max=10,
+    ),
+    Mutation(
+        name="one device for its level",
+        breaks="R1",
+        what="A node counts as fenced when one of its redundant power feeds is off.",
+        caught_as=_RUNS,
+        broken=broken_by((fencing_rules, "fence_levels", _one_device_each)),
+        plot=with_fence_devices(again_and_again("stopped service and monitor", every_ms=4_000, for_ms=(2_000, 3_000))),
+        seeds_max=20,
     ),
     Mutation(
         name="silence where fencing is required",

@@ -282,9 +282,10 @@ class _Teller:
         world, rng = self._world, random.Random(f"fence devices of {self._plot.seed}")
         for node in list(world.config.nodes):
             for number in range(rng.choice([1, 1, 2])):
-                name = f"pdu{node}-{number}"
+                # On nodes with odd numbers two devices are redundant feeds; on the others the second is a fallback.
+                name, order = f"pdu{node}-{number}", 100 if node % 2 else 100 + number
                 world.agents[name] = Agent(works=rng.random() < 0.7, takes_ms=rng.choice([50.0, 300.0, 3_000.0]))
-                self._trouble.administrator.run(admin.create_fence_device(name, node))
+                self._trouble.administrator.run(admin.create_fence_device(name, node, order))
         self._trouble.administrator.run(admin.require_fencing(rng.choice([0, 1])))
 
     def _change_profiles(self) -> None:

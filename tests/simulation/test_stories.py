@@ -545,9 +545,9 @@ def test_nodes_that_joined_elect_a_leader_though_the_log_was_compacted() -> None
 
 def fenced(world: World, *agents: tuple[str, Agent], required: bool = False) -> None:
     """n1 can be switched off by these, which are tried in this order."""
-    for name, agent in agents:
+    for order, (name, agent) in enumerate(agents, 1):
         world.agents[name] = agent
-        for update in create_fence_device(name, NodeId(1)):
+        for update in create_fence_device(name, NodeId(1), order):
             assert world.do(update) is None
     for update in require_fencing(int(required)):
         assert world.do(update) is None
@@ -577,6 +577,21 @@ def test_a_machine_that_stood_still_cannot_run_beside_the_new_owner(world: World
     world.run_until(lambda: world.online_on(group) in {"n2", "n3"}, limit_ms=20_000)
 
     assert world.running_on(group) <= {"n2", "n3"}
+    assert world.node("n1").power == 1
+
+
+def test_one_power_feed_of_two_does_not_fence(world: World) -> None:
+    """The application runs on the second feed, whose device is broken, so the group must wait for it."""
+    group = sql(world)
+    fenced(world, ("left", Agent()), required=True)
+    world.agents["right"] = Agent(works=False)
+    assert world.do(next(create_fence_device("right", NodeId(1), 1))) is None
+    world.stop_processes("n1")
+    world.run_for(5_000)
+    assert world.running_on(group) == {"n1"}
+
+    world.agents["right"] = Agent()
+    world.run_until(lambda: world.online_on(group) in {"n2", "n3"}, limit_ms=20_000)
     assert world.node("n1").power == 1
 
 

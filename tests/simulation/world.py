@@ -830,19 +830,26 @@ class World:
         self.scheduler.later(5, off)
 
     def _run_agent(self, machine: Machine, order: FenceOrder) -> None:
-        """A fence agent, which runs on this machine and reaches the device by a way of its own."""
-        generation, kind = machine.generation, self.agents.get(order.device.name, Agent())
+        """The agents of one level, which run on this machine and reach their devices by a way of their own.
+
+        Devices with the same Order are redundant power feeds: the victim runs on unless all of them are off.
+        """
+        generation, first = machine.generation, order.devices[0]
+        kinds = {device.name: self.agents.get(device.name, Agent()) for device in order.devices}
+        devices = machine.core.config.fence_devices_of(first.node)
+        feeds = {device.name for device in devices if device.order == first.order}
+        works = all(kind.works for kind in kinds.values())
 
         def end() -> None:
-            victim = self.nodes[order.device.node]
-            if kind.works and not kind.lies:
+            victim = self.nodes[first.node]
+            if feeds <= {name for name, kind in kinds.items() if kind.works and not kind.lies}:
                 self.crash(victim.name)
                 self.start_later(victim)
             if machine.generation == generation:
-                detail = "" if kind.works else "the device does not answer"
-                self._give(machine, FenceEnded(ticket=order.ticket, off=kind.works, detail=detail))
+                detail = "" if works else "the device does not answer"
+                self._give(machine, FenceEnded(ticket=order.ticket, off=works, detail=detail))
 
-        self.scheduler.later(kind.takes_ms, end)
+        self.scheduler.later(max(kind.takes_ms for kind in kinds.values()), end)
 
     # --- the network ------------------------------------------------------------------------------------------------
 

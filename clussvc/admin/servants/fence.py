@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
 from clussvc.admin import fencing
@@ -70,6 +71,7 @@ class FenceServant(Servant):
         )
         if bad is not None:
             raise Refused(bad)
+        self.remarks += fencing.level_notes(self.config, _with_order(blank, changes))
         return Derived(
             lambda identifier: updates.CreateFenceDevice(
                 device=FenceDeviceId(identifier),
@@ -95,6 +97,8 @@ class FenceServant(Servant):
             bad = fencing.check_verification(self.access.fence_agent(device.agent), device, verify=True)
             if bad is not None:
                 raise Refused(bad)
+        if (ordered := _with_order(device, changes)) != device:
+            self.remarks += fencing.level_notes(self.config, ordered)
         return updates.SetFenceDeviceProperties(device=device.id, common=changes)
 
     @change(Role.ADMINISTRATOR)
@@ -132,6 +136,15 @@ class FenceServant(Servant):
         if found is None:
             raise Refused(reports.fence_device_not_found(name))
         return found
+
+
+def _with_order(device: FenceDevice, changes: Mapping[str, PropertyValue | None]) -> FenceDevice:
+    """The device with the Order that these changes give it; a value that is no number is for ``apply`` to refuse."""
+    for name, value in changes.items():
+        if name.casefold() == "order":
+            default = FenceDevice(id=device.id, name="", node=device.node, agent="").order
+            return replace(device, order=value if isinstance(value, int) else default)
+    return device
 
 
 def _verifies(changes: Mapping[str, PropertyValue | None], device: FenceDevice) -> bool:

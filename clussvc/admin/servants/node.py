@@ -14,6 +14,8 @@ from clussvc.global_update import update as updates
 from clussvc.global_update.update import Update
 from clussvc.groups import draining
 from clussvc.model import reports
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import RequestId
 from clussvc.model.reports import Report
 
 
@@ -98,21 +100,27 @@ class NodeServant(Servant):
         return updates.ConfirmNodeDown(node=self.node(name).id)
 
     @change(Role.ADMINISTRATOR)
-    def fence(self, name: str) -> Update:
+    def fence(self, name: str) -> fencing.Fenced:
         """Have the node's fence devices switch it off now, from this node."""
         node = self.node(name)
         if node.id == self.access.node_id():
             raise Refused(reports.bad_argument(f"Node {node.name} cannot fence itself; ask another node to do it."))
-        devices = self.config.fence_devices_of(node.id)
-        if not devices:
+        if not self.config.fence_devices_of(node.id):
             raise Refused(reports.no_fence_device(node.name))
-        done = fencing.fence_by_hand(self.access, self.config, node, devices)
+        if self.among_others:
+            message = f"Fencing {node.name} cannot be simulated or undone, so request it on its own; nothing was done."
+            raise ClusterError("cannot-suppose", message)
+        done = fencing.fence_by_hand(self.access, self.config, node, self.author)
         if isinstance(done, Report):
             raise Refused(done)
-        if not node.up:
-            # It had been declared down before; there is nothing to note.
-            return updates.Batch(updates=())
-        return updates.NodeFenced(node=node.id, incarnation=node.incarnation, because=done)
+        return done
+
+    def execute(self, update: object, request: RequestId | None) -> Report | None:
+        """Once a node has been switched off, no refusal may hide that."""
+        if not isinstance(update, fencing.Fenced):
+            return super().execute(update, request)
+        refusal = super().execute(update.update, request)
+        return None if refusal is None else update.unconfirmed(refusal.code)
 
     @change(Role.ADMINISTRATOR)
     def clear_quarantine(self, name: str) -> Update:

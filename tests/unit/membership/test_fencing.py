@@ -105,7 +105,7 @@ def test_a_silent_node_is_fenced_after_a_lease_and_not_before() -> None:
     room = heard(device("ipmi"))
     assert room.run(LAN.lease_ms - STEP_MS) == []
     (order,) = room.run(4 * STEP_MS)
-    assert order.device.name == "ipmi"
+    assert order.devices[0].name == "ipmi"
     assert "a majority of the voters had heard nothing" in order.why
 
 
@@ -140,7 +140,7 @@ def test_a_coordinator_that_cannot_let_go_is_fenced_by_the_first_other_member(ac
             jury=Jury(voters=room.config.voters),
             now_ms=room.now_ms,
         )
-    assert [order.device.name for order in found] == (["ipmi"] if fences else [])
+    assert [order.devices[0].name for order in found] == (["ipmi"] if fences else [])
 
 
 def test_the_silence_of_a_coordinator_is_for_the_next_one_to_judge() -> None:
@@ -181,16 +181,16 @@ def test_what_was_switched_off_is_down_at_once() -> None:
 def test_devices_are_tried_in_their_order() -> None:
     room = heard(device("pdu", order=200), device("ipmi", order=100), device("other", order=200))
     room.run(LEASE_MS + STEP_MS)
-    tried = [room.orders[-1].device.name]
+    tried = [room.orders[-1].devices[0].name]
     for _ in range(2):
         room.end(off=False)
         room.run(STEP_MS)
-        tried.append(room.orders[-1].device.name)
+        tried.append(room.orders[-1].devices[0].name)
     assert tried == ["ipmi", "pdu", "other"]
 
 
 def test_when_all_devices_fail_it_is_told_once_and_tried_again() -> None:
-    room = heard(device("ipmi"), device("pdu"))
+    room = heard(device("ipmi"), device("pdu", order=200))
     room.run(LEASE_MS + STEP_MS)
     room.end(off=False, detail="no answer")
     room.run(STEP_MS)
@@ -202,7 +202,7 @@ def test_when_all_devices_fail_it_is_told_once_and_tried_again() -> None:
     room.takes_note()
     assert room.updates() == []
     assert room.run(RETRY_MS - 2 * STEP_MS) == []
-    assert [order.device.name for order in room.run(4 * STEP_MS)] == ["ipmi"]
+    assert [order.devices[0].name for order in room.run(4 * STEP_MS)] == ["ipmi"]
 
 
 def test_a_node_that_has_recovered_is_not_tried_again() -> None:
@@ -218,7 +218,7 @@ def test_a_device_that_lies_is_not_believed() -> None:
     room.run(LEASE_MS + STEP_MS)
     room.run(STEP_MS, phase=NodePhase.MEMBER)
     room.end(off=True)
-    assert room.run(IN_FLIGHT_MS + 3 * STEP_MS, phase=NodePhase.MEMBER)[0].device.name == "pdu"
+    assert room.run(IN_FLIGHT_MS + 3 * STEP_MS, phase=NodePhase.MEMBER)[0].devices[0].name == "pdu"
     assert room.updates() == []
     room.end(off=False)
     room.run(STEP_MS)
@@ -288,7 +288,7 @@ def test_results_of_an_earlier_time_as_coordinator_are_ignored() -> None:
     room.fencing.forget()
     room.end(off=True)
     assert room.updates() == []
-    assert [order.device.name for order in room.run(STEP_MS)] == ["ipmi"]
+    assert [order.devices[0].name for order in room.run(STEP_MS)] == ["ipmi"]
 
 
 def test_what_an_agent_is_told() -> None:
@@ -321,5 +321,16 @@ def test_a_device_that_never_ends_keeps_nobody_out_for_ever() -> None:
     down = replace(room.config.nodes[N3], up=False)
     room.config = replace(room.config, nodes={**room.config.nodes, N3: down})
 
-    assert room.fencing.still_hit(room.config, room.judge, room.now_ms + 3 * order.device.timeout_ms)
-    assert room.fencing.still_hit(room.config, room.judge, room.now_ms + 4 * order.device.timeout_ms) == {}
+    assert room.fencing.still_hit(room.config, room.judge, room.now_ms + 3 * order.devices[0].timeout_ms)
+    assert room.fencing.still_hit(room.config, room.judge, room.now_ms + 4 * order.devices[0].timeout_ms) == {}
+
+
+def test_devices_with_the_same_order_are_ordered_together() -> None:
+    room = heard(device("b", order=200), device("ipmi"), device("a", order=200), required=True)
+    room.run(2 * LAN.lease_ms)
+    room.end(off=False)
+    room.run(STEP_MS)
+    assert [["ipmi"], ["b", "a"]] == [[each.name for each in order.devices] for order in room.orders]
+    room.end(off=True)
+    (fenced,) = room.updates()
+    assert "fence device b + a switched it off" in fenced.because
