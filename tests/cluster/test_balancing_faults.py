@@ -94,7 +94,7 @@ def test_hosts_work_with_an_mtu_of_1280(farm: Farm) -> None:
         farm.cluster.command("group", FARM, "/offline", "/node:NODE2", "/wait:60")
         farm.wait_converged("NODE1", "NODE3")
         farm.lab.node_ip(farm.lab[2], "link set eth0 mtu 1279")
-        farm.cluster.command("group", FARM, "/online")
+        assert "The MTU of eth0 is 1279" in farm.lab[1].cluster("group", FARM, "/online", "/wait:60").stdout
         eventually(lambda: "The MTU of eth0 is 1279" in farm.nlb_output("diagnose", on=farm.lab[1]), "the cause")
         farm.lab.node_ip(farm.lab[2], "link set eth0 mtu 1280")
         farm.cluster.command("group", FARM, "/online")
