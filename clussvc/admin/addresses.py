@@ -6,9 +6,9 @@ takes such values all the same: earlier releases did, and all nodes must agree a
 
 from __future__ import annotations
 
-from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 
-from clussvc.membership.connectivity import subnets
+from clussvc.membership.connectivity import subnet_of, subnets
 from clussvc.model.config import Config, Resource
 from clussvc.model.reports import Report, bad_property
 from clussvc.resources.value_rules import prefix_length
@@ -45,6 +45,30 @@ def address_refusal(config: Config, resource: Resource) -> Report | None:
         return bad_property(
             owner, "Address", f"{address} is the network or broadcast address of {subnet}, not a host's"
         )
+    return _cut_off_refusal(config, resource, address)
+
+
+def _cut_off_refusal(config: Config, resource: Resource, address: IPv4Address | IPv6Address) -> Report | None:
+    """Refuse to force an address onto a node outside its subnet if other nodes live in that subnet."""
+    typed = _typed(resource) or (64 if address.version == 6 else None)
+    if not resource.private.get("Network") or typed is None or typed > address.max_prefixlen:
+        return None
+    subnet = ip_network((address, typed), strict=False)
+    for owner in config.nodes.values():
+        own = [found for each in owner.interfaces if each.prefix and (found := subnet_of(each.address, each.prefix))]
+        possible = resource.possible_owners is None or owner.id in resource.possible_owners
+        if not possible or not own or any(address in each for each in own):
+            continue
+        narrower = [each for each in own if each.prefixlen > typed]
+        for node in config.nodes.values():
+            for peer in filter(None, map(_read, node.addresses)):
+                if node.id != owner.id and peer in subnet and not any(peer in each for each in narrower):
+                    why = (
+                        f"{owner.name} is not in the subnet {subnet}, so {address}/{typed} would cut it off from"
+                        f" {node.name} ({peer}). Leave Network empty, or first remove {owner.name} from the possible"
+                        " owners"
+                    )
+                    return bad_property(f"resource {resource.name!r}", "Network", why)
     return None
 
 

@@ -58,6 +58,15 @@ def on_this_node(config: Config, resource: Resource, node: NodeId) -> dict[str, 
     return {**private, key: adapter}
 
 
+def peer_addresses(config: Config, resource: Resource, node: NodeId) -> tuple[tuple[str, str], ...]:
+    """Return the names and addresses of the other nodes if the resource is an address, which must not hide them."""
+    if resource.type.casefold() not in _ADDRESS_TYPES:
+        return ()
+    return tuple(
+        (each.name, address) for each in config.nodes.values() if each.id != node for address in each.addresses
+    )
+
+
 def cut_off(config: Config, resources: Iterable[Resource]) -> dict[NodeId, str]:
     """The nodes on which a network that these resources need has failed, each with a sentence that says so."""
     if nothing_wrong(config):

@@ -15,7 +15,7 @@ from clussvc.groups.failure_log import FailureLog
 from clussvc.groups.journeys import journeys
 from clussvc.groups.leadership import told_to_copy
 from clussvc.groups.machine import COMMANDS_PER_STEP_MAX, GroupMachine
-from clussvc.groups.networks import on_this_node
+from clussvc.groups.networks import on_this_node, peer_addresses
 from clussvc.groups.providers import providers_of
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.copies import Leader
@@ -469,6 +469,7 @@ class Ownership:
             instances=len(config.instances_of(parallel)) if parallel is not None else 0,
             copies=copies,
             leader=leader,
+            peer_addresses=peer_addresses(config, resource, self._node),
             journey=self._journeys.get(resource.id),
         )
 

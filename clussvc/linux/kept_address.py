@@ -9,7 +9,8 @@ from __future__ import annotations
 import contextlib
 import threading
 import time
-from ipaddress import IPv4Address, IPv6Address
+from collections.abc import Iterable
+from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from typing import Final
 
 from clussvc.linux import rtnetlink
@@ -40,6 +41,22 @@ class KeptAddress:
         self._extended_s = time.clock_gettime(time.CLOCK_BOOTTIME)
         threading.Thread(target=self._extend, name="extender", daemon=True).start()
 
+    def restore(self) -> bool:
+        """Add the address again after something else has removed it. Raises OSError.
+
+        Returns False if it was given up, or if this process was stalled for so long that it may have expired.
+        """
+        with self._lock:
+            if self._over.is_set() or time.clock_gettime(time.CLOCK_BOOTTIME) - self._extended_s >= LIFETIME_S:
+                return False
+            how = self._how
+            if self.address.address.version == 6:
+                # The kernel's duplicate detection could make it unusable for a second; the caller has probed.
+                how = how & ~rtnetlink.OPTIMISTIC | rtnetlink.NO_DUPLICATE_CHECK
+            with contextlib.suppress(FileExistsError):
+                rtnetlink.add_address(self.address, lifetime_s=LIFETIME_S, how=how)
+            return True
+
     def remove(self) -> None:
         """Take it away. Raises OSError; even then it is extended no more."""
         self._over.set()
@@ -61,11 +78,11 @@ class KeptAddress:
                 now_s = time.clock_gettime(time.CLOCK_BOOTTIME)
                 if self._over.is_set() or now_s - self._extended_s >= LIFETIME_S:
                     return
-                # One that somebody removed is not put back here.
+                # A removed address is left to ``restore``.
                 with contextlib.suppress(OSError):
                     if self.present:
                         rtnetlink.extend_address(self.address, lifetime_s=LIFETIME_S, how=self._how)
-                        self._extended_s = now_s
+                    self._extended_s = now_s
 
 
 def find_place(address: IPv4Address | IPv6Address, interface: str, typed: int) -> Place:
@@ -85,10 +102,37 @@ def find_place(address: IPv4Address | IPv6Address, interface: str, typed: int) -
         raise ClusterError(
             "no-interface",
             f"no network interface of this node has an address in the subnet of {address}:"
-            " name the interface in the property Network, or give the node an address there",
+            " give the node an address there, or run the group on nodes that have one. Name the interface in the"
+            " property Network only if that subnet is on its segment and no node lives in it",
         )
     if place is None:
         place = Place(link=named[0], prefix=typed, in_subnet=False)
     if not place.link.works:
         raise ClusterError("link-down", f"the network interface {place.link.name} is down", retryable=True)
     return place
+
+
+def check_peers_stay_reachable(
+    address: IPv4Address | IPv6Address, place: Place, peers: Iterable[tuple[str, str]]
+) -> None:
+    """Raise ClusterError if the route that comes with the address would capture the traffic to another node.
+
+    ``peers`` are pairs of a node's name and one of its addresses.
+    """
+    if place.in_subnet:
+        return
+    subnet = ip_network((address, place.prefix), strict=False)
+    own = [ip_network((each.address, each.prefix), strict=False) for each in rtnetlink.addresses(address.version)]
+    narrower = [each for each in own if each.prefixlen > subnet.prefixlen]
+    for name, text in peers:
+        try:
+            peer = ip_address(text.partition("%")[0])
+        except ValueError:
+            continue
+        if peer in subnet and not any(peer in each for each in narrower):
+            raise ClusterError(
+                "prefix-covers-node",
+                f"{address}/{place.prefix} on {place.link.name} would cut this node off from {name} ({peer}), because"
+                f" this node is not in the subnet {subnet}. Run the group on nodes in that subnet, or choose an address"
+                " in a subnet that no node lives in",
+            )

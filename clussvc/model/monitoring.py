@@ -111,6 +111,8 @@ class ResourceSpec:
     journey: Journey | None = None
     instances: int = 0
     """The number of instances of its parallel group; 0 if its group runs on one node."""
+    peer_addresses: tuple[tuple[str, str], ...] = ()
+    """For address resources: the addresses of the other nodes, each preceded by the name of its node."""
 
 
 # --- commands: service to monitor ---------------------------------------------------------------------------------

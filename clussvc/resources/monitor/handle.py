@@ -80,6 +80,10 @@ class HandleSink:
         """A warning, an event or a failed reload."""
         raise NotImplementedError
 
+    def lease_runs(self) -> bool:
+        """Whether the node holds its lease."""
+        raise NotImplementedError
+
     def progressed(self, resource: ResourceId, checkpoint: int) -> None:
         """A changed checkpoint."""
         raise NotImplementedError
@@ -282,6 +286,18 @@ class ResourceHandle:
     def base_name(self) -> str:
         """The name without the number of the instance."""
         return self.spec.base_name or self.spec.name
+
+    @property
+    def peer_addresses(self) -> tuple[tuple[str, str], ...]:
+        """See the interface."""
+        return self.spec.peer_addresses
+
+    @property
+    def may_serve(self) -> bool:
+        """See the interface."""
+        with self._gate.lock:
+            permitted = self._gate.valid(self._permit)
+        return permitted and self._sink.lease_runs()
 
     @property
     def run_folder(self) -> Path:

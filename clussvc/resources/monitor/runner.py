@@ -324,6 +324,10 @@ class Monitor(HandleSink):
         """See HandleSink."""
         self._loop.post(lambda: self._link.report(notice))
 
+    def lease_runs(self) -> bool:
+        """See HandleSink."""
+        return self._deadman.lease_runs()
+
     def progressed(self, resource: ResourceId, checkpoint: int) -> None:
         """See HandleSink."""
         call = self._pool.current()

@@ -2,7 +2,10 @@
 
 Online asks the network whether somebody has the address, adds it, and announces it so that neighbours and switches
 send to this node at once. What is added is written down first, so that a later monitor can take it away. A link that
-goes down, or somebody deleting the address, is told by the kernel and is a failure in the same moment.
+goes down is told by the kernel and is a failure in the same moment.
+
+Network managers remove addresses that they did not configure. The resource then adds its address again and stays
+online, provided that the node still holds its lease and no other host has taken the address.
 
 When nobody is left who could remove the address, it goes away by itself (:mod:`clussvc.linux.kept_address`). A node
 that takes over asks again until it is gone.
@@ -20,12 +23,13 @@ import socket
 import threading
 import time
 from abc import abstractmethod
+from collections import deque
 from collections.abc import Collection, Mapping
 from typing import Any, Final, Protocol
 
 from clussvc.linux import rtnetlink
-from clussvc.linux.cards import Place
-from clussvc.linux.kept_address import LIFETIME_S, KeptAddress, find_place
+from clussvc.linux.cards import Place, place_for
+from clussvc.linux.kept_address import LIFETIME_S, KeptAddress, check_peers_stay_reachable, find_place
 from clussvc.linux.rtnetlink import Address, Link
 from clussvc.model.errors import ClusterError
 from clussvc.resources.type_info import Claim as Claimed
@@ -35,6 +39,13 @@ from clussvc.resources.types.base import STILL_RUNNING, Resource, ResourceType, 
 DUPLICATE_PAUSE_S: Final = 0.1
 DUPLICATE_PATIENCE_S: Final = LIFETIME_S + 2.0
 """How long a duplicate is asked for again: the last owner's kernel removes it soon after its lifetime."""
+RESTORES_MAX: Final = 20
+RESTORES_PERIOD_S: Final = 10.0
+"""An address that is removed more often within this period fails, so that its group can move."""
+SUBNET_PATIENCE_S: Final = 2.0
+SUBNET_POLL_S: Final = 0.02
+"""How long a removed address waits for the node's own address in its subnet. If it came first it would become the
+interface's primary address, and the node's own connections would break when it moves."""
 
 NETWORK: Final = PropertyInfo(
     name="Network",
@@ -67,8 +78,6 @@ class AddressType(ResourceType):
 
     how = 0
     """How the kernel is to add the address; see :mod:`clussvc.linux.rtnetlink`."""
-    removers = "somebody else"
-    """Who may take the address away, apart from the cluster."""
 
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
@@ -78,6 +87,9 @@ class AddressType(ResourceType):
         self._changes: socket.socket | None = None
         self._lock = threading.Lock()
         self._quiet = threading.Event()
+        self._in_subnet = True
+        self._restoring = threading.Lock()
+        self._restored_s: deque[float] = deque(maxlen=RESTORES_MAX)
 
     # --- what differs ---------------------------------------------------------------------------------------------
 
@@ -117,7 +129,8 @@ class AddressType(ResourceType):
         """Check, add, announce."""
         address, typed = self.wanted()
         place = find_place(address, text_property(self.resource, "Network"), typed)
-        link = place.link
+        check_peers_stay_reachable(address, place, self.resource.peer_addresses)
+        link, self._in_subnet = place.link, place.in_subnet
         if place.prefix != typed:
             self.resource.log_information(
                 f"{address} gets the prefix length {place.prefix}, as {link.name} has it, and not {typed}"
@@ -264,9 +277,40 @@ class AddressType(ResourceType):
         if not link.works:
             return f"the network interface {link.name} is down or has lost its carrier"
         if not present:
-            return f"{held.address.address} was removed from {link.name} by {self.removers}"
+            return self._restore(held, link, {each.hardware for each in links})
         self.links_seen(links)
         return None
+
+    def _restore(self, held: KeptAddress, link: Link, own: Collection[bytes]) -> str | None:
+        """Add the removed address again. Returns why that is not possible, or None."""
+        address = held.address.address
+        removed = f"{address} was removed from {link.name} by another program"
+        with self._restoring:
+            try:
+                if held.present:
+                    return None
+                if len(self._restored_s) == RESTORES_MAX and time.monotonic() - self._restored_s[0] < RESTORES_PERIOD_S:
+                    return f"{removed} more than {RESTORES_MAX} times in {RESTORES_PERIOD_S:.0f} s"
+                self._await_subnet(address, link)
+                if link.speaks_arp and self.asks_others and (holder := self.find_holder(link, own)):
+                    return _used_by(address, holder, link)
+                if not (self.resource.may_serve and held.restore()):
+                    return f"{removed} or has expired, and this node may no longer add it"
+            except OSError as error:
+                return f"{removed}, and cannot be added again: {error.strerror}"
+            self._restored_s.append(time.monotonic())
+        self.network_healed()
+        self.resource.report_event(
+            f"{removed}, probably a network manager, and has been added again. To avoid the gap, tell the manager to"
+            " keep foreign addresses (systemd-networkd: KeepConfiguration=yes)"
+        )
+        return None
+
+    def _await_subnet(self, address: ipaddress.IPv4Address | ipaddress.IPv6Address, link: Link) -> None:
+        give_up_s = time.monotonic() + SUBNET_PATIENCE_S
+        while self._in_subnet and place_for(address, [link], rtnetlink.addresses(address.version)) is None:
+            if time.monotonic() >= give_up_s or self._quiet.wait(SUBNET_POLL_S):
+                return
 
     def _watch(self) -> None:
         # Opened before the address is added, so that no change is missed.

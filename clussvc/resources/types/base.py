@@ -182,6 +182,14 @@ class Resource(Protocol):
         """The name that its resource has in the parallel group, without the number; else the name."""
 
     @property
+    def peer_addresses(self) -> Sequence[tuple[str, str]]:
+        """For address resources: the addresses of the other nodes, each preceded by the name of its node."""
+
+    @property
+    def may_serve(self) -> bool:
+        """Whether the node holds its lease at this moment and the resource has not been told to stop."""
+
+    @property
     def run_folder(self) -> Path:
         """A folder of its monitor, for files that need not outlive it; beside it are those of other monitors."""
 

@@ -49,7 +49,6 @@ class IPv6Address(AddressType):
         resource_class="Network",
         claims=CLAIMS,
     )
-    removers = "somebody else, or by the system since another host has it"
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:

@@ -9,13 +9,21 @@ import signal
 import subprocess
 import sys
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
 
 from clussvc.linux.arp import ANNOUNCEMENT_DELAYS_S
-from clussvc.model.monitoring import DeadmanFired, MonitorDied, NetworkHealed, ResourceLogged, TakeOffline
+from clussvc.model.monitoring import (
+    DeadmanFired,
+    EventReported,
+    MonitorDied,
+    NetworkHealed,
+    ResourceLogged,
+    ResourceReported,
+    TakeOffline,
+)
 from clussvc.model.states import ResourceState
 from tests.adapters.monitor.conftest import COMMAND, Driver, spec, wait_until
 
@@ -259,11 +267,60 @@ def test_link_down_is_a_failure_at_once(cable: Cable) -> None:
     assert "down or has lost its carrier" in cable.driver.wait_state(ADDRESS, ResourceState.FAILED).detail
 
 
-def test_removed_address_is_a_failure_at_once(cable: Cable) -> None:
-    """Somebody deletes the address behind the cluster's back."""
+def wait_restored(cable: Cable) -> None:
+    """Wait for the event about a restored address, and check that the resource has not failed."""
+    assert "has been added again" in cable.driver.wait(EventReported).text
+    reports = [each for each in cable.driver.seen if isinstance(each, ResourceReported)]
+    assert ResourceState.FAILED not in [each.state for each in reports]
+
+
+def test_a_removed_address_is_added_again(cable: Cable) -> None:
+    """Also after a network manager has flushed the interface; the node's own address is the primary one then."""
     assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
     ip("-n", cable.here, "address", "delete", f"{VIP}/24", "dev", "eth0")
-    assert "removed from eth0" in cable.driver.wait_state(ADDRESS, ResourceState.FAILED).detail
+    wait_restored(cable)
+    assert {cable.card("eth0")} == cable.who_answers()
+
+    ip("-n", cable.here, "address", "flush", "dev", "eth0")
+    assert not cable.who_answers()
+    ip("-n", cable.here, "address", "add", "10.77.0.1/24", "dev", "eth0")
+    wait_restored(cable)
+    assert "secondary" in ip("-n", cable.here, "address", "show", "to", VIP)
+
+    cable.driver.starve()
+    assert () == cable.driver.wait(DeadmanFired).left
+    assert not cable.has_address()
+
+
+def test_a_removed_address_that_another_host_has_taken_is_a_failure(cable: Cable) -> None:
+    assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
+    ip("-n", cable.there, "address", "add", f"{VIP}/24", "dev", "eth0")
+    ip("-n", cable.here, "address", "delete", f"{VIP}/24", "dev", "eth0")
+    assert "used by another host" in cable.driver.wait_state(ADDRESS, ResourceState.FAILED).detail
+    assert not cable.has_address()
+
+
+def test_an_address_that_is_removed_all_the_time_is_a_failure(cable: Cable) -> None:
+    assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
+    for _ in range(21):
+        wait_until(cable.has_address, "it is added again")
+        ip("-n", cable.here, "address", "delete", f"{VIP}/24", "dev", "eth0")
+    assert "more than 20 times in 10 s" in cable.driver.wait_state(ADDRESS, ResourceState.FAILED).detail
+
+
+def test_a_prefix_that_covers_another_node_is_refused(cable: Cable) -> None:
+    """The node reaches that subnet through a router, and an on-link route would cut it off. A wider prefix is harmless
+    for nodes in the node's own subnet."""
+    routes = ip("-n", cable.here, "route", "show")
+    peers = (("NODE2", "10.77.0.2"), ("NODE3", "10.77.1.11"))
+    foreign = spec("far", "IP Address", Address="10.77.1.201", SubnetMask="24", Network="eth0")
+    wide = spec("wide", "IP Address", Address="10.77.1.201", SubnetMask="16", Network="eth0")
+
+    failed = cable.driver.online(replace(foreign, peer_addresses=peers))
+
+    assert "would cut this node off from NODE3 (10.77.1.11)" in failed.detail
+    assert routes == ip("-n", cable.here, "route", "show")
+    assert ResourceState.ONLINE is cable.driver.online(replace(wide, peer_addresses=peers[:1])).state
 
 
 def test_wrong_interface_is_named(cable: Cable) -> None:

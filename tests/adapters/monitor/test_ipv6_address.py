@@ -8,6 +8,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -15,7 +16,7 @@ import pytest
 from clussvc.model.monitoring import DeadmanFired, MonitorDied, TakeOffline
 from clussvc.model.states import ResourceState
 from tests.adapters.monitor.conftest import COMMAND, spec, wait_until
-from tests.adapters.monitor.test_ip_address import Cable, ip, laid, pytestmark  # noqa: F401 (marks this module, too)
+from tests.adapters.monitor.test_ip_address import Cable, ip, laid, pytestmark, wait_restored  # noqa: F401 (marks this module, too)
 
 VIP = "fd77::100"
 ADDRESS = spec("vip", "IPv6 Address", Address=VIP, PrefixLength=64, looks_alive_interval_ms=0)
@@ -109,6 +110,14 @@ def test_a_host_that_claims_the_address_later_is_noticed(cable: Cable) -> None:
     assert "another host" in cable.driver.wait_state(ADDRESS, ResourceState.FAILED).detail
 
 
+def test_a_removed_address_is_added_again_and_usable_at_once(cable: Cable) -> None:
+    assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
+    ip("-n", cable.here, "address", "delete", f"{VIP}/64", "dev", "eth0")
+
+    wait_restored(cable)
+    assert VIP in state(cable) and "tentative" not in state(cable)
+
+
 def test_where_it_cannot_be_used_at_once(tmp_path: Path) -> None:
     """Online returns when programs can use it; here somebody else has the say over that setting."""
     hidden = 'mount --bind /dev/null /proc/sys/net/ipv6/conf/eth0/optimistic_dad && exec "$0" "$@"'
@@ -135,6 +144,8 @@ def test_a_subnet_that_the_machine_does_not_know(cable: Cable) -> None:
     )
 
     assert "no network interface of this node has an address in the subnet" in cable.driver.online(far).detail
+    covering = replace(named, peer_addresses=(("NODE2", "fd99::2"),))
+    assert "would cut this node off from NODE2" in cable.driver.online(covering).detail
     assert ResourceState.ONLINE is cable.driver.online(named).state
     assert "fd99::/48 dev eth0" in ip("-n", cable.here, "-6", "route", "show")
 
