@@ -9,7 +9,8 @@ A virtual server has a *name* with its addresses. Beside it stand *extras*, each
 | a service | ``_smb._tcp 445 note=new`` | SRV at ``_smb._tcp.corp.test``, and a place in its list (RFC 6763) |
 
 A TXT record at the name, the *mark*, says whose it is and lists its extras. So whichever node comes next knows what to
-take away, and nobody takes a name that is somebody else's.
+take away, and nobody takes a name that is somebody else's. The mark ends with a *revision* that is new in every
+update, so that an update which was prepared before another one no longer meets its prerequisite.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from typing import Final
 from clussvc.model.monitoring import PropertyValue
 
 MARK: Final = "clussvc="
+REVISION: Final = "revision="
 TEXT_MAX: Final = 255
 """Bytes of one text in a TXT record."""
 _LABEL: Final = re.compile(r"(?!\d+$)[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?")
@@ -55,6 +57,7 @@ class VirtualServer:
     suffix: str
     addresses: tuple[str, ...]
     extras: tuple[str, ...]
+    revision: str = ""
 
     @property
     def full_name(self) -> str:
@@ -64,7 +67,13 @@ class VirtualServer:
     @property
     def mark(self) -> str:
         """The text of the TXT record at the name."""
-        return " ".join(quoted(text) for text in (MARK + self.identity, *self.extras))
+        revision = (REVISION + self.revision,) if self.revision else ()
+        return " ".join(quoted(text) for text in (MARK + self.identity, *self.extras, *revision))
+
+    @property
+    def aliases(self) -> list[str]:
+        """The extras that are aliases."""
+        return [extra for extra in self.extras if _LABEL.fullmatch(extra)]
 
     def own_records(self) -> list[Record]:
         """Those at the name itself."""

@@ -9,11 +9,22 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from dns.rcode import Rcode
+from dns.update import UpdateMessage
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.monitoring import OpenResource, ProviderSpec, ResourceLogged, ResourceSpec, TakeOffline
+from clussvc.model.monitoring import (
+    OpenResource,
+    ProviderSpec,
+    ReloadFailed,
+    ResourceLogged,
+    ResourceSpec,
+    TakeOffline,
+    WarningChanged,
+)
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.resources.dns.publisher import Publisher
+from clussvc.resources.dns.zones import Zones
 from clussvc.resources.dns_records import VirtualServer, read_key
 from laboratory.name_server import KEY, SECRET, NameServer
 from tests.adapters.monitor.conftest import Driver, spec, wait_until
@@ -98,14 +109,109 @@ def test_a_change_is_taken_over_while_it_is_online(driver: Driver, server: NameS
 @pytest.mark.parametrize("required", [0, 1])
 def test_a_name_of_somebody_else_is_refused(driver: Driver, server: NameServer, required: int) -> None:
     """Whatever the DNS is needed for; and nothing is left of the attempt."""
-    taken = driver.online(named(where(server), "taken", RequireDNS=required))
-    alias = driver.online(named(where(server), Aliases=("free", "taken"), RequireDNS=required), epoch=2)
+    failed = driver.online(named(where(server), "taken", Aliases=("free",), RequireDNS=required))
 
-    for failed in (taken, alias):
-        assert ResourceState.FAILED is failed.state
-        assert "somebody else has the name taken.corp.test (A 10.77.0.99)" in failed.detail
+    assert ResourceState.FAILED is failed.state
+    assert "somebody else has the name taken.corp.test (A 10.77.0.99)" in failed.detail
     assert ["10.77.0.99"] == server.ask("taken.corp.test")
-    assert [] == server.ask("fs1.corp.test") == server.ask("free.corp.test", "CNAME")
+    assert [] == server.ask("free.corp.test", "CNAME")
+
+
+def change_by_hand(server: NameServer, name: str, kind: str, text: str = "") -> None:
+    """Replace all records of a name, as an administrator would with nsupdate."""
+    zones = Zones(server.address, server.port, read_key(KEY))
+    update = zones.update("corp.test")
+    update.delete(name, kind)
+    if text:
+        update.add(name, 60, kind, text)
+    assert Rcode.NOERROR == zones.send(update)
+
+
+@needs_server
+def test_a_taken_alias_is_a_warning_until_it_is_free(driver: Driver, server: NameServer) -> None:
+    """The name and its other aliases are published. A wildcard in the zone does not make an alias taken."""
+    change_by_hand(server, "*", "A", "10.77.0.98")
+    assert ResourceState.ONLINE is driver.online(named(where(server), Aliases=("free", "taken"), RequireDNS=1)).state
+
+    (warning,) = [each for each in driver.seen if isinstance(each, WarningChanged)]
+    assert "somebody else has the name taken.corp.test (A 10.77.0.99)" in warning.text
+    assert ["10.77.0.99"] == server.ask("taken.corp.test")
+    assert ["fs1.corp.test."] == server.ask("free.corp.test", "CNAME")
+    change_by_hand(server, "taken", "A")
+    assert "" == driver.wait(WarningChanged).text
+    assert ["fs1.corp.test."] == server.ask("taken.corp.test", "CNAME")
+
+
+@needs_server
+def test_an_alias_that_somebody_else_has_taken_since_is_left_alone(server: NameServer) -> None:
+    ours = publisher(server, extras=("www",))
+    ours.publish()
+    change_by_hand(server, "www", "CNAME", "other.corp.test.")
+    ours.publish()
+    assert ["other.corp.test."] == server.ask("www.corp.test", "CNAME")
+    assert ["www"] == list(ours.taken_aliases)
+
+
+@needs_server
+def test_servers_that_are_set_while_it_is_online_are_used_at_once(driver: Driver, server: NameServer) -> None:
+    """A later change that would keep it offline on the next node is rejected."""
+    assert ResourceState.ONLINE is driver.online(named(where(server), DnsServers=(), TsigKey="")).state
+    driver.send(OpenResource(spec=named(where(server))))
+    wait_until(lambda: server.ask("fs1.corp.test") == [ADDRESS], "the name is published")
+
+    driver.send(OpenResource(spec=named(where(server), key="cluster:AAAA", RequireDNS=1)))
+    assert "another secret" in driver.wait(ReloadFailed).text
+    driver.send(OpenResource(spec=named(where(server), "taken")))
+    assert "somebody else has the name taken" in driver.wait(ReloadFailed).text
+
+
+@needs_server
+def test_wrong_records_are_corrected_while_it_is_online(driver: Driver, server: NameServer) -> None:
+    assert ResourceState.ONLINE is driver.online(named(where(server), RequireDNS=1)).state
+    change_by_hand(server, "fs1", "A", "10.77.1.201")
+    wait_until(lambda: server.ask("fs1.corp.test") == [ADDRESS], "the address is corrected")
+
+
+@needs_server
+def test_correct_records_need_no_update(server: NameServer) -> None:
+    """Otherwise every verification would raise the serial number of the zone."""
+    extras = (ADDRESS, SIX, "Files", "taken", "_smb._tcp 445 path=/X", "_ipp._tcp 631")
+    ours = publisher(server, addresses=(ADDRESS, "FD77:0::9"), extras=extras)
+    assert not ours.is_current()
+    ours.publish()
+    serial = server.ask("corp.test", "SOA")
+    assert ours.is_current()
+    assert serial == server.ask("corp.test", "SOA")
+
+
+@needs_server
+@pytest.mark.parametrize("late", ["first publication", "publication", "withdrawal"])
+def test_a_late_update_of_a_former_owner_is_refused(
+    server: NameServer, monkeypatch: pytest.MonkeyPatch, late: str
+) -> None:
+    """The group moves while the update is on its way, and the former owner does not try again."""
+    owners, send = ["former"], Zones.send
+    later = publisher(server, addresses=("10.77.0.10",))
+    wanted = VirtualServer(identity="r1", name="fs1", suffix="corp.test", addresses=(ADDRESS,), extras=())
+    former = Publisher(
+        wanted, servers=[(server.address, server.port)], key=read_key(KEY), ttl_s=20, is_owner=lambda: len(owners) == 1
+    )
+    if late != "first publication":
+        later.publish()
+
+    def delayed(zones: Zones, update: UpdateMessage) -> Rcode:
+        if len(owners) == 1:
+            owners.append("later")
+            later.publish()
+        return send(zones, update)
+
+    monkeypatch.setattr(Zones, "send", delayed)
+    if late == "withdrawal":
+        former.withdraw()
+    else:
+        with pytest.raises(ClusterError, match="no longer has"):
+            former.publish()
+    assert ["10.77.0.10"] == server.ask("fs1.corp.test")
 
 
 @needs_server
