@@ -267,7 +267,7 @@ class ResourceServant(Servant):
         """Refuse an address or a name that cannot be one of a resource, as far as the cluster knows."""
         if (taken := instance_refusal(self.config, resource, changes)) is not None:
             raise Refused(taken)
-        if not {"Address", "SubnetMask", "PrefixLength", "Name", "Aliases"} & {*changes}:
+        if not {"Address", "SubnetMask", "PrefixLength", "Network", "Name", "Aliases"} & {*changes}:
             return
         wanted = {name: value for name, value in {**resource.private, **changes}.items() if value is not None}
         wished = replace(resource, private=wanted)
