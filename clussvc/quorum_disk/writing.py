@@ -50,8 +50,9 @@ class LogWriter:
         self._position = 0
         self._queue: deque[Waiting] = deque()
         self._writing: list[Waiting] = []
-        self._newest: tuple[int, bytes] | None = None
-        """The number and content of the last sector of the image or log."""
+        self._unchecked: list[int] = []
+        """The checksums of the sectors of image and log that were not read back yet, from ``_unchecked_from`` on."""
+        self._unchecked_from = 0
 
     def limit(self, log_bytes_max: int) -> None:
         """Let the log grow so far before an image replaces it."""
@@ -118,7 +119,7 @@ class LogWriter:
         yield from self._insist(Write(sector=start, data=data))
         # The hold was checked when the answer came in; if it had ended this task would have been given up.
         assert self._tenure.role is Role.OWNER
-        self._note_newest(start, data)
+        self._unchecked += _checksums(data)
         self._position += len(data) // SECTOR_BYTES
         written, self._writing = self._writing, []
         for number, waiting in enumerate(written):
@@ -135,15 +136,21 @@ class LogWriter:
         yield from self.write_image(generation=self._place.generation + 1, area=self._place.area ^ 1)
 
     def end_is_intact(self) -> Generator[Request, bytes, bool]:
-        """Read back the sector written last, and return whether the disk still has it."""
-        newest = self._newest
-        if newest is None:
-            return True
-        found = yield Read(sector=newest[0], count=1)
-        return found == newest[1] or newest is not self._newest
-
-    def _note_newest(self, start: int, data: bytes) -> None:
-        self._newest = (start + len(data) // SECTOR_BYTES - 1, data[-SECTOR_BYTES:]) if data else None
+        """Read back what was written since the last call, and return whether the disk still has it."""
+        place, left = self._place, len(self._unchecked)
+        while left:
+            count = min(left, CHUNK_SECTORS)
+            found = yield Read(sector=self._unchecked_from, count=count)
+            if place is not self._place:
+                return True
+            if _checksums(found) != self._unchecked[:count]:
+                return False
+            left -= count
+            # The last sector is checked every time, so that an idle log is covered too.
+            checked = count if left else count - 1
+            del self._unchecked[:checked]
+            self._unchecked_from += checked
+        return True
 
     def write_image(self, *, generation: int, area: int) -> Task:
         """Write the whole state into an area, and say in the slot that the log goes on behind it."""
@@ -177,7 +184,7 @@ class LogWriter:
             except DiskFailed as failure:
                 self._unless_lost(failure)
         self._place, self._position = place, 0
-        self._note_newest(start, padded)
+        self._unchecked, self._unchecked_from = _checksums(padded), start
 
     def _insist(self, request: DiskRequest) -> Task:
         """Ask until the device does it, or the hold ends."""
@@ -191,3 +198,7 @@ class LogWriter:
     def _unless_lost(self, failure: DiskFailed) -> None:
         if failure.code != "device-lost" or self._tenure.role is Role.FOLLOWING:
             raise failure
+
+
+def _checksums(data: bytes) -> list[int]:
+    return [layout.crc(data[at : at + SECTOR_BYTES]) for at in range(0, len(data), SECTOR_BYTES)]

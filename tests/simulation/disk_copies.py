@@ -11,6 +11,7 @@ from typing import Final
 
 from clussvc.global_update.update import CreateGroup
 from clussvc.model.ids import GroupId
+from clussvc.quorum_disk.health import CHECK_MS
 from tests.simulation.faults import Step, Trouble
 from tests.simulation.machine import Machine
 from tests.simulation.referee import Violation
@@ -18,8 +19,8 @@ from tests.simulation.shared_disk import SharedDisk
 from tests.simulation.switching_log import SwitchingLog
 from tests.simulation.world import World
 
-NOTICED_MS: Final = 1_200
-"""Time for the owner to renew its hold and rewrite the disk, and for a standby to hear of that."""
+NOTICED_MS: Final = CHECK_MS + 400
+"""Time for the owner to check and rewrite the disk, and for a standby to hear of that."""
 SPLIT_MS: Final = 5_000
 RESOLVED_MS: Final = 5_000
 """After the network has healed, one of two owners must have stopped within this time."""

@@ -1,0 +1,44 @@
+"""The state with which a node starts after /recover."""
+
+from __future__ import annotations
+
+import socket
+import time
+from dataclasses import replace
+from pathlib import Path
+
+from clussvc.comms.authority import Authority
+from clussvc.comms.key_ring import HERITAGE
+from clussvc.global_update.apply_member import evict_node
+from clussvc.global_update.outcome import Done
+from clussvc.global_update.update import EvictNode
+from clussvc.model.ids import ClusterId, NodeId
+from clussvc.setup.backup import Backup
+from clussvc.setup.forced_start import read_stored
+from clussvc.setup.lifecycle import next_boot, read_birth
+from clussvc.setup.recovery import recover
+from tests.unit.groups.samples import cluster, node
+
+CLUSTER = "c" * 32
+
+
+def test_the_node_is_admitted_whatever_its_clock_shows_and_the_lost_ones_can_be_evicted(tmp_path: Path) -> None:
+    tomorrow = int(time.time()) + 86_400
+    with socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        where = {"addresses": ("127.0.0.1",), "port": unused.getsockname()[1]}
+        nodes = [replace(node(number), boot=tomorrow, **where) for number in (1, 2)]
+        pair = Authority.create(cluster_id=CLUSTER, cluster_name="C").pair
+        keys = {
+            "ca.pem": pair.certificate,
+            "ca.key": pair.key,
+            "heartbeat.key": bytes(16),
+            **dict.fromkeys(HERITAGE, b""),
+        }
+        backup = Backup(config=replace(cluster(*nodes), cluster=ClusterId(CLUSTER)), index=40, at_ms=0, keys=keys)
+        assert all(each.up for each in backup.config.nodes.values())
+
+        file = recover(tmp_path / "node.toml", backup, data=tmp_path / "data", socket=tmp_path / "sock", self_fence=())
+
+    assert next_boot(file, 0) > tomorrow
+    assert isinstance(evict_node(read_stored(file, read_birth(file)).config, EvictNode(node=NodeId(2))), Done)
