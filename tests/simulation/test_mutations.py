@@ -30,7 +30,7 @@ TRIED = {
     "failures without pauses": 1,
     "half a hold is waited for": 3,
     "restored disk not noticed": 1,
-    "a copy is taken over": 1,
+    "a copy is taken over": 3,
     "a rival owner is followed": 1,
     "a stand-in that is never asked": 11,
     "heard is fit": 1,
