@@ -179,7 +179,7 @@ def test_what_was_switched_off_is_down_at_once() -> None:
 
 
 def test_devices_are_tried_in_their_order() -> None:
-    room = heard(device("pdu", order=200), device("ipmi", order=100), device("other", order=200))
+    room = heard(device("pdu", order=200), device("ipmi", order=100), device("other", order=300))
     room.run(LEASE_MS + STEP_MS)
     tried = [room.orders[-1].devices[0].name]
     for _ in range(2):
@@ -214,7 +214,7 @@ def test_a_node_that_has_recovered_is_not_tried_again() -> None:
 
 def test_a_device_that_lies_is_not_believed() -> None:
     """The node is heard under the same boot after it was said to be off; the next device is tried."""
-    room = heard(device("liar"), device("pdu"))
+    room = heard(device("liar"), device("pdu", order=200))
     room.run(LEASE_MS + STEP_MS)
     room.run(STEP_MS, phase=NodePhase.MEMBER)
     room.end(off=True)
