@@ -446,7 +446,8 @@ def _file_decides(thing: Thing, name: str, *, removing: bool) -> bool:
         return True
     if removing:
         return file_may_remove(thing.type, name)
-    return file_may_set(thing.type, name, has_value=name.casefold() in map(str.casefold, thing.private))
+    present = next((value for key, value in thing.private.items() if key.casefold() == name.casefold()), None)
+    return file_may_set(thing.type, name, present)
 
 
 def _differs(thing: Any, name: str, one: Assigned | None) -> bool:

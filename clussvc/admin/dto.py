@@ -162,6 +162,7 @@ def group_of(config: Config, group: Group, resources: Iterable[Resource], stands
     """A group with its derived state; ``stands``: how it stands with all its instances, if it has any."""
     held = tuple(resources)
     stands = stands or alone(config, group, held)
+    warnings = [text for resource in stands.resources for text in resource.concerns]
     move = group.move
     return {
         "name": group.name,
@@ -180,6 +181,7 @@ def group_of(config: Config, group: Group, resources: Iterable[Resource], stands
         "online": stands.online,
         "failed": [resource.name for resource in stands.failed],
         "pending": len(stands.pending),
+        **({"warnings": warnings} if warnings else {}),
         "resources": len(held),
         "type": group.group_type,
         "instance_of": config.groups[group.instance_of].name if group.instance_of is not None else None,

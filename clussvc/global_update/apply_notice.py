@@ -24,7 +24,7 @@ def set_resource_warning(config: Config, update: SetResourceWarning) -> Result:
     node = config.node_name(update.node)
     records: tuple[Record, ...] = ()
     if update.text and update.key not in resource.warnings:
-        records = _record("warning", resource, node, f"on {node}", update.text, Severity.WARNING)
+        records = _record("resource.warning", resource, node, f"on {node}", update.text, Severity.WARNING)
     if config.groups[resource.group].owned != update.node:
         return Done(config=config, records=records)
     warnings = {key: text for key, text in resource.warnings.items() if update.key and key != update.key}
@@ -32,7 +32,7 @@ def set_resource_warning(config: Config, update: SetResourceWarning) -> Result:
         warnings[update.key] = update.text
     elif not update.text and update.key in resource.warnings:
         former = resource.warnings[update.key]
-        records = _record("warning_cleared", resource, node, "no longer reports", former, Severity.INFORMATION)
+        records = _record("resource.warning_cleared", resource, node, "no longer reports", former, Severity.INFORMATION)
     changed = [replace(resource, warnings=warnings)] if warnings != resource.warnings else []
     return Done(config=with_resources(config, changed), records=records)
 
@@ -43,7 +43,7 @@ def report_resource_event(config: Config, update: ReportResourceEvent) -> Result
     if isinstance(resource, Report):
         return resource
     node, severity = config.node_name(update.node), Severity.ERROR if update.error else Severity.WARNING
-    return Done(config=config, records=_record("event", resource, node, f"on {node}", update.text, severity))
+    return Done(config=config, records=_record("resource.event", resource, node, f"on {node}", update.text, severity))
 
 
 def report_reload_failure(config: Config, update: ReportReloadFailure) -> Result:
@@ -53,7 +53,7 @@ def report_reload_failure(config: Config, update: ReportReloadFailure) -> Result
         return resource
     node, info = config.node_name(update.node), find_type(config, resource.type)
     what = f"could not reload {', '.join(update.rejected)} on {node} and keeps the previous values"
-    records = _record("reload_failed", resource, node, what, update.reason, Severity.ERROR)
+    records = _record("resource.reload_failed", resource, node, what, update.reason, Severity.ERROR)
     current = complete_private(info, resource.private) if info is not None else resource.private
     if any(current.get(name) != value for name, value in update.rejected.items()):
         return Done(config=config, records=records)
@@ -81,7 +81,7 @@ def resources_proven(config: Config, update: ResourcesProven) -> Result:
 
 def _record(name: str, resource: Resource, node: str, what: str, text: str, severity: Severity) -> tuple[Record, ...]:
     return note(
-        f"resource.{name}",
+        name,
         f"Resource {resource.name} {what}: {text.rstrip('.')}.",
         kind="resource",
         thing=resource.name,

@@ -61,7 +61,7 @@ def overview(config: Config, *, lines_max: int, matching: str = "") -> Overview:
     ranked = sorted(stands, key=lambda each: (not _troubled(each[1]), each[0].name.casefold()))
     shown = [each for each in ranked if matching.casefold() in each[0].name.casefold()]
     return Overview(
-        sentence=" ".join([_sentence(ranked), *all_in_words(config)[:3]]),
+        sentence=" ".join([_sentence(ranked), *_attention(ranked), *all_in_words(config)[:3]]),
         nodes=tuple(node.name for node in nodes),
         node_states=tuple(node.state.value for node in nodes),
         lines=tuple(_line(config, group, standing) for group, standing in shown[:lines_max]),
@@ -85,6 +85,13 @@ def _sentence(ranked: list[tuple[Group, GroupStanding]]) -> str:
     others = f"; {len(troubled) - 1} more" if len(troubled) > 1 else ""
     told = f"{group.name} is {stands.state.value}{f': {why}' if why else ''}"
     return f"{len(wanted) - len(troubled)} of {len(wanted)} groups are online. {told}{others}."
+
+
+def _attention(ranked: list[tuple[Group, GroupStanding]]) -> Iterator[str]:
+    """Name the groups in which a resource has a warning or a failed reload."""
+    names = [group.name for group, stands in ranked if any(each.concerns for each in stands.resources)]
+    if names:
+        yield f"There are warnings in {', '.join(names[:3])}{f' and {len(names) - 3} more' if names[3:] else ''}."
 
 
 def _because(stands: GroupStanding) -> str:

@@ -26,6 +26,7 @@ def of_resource(config: Config, resource: Resource, history: Iterable[HistoryEnt
         yield from (said for copy in copies_of(config, resource) for said in of_resource(config, copy, ()))
     elif resource.state is ResourceState.ONLINE:
         yield f"{name} is online on {config.node_name(group.owned)}."
+        yield from resource.concerns
     elif not resource.persistent_state:
         yield f"{name} is not wanted online. Else: cluster res {shlex.quote(name)} /online"
     elif group.owned is None and not failures:
@@ -46,6 +47,8 @@ def of_trouble(config: Config, group: Group, history: Sequence[HistoryEntry]) ->
         for resource in config.resources_of(each.id):
             if resource.persistent_state and resource.state is not ResourceState.ONLINE:
                 yield from of_resource(config, resource, history)
+            else:
+                yield from resource.concerns
     home = next((node for node in group.preferred_owners if config.nodes[node].up), group.owned)
     if group.moved_by_hand and group.owned not in (None, home):
         command = shlex.join(["cluster", "group", group.name, f"/moveto:{config.node_name(home)}"])

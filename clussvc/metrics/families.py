@@ -161,6 +161,9 @@ def _resources(seen: Seen) -> Iterator[Metric]:
     restarts = [(each.name, config.groups[each.group].name, _restarts(each, view)) for each in own]
     text = "Restarts of the resource within its RestartPeriod; told by the owner of its group."
     yield write.gauge("resource_restarts", text, "resource group", restarts)
+    warnings = [(each.name, config.groups[each.group].name, len(each.concerns)) for each in own]
+    text = "Warnings of the resource, a failed reload included; reported by the owner of its group."
+    yield write.gauge("resource_warnings", text, "resource group", warnings)
     failures = [
         (each.name, config.groups[each.group].name, seen.tally.failures[each.id])
         for each in config.resources.values()

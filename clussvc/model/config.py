@@ -333,6 +333,12 @@ class Resource:
         return () if self.state is ResourceState.OFFLINE else tuple(self.warnings.values())
 
     @property
+    def concerns(self) -> tuple[str, ...]:
+        """A sentence for its failed reload and for each active warning."""
+        failed = [f"Resource {self.name} {self.reload_failure.summary}."] if self.reload_failure else []
+        return (*failed, *(f"Resource {self.name} warns: {text.rstrip('.')}." for text in self.active_warnings))
+
+    @property
     def effective_private(self) -> dict[str, PropertyValue]:
         """The private properties that it runs with: after a failed reload, the last good ones."""
         values = {**self.private, **(self.reload_failure.last_good if self.reload_failure else {})}

@@ -26,10 +26,14 @@ LEARNED: Final[Mapping[str, tuple[str, ...]]] = {
 """Filled in at the first start unless an administrator gave a value. A file may set them, but never removes them."""
 
 ONE_SHOT: Final[Mapping[str, tuple[str, ...]]] = {
+    "Generic Script": ("Initialize",),
     "PostgreSQL": ("Initialize",),
     "PostgreSQL Leader": ("Initialize",),
 }
-"""Permissions that the resource withdraws after using them. A file sets them only while they have no value."""
+"""Permissions that the resource withdraws after using them. A file does not change them once they are 0."""
+
+NOT_RECOVERED: Final[Mapping[str, tuple[str, ...]]] = {"Scheduled Task": ("LastRun",)}
+"""State that is dropped when a cluster is recovered from a backup. An old LastRun would run a task a second time."""
 
 
 def is_state(type_name: str, name: str) -> bool:
@@ -37,14 +41,19 @@ def is_state(type_name: str, name: str) -> bool:
     return name.casefold().startswith(STATE_PREFIX.casefold()) or _listed(STATE, type_name, name)
 
 
-def file_may_set(type_name: str, name: str, *, has_value: bool) -> bool:
-    """Whether a configuration file or a restore may give the property a value."""
-    return not is_state(type_name, name) and not (has_value and _listed(ONE_SHOT, type_name, name))
+def file_may_set(type_name: str, name: str, present: object) -> bool:
+    """Whether a configuration file or a restore may change the property, which has the value ``present`` or None."""
+    return not is_state(type_name, name) and not (present in (0, "0") and _listed(ONE_SHOT, type_name, name))
 
 
 def file_may_remove(type_name: str, name: str) -> bool:
     """Whether a configuration file or a restore may remove the property."""
     return not (is_state(type_name, name) or _listed(LEARNED, type_name, name) or _listed(ONE_SHOT, type_name, name))
+
+
+def survives_recovery(type_name: str, name: str) -> bool:
+    """Whether the property keeps its value from the backup when the cluster is recovered."""
+    return not _listed(NOT_RECOVERED, type_name, name)
 
 
 def _listed(table: Mapping[str, tuple[str, ...]], type_name: str, name: str) -> bool:

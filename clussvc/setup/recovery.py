@@ -17,6 +17,7 @@ from clussvc.global_update.outcome import Done
 from clussvc.global_update.update import NodeDown
 from clussvc.model.config import Config, Node
 from clussvc.model.errors import ClusterError
+from clussvc.model.state_properties import survives_recovery
 from clussvc.setup.backup import Backup
 from clussvc.setup.forced_start import Stored, begin_alone
 from clussvc.setup.lifecycle import Birth, raise_boot, refuse_second_cluster, write_keys
@@ -62,7 +63,11 @@ def recover(path: Path, backup: Backup, *, data: Path, socket: Path, self_fence:
     members = {int(each.id): (each.name, each.addresses, each.port) for each in config.nodes.values()}
     birth = Birth(profile=config.timing.profile, members=members, joining=False, found=None)
     begin_alone(
-        file, birth, Stored(term=0, entry=backup.index, index=backup.index, config=_at_rest(_all_stopped(config)))
+        file,
+        birth,
+        Stored(
+            term=0, entry=backup.index, index=backup.index, config=_at_rest(_all_stopped(without_stale_state(config)))
+        ),
     )
     write_node_file(path, file)
     return file
@@ -91,6 +96,15 @@ def _all_stopped(config: Config) -> Config:
         assert isinstance(result, Done), result
         config = result.config
     return replace(config, nodes={key: replace(each, quarantined_until_ms=0) for key, each in config.nodes.items()})
+
+
+def without_stale_state(config: Config) -> Config:
+    """Drop what resources had noted about themselves at the time of the backup, where that would now mislead them."""
+    resources = {}
+    for key, each in config.resources.items():
+        private = {name: value for name, value in each.private.items() if survives_recovery(each.type, name)}
+        resources[key] = replace(each, private=private)
+    return replace(config, resources=resources)
 
 
 def _at_rest(config: Config) -> Config:

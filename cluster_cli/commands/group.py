@@ -72,6 +72,8 @@ def run(invocation: Invocation, session: Session) -> Screen:
 def status(session: Session, name: str | None, node: str | None) -> Screen:
     """The status table."""
     groups = session.call("Group", "status", name, node)
+    for warning in [text for group in groups for text in group.get("warnings", ())][:20]:
+        session.remark(warning)
     lines = _lines(groups)
     whom = f"resource group '{groups[0]['name']}'" if name and groups else "all available resource groups"
     where = f" on node '{node}'" if node else ""

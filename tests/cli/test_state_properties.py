@@ -3,7 +3,9 @@
 import pytest
 
 from clussvc.admin.document import changes_to, document_of, with_secrets
+from clussvc.admin.ignored_values import ignored_values
 from clussvc.global_update.update import CreateResource, SetResourceProperties
+from clussvc.setup.recovery import without_stale_state
 from tests.cli.fake_access import FakeAccess
 
 TASK = {"CommandLine": "true", "Schedule": "@daily"}
@@ -52,3 +54,19 @@ def test_a_file_does_not_renew_a_permission_to_initialize_that_was_used():
     first = document_of(access.config())
     resource_sets(access, Initialize=0)
     assert changes_to(access.config(), first, prune=True) == []
+    assert [
+        "Initialize of resource 'R' was not applied" in each for each in ignored_values(access.config(), first)
+    ] == [True]
+
+
+def test_a_change_of_state_is_no_event():
+    access = cluster_with("Scheduled Task", TASK)
+    before = access.history(after=0, limit=1_000), access.config().changes
+    access.execute(SetResourceProperties(resource="r", private={"LastRun": RAN}, because="it set it", state=True))
+    assert access.config().resources["r"].private["LastRun"] == RAN
+    assert (access.history(after=0, limit=1_000), access.config().changes) == before
+
+
+def test_a_recovered_cluster_does_not_trust_the_last_run_in_its_backup():
+    config = cluster_with("Scheduled Task", {**TASK, "LastRun": RAN}).config()
+    assert without_stale_state(config).resources["r"].private == TASK

@@ -11,6 +11,7 @@ from clussvc.admin import dto, restoring
 from clussvc.admin.discretion import Unprivileged
 from clussvc.admin.document import BadDocument, changes_to, document_of
 from clussvc.admin.dto import Plain
+from clussvc.admin.ignored_values import ignored_values
 from clussvc.admin.many import Ahead, Change, Supposed, prepare
 from clussvc.admin.past import NoWayBack, document_of_past, past, renames
 from clussvc.admin.roles import Caller, Role
@@ -123,7 +124,7 @@ class ConfigurationServant(Servant):
             if cursor is None and restoring.IDENTIFIERS in document:
                 return self._changes_to_backup(document, prune=prune)
             if cursor is None:
-                return changes_to(self.config, document, prune=prune), []
+                return changes_to(self.config, document, prune=prune), [*ignored_values(self.config, document)][:20]
             return self._changes_back(cursor)
         except BadDocument as problem:
             raise Refused(bad_argument(f"The document cannot be applied: {problem}.")) from problem

@@ -165,7 +165,9 @@ class ScheduledTask(ResourceType):
         if status is None:
             raise ClusterError("command-stuck", said)
         if status:
+            # The output stays in the service log, which fewer people may read than the event history.
             self.resource.log_error(f"{said}: {self.resource.last_output()[-500:]}")
+            self.resource.report_event(f"a run has failed: {said}", error=True)
 
     def _note(self, moment: datetime, outcome: str) -> None:
         """Returns when the log has it, or the resource is to stop."""

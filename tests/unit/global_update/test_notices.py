@@ -1,0 +1,78 @@
+"""Warnings, events and failed reloads on their way from a monitor into the configuration."""
+
+from dataclasses import replace
+
+from clussvc.global_update.notice_queue import NoticeQueue
+from clussvc.global_update.update import SetResourceProperties
+from clussvc.model.monitoring import ReloadFailed, WarningChanged
+from clussvc.model.states import ResourceState
+from clussvc.resources.monitor.notices import EVENTS_PER_PERIOD, REWORD_PAUSE_MS, Notices
+from tests.unit.global_update.world import APP, N1, N2, three_nodes
+
+OLD = {"CommandLine": "sleep 1000"}
+FAILED = ReloadFailed(resource=APP, text="no", rejected={"CommandLine": "bad"}, last_good=OLD)
+SLOW = WarningChanged(resource=APP, key="speed", text="slow")
+
+
+def at_level(level):
+    world = three_nodes()
+    world.config = replace(world.config, level=level)
+    return world.report(APP, ResourceState.ONLINE)
+
+
+def drain(world, queue, *notices):
+    """Propose all that waits; the names of the events."""
+    names = []
+    for notice in notices:
+        queue.add(notice, world.config)
+    while queue.first is not None:
+        names += [each.name for each in world.do(queue.first).records]
+        queue.request = "asked"
+        queue.settled("asked")
+    return names
+
+
+def configure(world, line):
+    return world.do(SetResourceProperties(resource=APP, private={"CommandLine": line}))
+
+
+def test_the_last_good_values_stay_until_the_properties_are_set_again():
+    world = configure(at_level(2), "bad")
+    assert drain(world, NoticeQueue(N1), FAILED) == ["resource.reload_failed"]
+    assert (world.resource(APP).private, world.resource(APP).effective_private) == ({"CommandLine": "bad"}, OLD)
+    assert configure(world, "bad").resource(APP).effective_private == {"CommandLine": "bad"}
+
+
+def test_a_late_report_does_not_override_a_correction():
+    world = configure(configure(at_level(2), "bad"), "corrected")
+    drain(world, NoticeQueue(N1), FAILED)
+    assert world.resource(APP).effective_private == {"CommandLine": "corrected"}
+
+
+def test_older_levels_get_only_what_their_nodes_can_read():
+    for level, events in ((1, ["node.trouble"] * 2), (0, [])):
+        world = configure(at_level(level), "bad")
+        assert drain(world, NoticeQueue(N1), FAILED, SLOW) == events
+        assert not world.resource(APP).concerns
+
+
+def test_a_warning_is_one_event_and_ends_with_the_next_start():
+    world, queue = at_level(2), NoticeQueue(N1)
+    assert drain(world, queue, SLOW, replace(SLOW, text="slower")) == ["resource.warning"]
+    assert world.resource(APP).active_warnings == ("slower",)
+    queue.starting([APP], world.config)
+    drain(world, queue)
+    drain(world, NoticeQueue(N2), SLOW)  # It does not own the group.
+    assert world.resource(APP).active_warnings == ()
+
+
+def test_a_talkative_resource_cannot_flood_the_log():
+    reported, now_ms = [], 0
+    notices = Notices(APP, reported.append, lambda *_: None, lambda: now_ms)
+    for number in range(100):
+        notices.raise_warning("lag", f"{number} s behind")
+        notices.report_event("again", error=False)
+    assert len(reported) == 1 + EVENTS_PER_PERIOD
+    now_ms = REWORD_PAUSE_MS
+    notices.raise_warning("lag", "far behind")
+    assert reported[-1].text == "far behind"
