@@ -376,7 +376,7 @@ class FenceDevice:
     action: str = "reboot"
     """``off``: the node stays off. ``reboot``: it is switched on again once it is known to be off."""
     order: int = 100
-    """Devices of a node are tried one after the other, the smallest number first; equal ones as they were created."""
+    """The level: levels are tried in ascending order, and all devices of one level must succeed."""
     timeout_ms: int = 20_000
     """How long one run of the agent may take."""
     verify: bool = True

@@ -324,7 +324,7 @@ FENCE_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="order",
         default=100,
         maximum=1_000,
-        doc="The devices of a node are tried one after the other, the smallest number first.",
+        doc="Levels are tried in ascending order; all devices of a node with the same Order must succeed.",
     ),
     PropertyDef(
         name="Timeout",

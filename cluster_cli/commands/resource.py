@@ -175,6 +175,14 @@ def _force_leader(session: Session, name: str, node: str, *, sure: bool) -> Scre
             f" Everything is on {', '.join(able)}: bring one of these back if you can. If not, add /yes.",
             "may-lose-commits",
         )
+    stale = any(each["node"].casefold() == node.casefold() and each["fitness"] < 0 for each in one.get("copies", ()))
+    if stale and not able and not sure:
+        raise Failed(
+            87,
+            f"The copy on {node} has a negative or missing promotion score, so its data may be stale, and what it lacks"
+            " is lost if it is promoted. Bring back a node with current data if you can. If not, add /yes.",
+            "may-lose-commits",
+        )
     if able and one.get("position") and one["node"] and one["state"] != "Online" and not sure:
         raise Failed(
             87,

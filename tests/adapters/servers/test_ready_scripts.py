@@ -169,6 +169,6 @@ def test_sessions_are_found_again(site):
     site.kill(directory)
     site.online(directory)
     assert ask("PUT", "sessions/corp%5Cj%C3%9Crgen", "ts2") == "ts1"
-    assert [ask("DELETE", "servers/ts2"), ask("GET", "sessions/ann")] == ["1", "no session"]
+    assert [ask("DELETE", "servers/TS2"), ask("GET", "sessions/ann")] == ["1", "no session"]
     assert "Authorization" in ask("GET", "sessions/ann", token="guess")
     assert "at most" in ask("PUT", "sessions/ann", "x" * 300)
