@@ -24,6 +24,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum, unique
 
+from clussvc.groups.draining import waits_for_resume
 from clussvc.groups.standing import GroupStanding, detail_of, group_standing, resource_standing
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.states import GroupState, ResourceState
@@ -139,7 +140,11 @@ def of_node(config: Config, name: str, node: Node | None, operation: Operation) 
         case Operation.NODE_PAUSE:
             return Progress(stage=Stage.DONE if node.paused else Stage.FAILED, why=why)
         case Operation.NODE_DRAIN:
-            leaving = [each.name for each in config.groups.values() if node.up and each.owner == node.id and each.move]
+            leaving = [
+                each.name
+                for each in config.groups.values()
+                if node.up and each.owner == node.id and each.move and not _is_parked(config, each)
+            ]
             if node.paused and leaving:
                 return Progress(stage=Stage.PENDING, why=why, waits_for=f"its groups to leave it: {', '.join(leaving)}")
             return Progress(stage=Stage.DONE if node.paused else Stage.FAILED, why=why)
@@ -154,6 +159,10 @@ def of_node(config: Config, name: str, node: Node | None, operation: Operation) 
             return Progress(stage=Stage.PENDING, why=why, waits_for=waits_for)
         case _:
             return Progress(stage=Stage.FAILED, why=why)
+
+
+def _is_parked(config: Config, group: Group) -> bool:
+    return group.released and waits_for_resume(config, group, list(config.resources_of(group.id)))
 
 
 def of_quorum(config: Config, view: LiveView) -> Progress:

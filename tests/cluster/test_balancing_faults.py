@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
+import os
 import shutil
+import signal
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -84,6 +87,18 @@ def test_one_host_serves_while_the_switch_drops_heartbeats(farm: Farm) -> None:
     assert set(HOSTS) == set(farm.answers())
     assert "Nothing is wrong" in farm.nlb("diagnose")
     eventually(lambda: "no longer reports" in farm.cluster.command("events"), "the warning is cleared")
+
+
+def test_a_stalled_host_process_is_replaced_although_its_node_is_up(farm: Farm) -> None:
+    """It cannot answer the claim of the others, and its filter has stopped by then."""
+    stalled = farm.host_process(farm.lab[1])
+    os.kill(stalled, signal.SIGSTOP)
+    try:
+        farm.wait_converged("NODE2", "NODE3")
+        assert {"NODE2", "NODE3"} == set(farm.answers(60))
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(stalled, signal.SIGCONT)
 
 
 def test_hosts_work_with_an_mtu_of_1280(farm: Farm) -> None:
