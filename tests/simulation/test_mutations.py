@@ -17,6 +17,7 @@ TRIED = {
     "no fence": 1,
     "will before the end": 1,
     "fenced without a device": 1,
+    "one device for its level": 1,
     "down after the lease": 1,
     "judged by the newest profile": 1,
     "start without provider": 1,
