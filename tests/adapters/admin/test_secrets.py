@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import zipfile
 from dataclasses import replace
@@ -10,7 +11,9 @@ import click.testing
 import pytest
 
 from clussvc.admin.client import CommandRefused
+from clussvc.admin.document import with_secrets
 from clussvc.codec import config_digest
+from clussvc.configdb.store import SqliteConfigStore
 from clussvc.global_update.secret_values import shown_quorum_path, texts_to_hide
 from clussvc.model.states import ResourceState
 from cluster_cli.main import main
@@ -151,6 +154,22 @@ def test_a_failure_that_an_earlier_release_stored_is_shown_without_the_secret(ru
     shown = run("res", "--output", "json") + run("explain", "R") + run("group", "G") + run("explain")
     assert ("hunter" in shown, "the server refuses ***" in shown) == (False, True)
     assert local.call("Cluster", "fingerprint")["sha256"] == config_digest(place.access.config())
+
+
+@pytest.mark.usefixtures("secrets")
+def test_backups_and_the_database_keep_secrets_and_marks(run, place, local, tmp_path):
+    run("fence", "F", "/secret:username")
+    before, config = stored(place), place.access.config()
+    with contextlib.closing(SqliteConfigStore(tmp_path / "a.db")) as store:
+        store.save(1, config, [])
+    with contextlib.closing(SqliteConfigStore(tmp_path / "a.db")) as store:
+        assert store.load() == (1, config)
+    run("res", "R", "/delete")
+    run("/priv:NotifyWebhook", "/usedefault")
+    document = with_secrets(config)
+    local.change("Configuration", "apply", document, local.call("Configuration", "compare", document)["digest"])
+    assert stored(place) == before
+    assert "hunter" not in run("res", "/priv") + run("events", "--output", "json")
 
 
 def test_a_refused_value_is_not_quoted(run, place, monkeypatch):
