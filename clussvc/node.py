@@ -139,7 +139,6 @@ from clussvc.model.quorum import Quorum
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity
 from clussvc.model.settings import PROFILES, Timing, disk_timing
-from clussvc.model.state_properties import is_state
 from clussvc.model.states import Ailment, NodePhase
 from clussvc.model.view import LiveView, PeerView
 from clussvc.model.witness import Witness
@@ -821,10 +820,7 @@ class NodeCore:
                     update = SaveCheckpoint(checkpoint=wish.name, node=self._node, content=str(wish.value))
                 else:
                     because = f"the resource itself set it on {self._name}"
-                    state = self._config.level >= 2 and is_state(self._config.resources[resource].type, wish.name)
-                    update = SetResourceProperties(
-                        resource=resource, private={wish.name: wish.value}, because=because, state=state
-                    )
+                    update = SetResourceProperties(resource=resource, private={wish.name: wish.value}, because=because)
                 self._properties.proposed(wish, self._propose(key, update, request=wish.request))
 
     def _send_notices(self) -> None:

@@ -98,8 +98,7 @@ def _apply_all(config: Config, proposal: Proposal) -> tuple[Config, Report | Non
         else:
             result = _apply_one(config, each, proposal)
         if isinstance(result, Done):
-            configures = isinstance(each, SetResourceProperties) and not each.state
-            if config.level >= 1 and (proposal.author != NOBODY or configures):
+            if config.level >= 1 and (proposal.author != NOBODY or isinstance(each, SetResourceProperties)):
                 records += authored(config, result.config, result.records, proposal.author)
             else:
                 records += result.records

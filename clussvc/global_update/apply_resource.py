@@ -180,8 +180,6 @@ def set_resource_properties(config: Config, update: SetResourceProperties) -> Re
     if changed == resource:
         # Scripts set what they find at every start; that is nothing to remember.
         return Done(config=config)
-    if update.state:
-        return Done(config=with_resources(config, [changed]))
     everywhere = _with_copies(config, resource, changed, by_hand=not update.because)
     mended = replace(changed, persistent_state=resource.persistent_state) != resource and not update.because
     if mended and config.level >= 1:

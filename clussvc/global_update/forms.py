@@ -48,7 +48,6 @@ NEW_FIELDS: Final[Mapping[tuple[str, str], int]] = {
     ("ReportStandings", "position"): 14,
     ("ReportStandings", "term"): 14,
     ("SetHold", "left_ms"): 14,
-    ("SetResourceProperties", "state"): 14,
 }
 """The form that brought each later field of an update, which is left out while it is empty."""
 

@@ -149,8 +149,6 @@ class SetResourceProperties:
     expected_private: Mapping[str, PropertyValue | None] = field(default_factory=dict)
     """Refused as a whole unless each property named here has that value, or with None is not set, when the turn of
     the update comes in the log."""
-    state: bool = False
-    """The resource notes its own state, which is no event and no change of the configuration."""
 
 
 @tagged("AddDependency")

@@ -59,14 +59,6 @@ def test_a_file_does_not_renew_a_permission_to_initialize_that_was_used():
     ] == [True]
 
 
-def test_a_change_of_state_is_no_event():
-    access = cluster_with("Scheduled Task", TASK)
-    before = access.history(after=0, limit=1_000), access.config().changes
-    access.execute(SetResourceProperties(resource="r", private={"LastRun": RAN}, because="it set it", state=True))
-    assert access.config().resources["r"].private["LastRun"] == RAN
-    assert (access.history(after=0, limit=1_000), access.config().changes) == before
-
-
 def test_a_recovered_cluster_does_not_trust_the_last_run_in_its_backup():
     config = cluster_with("Scheduled Task", {**TASK, "LastRun": RAN}).config()
     assert without_stale_state(config).resources["r"].private == TASK
