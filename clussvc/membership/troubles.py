@@ -73,9 +73,9 @@ def trouble_with(
             return Trouble(
                 kind=ails.value, text=f"{_cannot_act(them.name, ails, why)}; it has let go of everything and waits"
             )
-        if why is not None and "certificate" in why:
+        if why is not None:
             return _other_keys(them.name, my_name, why)
-        if why is not None or table.unheard_ms(peer, now_ms) < max(UNHEARD_MS, 2 * timing.lease_ms):
+        if table.unheard_ms(peer, now_ms) < max(UNHEARD_MS, 2 * timing.lease_ms):
             return None
         return Trouble(
             kind="not heard",
@@ -97,12 +97,19 @@ def trouble_with(
     return None
 
 
-def _other_keys(name: str, my_name: str, why: str) -> Trouble:
-    """A node that answers but is not heard, and whose certificate fails, has other keys."""
+def _other_keys(name: str, my_name: str, why: str) -> Trouble | None:
+    """The trouble with a node that answers over TCP but is not heard, if the connection fails for its keys."""
+    if "certificate" in why:
+        problem = f"{name} and {my_name} have different keys"
+    elif "closed the connection" in why:
+        # In TLS 1.3 the client finishes its handshake before the server has judged its certificate.
+        problem = f"{name} does not accept {my_name}, probably because they have different keys"
+    else:
+        return None
     return Trouble(
         kind="other keys",
-        text=f"{name} and {my_name} have different keys ({why}). A node that was restored to a state before"
-        " 'cluster /rotatekeys' cannot rejoin: evict it, run 'cluster node /forcecleanup' on it, and add it again",
+        text=f"{problem} ({why}). A node that was restored to a state before 'cluster /rotatekeys' cannot rejoin: evict"
+        " it, run 'cluster node /forcecleanup' on it, and add it again",
     )
 
 

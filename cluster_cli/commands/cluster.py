@@ -166,6 +166,9 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
         place = path or (wanted or "" if kind is None else "")
         session.change("Cluster", "set_quorum", kind or "", int(size), hold_ms, place, force)
     data = session.call("Cluster", "quorum")
+    if (witness or wanted or path) and "seen_by" in data:
+        # The other nodes have not reported on the new storage yet; the change itself has warned of any that lack it.
+        data["seen_by"] = {node: each for node, each in data["seen_by"].items() if node == data["asked_node"]}
     lines: list[tuple[str, object]] = [("Quorum Resource", data["type"])]
     if data["device"]:
         guard = "persistent reservations" if data["reservations"] else "the on-disk lease"

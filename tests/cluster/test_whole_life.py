@@ -80,9 +80,7 @@ def test_from_the_plan_to_the_recovery(folder):
         two.boot()
         install(lab)
         sh(f"{recover}; systemctl; cluster admincert x /folder:- /wait:60", one)
-        sh("cluster SHOP node NODE2 /stop /wait:60", code=None)
         sh("cluster SHOP node NODE2 /evict")
-        eventually(lambda: "NODE2" not in sh("cluster SHOP node"), "it is evicted")
         assert "Offline" in sh("cluster SHOP /addnodes /nodes:NODE2; cluster SHOP group G")
         assert sh(f"cluster SHOP /restore:{folder}/b.zip /yes >/dev/null; cluster SHOP /export") == before
         eventually(lambda: "opens" in sh("cat /etc/app.key", one, code=None), "the application has its key again")

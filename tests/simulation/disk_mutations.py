@@ -161,7 +161,8 @@ DISK_MUTATIONS: tuple[Mutation, ...] = (
         breaks="log",
         what="A slot is written over its own newest words, and an old word may come back.",
         caught_as=frozenset({"one owner of the disk", *_RUNS, *_LOST}),
-        broken=broken_by((SlotAccess, "_usable_copy", _one_copy)),
+        # An owner would take the old word for a restored disk, and repair that.
+        broken=broken_by((SlotAccess, "_usable_copy", _one_copy), (Office, "_replaced", _ignore)),
         plot=tempting(_WORDS, log=LEASES, nodes=2),
         seeds_max=20,
     ),

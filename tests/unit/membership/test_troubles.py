@@ -147,14 +147,21 @@ def test_what_was_just_entered_need_not_be_known_everywhere() -> None:
     assert lag.behind(4)
 
 
-def test_a_node_with_keys_from_before_a_rotation_is_named_with_the_remedy() -> None:
-    """Its heartbeats fail authentication, so the refused certificate is all that can be seen of it."""
+@pytest.mark.parametrize(
+    "why",
+    [
+        "the certificate at TCP port 3343 of 10.0.0.2 is not accepted here: self-signed certificate",
+        "10.0.0.2 closed the connection; see the service log there",
+    ],
+    ids=["seen by the others", "seen by the restored node"],
+)
+def test_a_node_with_keys_from_before_a_rotation_is_named_with_the_remedy(why: str) -> None:
+    """Its heartbeats fail authentication, so the refused connection is all that can be seen of it."""
     never_heard = HeartbeatTable(node=N1, timing=LAN)
     never_heard.set_peers((N2,), 0)
-    why = "the certificate at TCP port 3343 of 10.0.0.2 is not accepted here: self-signed certificate"
 
     text = told(never_heard, Abilities(unreached={N2: why}), 3_000)
 
-    assert "NODE2 and NODE1 have different keys" in text
+    assert "have different keys" in text
     assert "/rotatekeys" in text
     assert "evict it" in text
