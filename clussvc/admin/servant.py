@@ -35,6 +35,7 @@ from clussvc.admin.discretion import discreet
 from clussvc.admin.dto import Plain
 from clussvc.admin.names import meant, new_name
 from clussvc.admin.pieces import Transfers
+from clussvc.admin.probes import start_refusal
 from clussvc.admin.roles import Caller, Role, find_role, on_behalf
 from clussvc.admin.stored_output import without_printed_secrets
 from clussvc.admin.type_check import refusal_of_types
@@ -304,6 +305,8 @@ class Servant:
                 return self.config.recent[request]
         proposed = cast(Update, update)
         refusal = None if self.judged else refusal_of_types(self.access, self.config, proposed, self.remarks)
+        if refusal is None and not self.among_others:
+            refusal = start_refusal(self.access, proposed, self.remarks)
         if refusal is not None:
             return refusal
         return self.access.execute(proposed, request=request, author=self.author, timeout_ms=EXECUTE_TIMEOUT_MS)

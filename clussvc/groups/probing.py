@@ -98,8 +98,9 @@ def conflicts(config: Config, resources: Iterable[Resource], answers: Answers) -
                 doubtful.append((config.node_name(node), activity))
             else:
                 yield _conflict(config, resource, node, activity)
-        # While the cluster runs the service, a check over the network is expected to succeed from every node.
-        if doubtful and not managed:
+        # If the service is known to run somewhere, a check over the network is expected to succeed from every node.
+        located = managed or any(each is not None and each.evidence is Evidence.CERTAIN for each in found.values())
+        if doubtful and not located:
             names = ", ".join(name for name, _ in doubtful)
             yield Conflict(
                 node=names,

@@ -60,6 +60,8 @@ class MountedDisk:
     """For a temporary loop device, its backing file. Once the device is free, its name may be given to another file."""
     attachment: str = ""
     """For such a device, the result of ``loops.attachment`` when it was set up."""
+    ends_users: bool = True
+    """False: processes that use the disk are named, but get no signal."""
 
 
 def release(disk: MountedDisk, *, grace_s: float, sync_s: float | None = None, tell: Callable[[str], None]) -> None:
@@ -114,7 +116,8 @@ class _Release:
                     f"the disk of {self._disk.point} cannot be released: it is still used by {names}. The group stays"
                     " on this node until that use ends",
                 )
-            self._end(pids, kill=past_s >= grace_s)
+            if self._disk.ends_users:
+                self._end(pids, kill=past_s >= grace_s)
             time.sleep(AGAIN_S)
 
     def _is_ours(self, mount: Mount) -> bool:

@@ -14,6 +14,7 @@ listen     the ``ports`` at which it sends back, for a while, what begins with a
 ways       how the ``ways`` do to those who are ``listening``
 ready      what keeps it from running the resources of ``groups`` (none: all), and their fingerprints
 check ...  see :mod:`clussvc.service.config_checks`
+probe      see :mod:`clussvc.service.probes`
 log        its ``lines`` from ``since_ms`` to ``until_ms`` after the first ``skip``, and whether there are ``more``
 history    its ``entries`` of the event history ``after`` a cursor, up to the first gap
 =========  ===========================================================================================================
@@ -46,11 +47,13 @@ from clussvc.linux.reserved_disks import tells_reservations
 from clussvc.membership.connectivity import told_of
 from clussvc.model.config import Node
 from clussvc.model.errors import ClusterError
+from clussvc.model.probes import PROBE_TOPIC
 from clussvc.model.records import GAP
 from clussvc.model.states import ResourceState
 from clussvc.ports import ClusterAccess
 from clussvc.service import config_checks
 from clussvc.service.keys import tls_of
+from clussvc.service.probes import answer_probes
 from clussvc.service.type_inspector import TypeInspector
 from clussvc.setup.node_file import NodeFile
 from clussvc.setup.survey import inventory, releases
@@ -129,6 +132,7 @@ class Inquiries:
             "ways": self._ways,
             "machine": self._machine,
             "ready": self._ready,
+            PROBE_TOPIC: lambda question: answer_probes(self._access, self._inspector, self._file.run, question),
             config_checks.TOPIC: lambda question: config_checks.answer_check(self._inspector, question),
             "log": self._log,
             "history": self._history,

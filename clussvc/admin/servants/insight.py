@@ -12,6 +12,7 @@ from clussvc.admin import quorum_checks
 from clussvc.admin.console_sessions import LINK
 from clussvc.admin.dto import Plain
 from clussvc.admin.evidence import Evidence, Parts
+from clussvc.admin.probes import with_probes
 from clussvc.admin.roles import Role
 from clussvc.admin.servant import Refused, Servant, query
 from clussvc.groups.overview import overview
@@ -137,6 +138,7 @@ class InsightServant(Servant):
     def _findings(self, groups: list[str]) -> list[Finding]:
         wanted = [self.group(each).id for each in groups]
         found = list(findings.of_groups(self.access.inquire({"topic": "ready", "groups": wanted})))
+        found = with_probes(self.access, wanted, found)
         found += of_properties(self.config, wanted)
         if not groups:
             question = {"topic": "machine", "devices": self.caller.role is Role.ADMINISTRATOR}

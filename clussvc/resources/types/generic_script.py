@@ -16,7 +16,9 @@ online; one that says yes even then is stopped first, and if that changes nothin
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
+import threading
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final, cast
@@ -25,6 +27,7 @@ from clussvc.model.copies import Leader
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitoring import PropertyValue
+from clussvc.model.probes import Activity, Evidence
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types import places
 from clussvc.resources.types.base import Properties, Resource, ResourceType, text_property
@@ -35,6 +38,8 @@ from clussvc.resources.types.script_results import ExitStatus, RunResult, mislea
 from clussvc.resources.types.trial import CANNOT_CHECK, Trial
 from clussvc.resources.value_rules import check_absolute
 
+PROBE_LIMIT_S: Final = 1.0
+"""How long a probe waits for the health checks of a script."""
 DOUBTS_MAX: Final = 3
 """The yes that comes after ``offline`` and ``terminate`` have changed nothing."""
 TRIAL_ID: Final = ResourceId("trial")
@@ -315,6 +320,44 @@ class GenericScript(ResourceType):
             " gone, and is not asked that any more. If a service runs there that the cluster has not started, stop it"
         )
         return False
+
+    def find_running(self) -> str | Activity:
+        """Call the script's ``find_running``. Without one, use its health checks if it starts anything."""
+        skipped = Activity(text="the script cannot tell", evidence=Evidence.SKIPPED)
+        try:
+            self._path = text_property(self.resource, "ScriptFilepath")
+            self._script = load_script(self._path)
+        except ClusterError:
+            return skipped
+        functions = self._functions = self._script.functions
+        if "find_running" in functions:
+            with self._opened():
+                found = self._call("find_running")
+            return "its script reports it as running" if found is True else str(found or "")
+        if "online" not in functions or self.resource.copies or is_blind(functions["is_alive"]):
+            return ""
+        answers: list[bool] = []
+
+        def ask() -> None:
+            with contextlib.suppress(ClusterError), self._opened():
+                answers.append(self._seems_alive())
+
+        # A health check that connects to the address of a stopped group would delay every start by its timeout.
+        thread = threading.Thread(target=ask, name="find-running", daemon=True)
+        thread.start()
+        thread.join(PROBE_LIMIT_S)
+        if not answers:
+            return skipped
+        alive = Activity(text="the health checks of its script succeed", evidence=Evidence.REPORTED, replaceable=True)
+        return alive if answers[0] else ""
+
+    @contextlib.contextmanager
+    def _opened(self) -> Iterator[None]:
+        self._succeed("open")
+        try:
+            yield
+        finally:
+            self.close()
 
     def _seems_alive(self) -> bool:
         silent = ScriptResource(cast(Resource, _Silent(self.resource)))

@@ -24,11 +24,14 @@ from clussvc.resources.types import ocf_program as ocf
 from clussvc.resources.types.base import STILL_RUNNING, Finished, Resource, ResourceType, text_property
 from clussvc.resources.types.needs import may_come_with_a_disk
 from clussvc.resources.types.ocf_calls import POLL_LIMIT_MS, AgentCalls, ask_agent, end_left, said_words
+from clussvc.resources.types.ocf_filesystem import mounted_by, release_disk
 from clussvc.resources.types.ocf_metadata import as_text
 from clussvc.resources.types.trial import Trial
 
 CHECK_LIMIT_MS: Final = 7_000
 READY_LIMIT_MS: Final = 1_700
+GRACE_S: Final = 1.0
+"""How long the remaining users of a file system have to end after the stop of its agent."""
 PROBE_LIMIT_MS: Final = 7_500
 ASK_LIMIT_MS: Final = 9_000
 """How long the state may be asked for where nothing hurries."""
@@ -79,6 +82,8 @@ class OcfAgent(ResourceType):
         super().__init__(resource)
         self._calls: AgentCalls | None = None
         self._started = False
+        self._disk: Mapping[str, Any] = {}
+        """The disk that the agent Filesystem has mounted; see :mod:`clussvc.resources.types.ocf_filesystem`."""
         self._ends = 0
         """How often it was terminated since then. From the second time on its processes have been killed."""
         self._gone = False
@@ -153,19 +158,25 @@ class OcfAgent(ResourceType):
         if answer.status != 0:
             raise ClusterError("agent-failed", f"start of the agent {calls.agent} answers {calls.words(answer)}")
         self._started = True
-        self.resource.remember(calls.record(started=True))
+        self._disk = mounted_by(calls.agent.type, self._given())
+        self.resource.remember({**calls.record(started=True), "disk": self._disk})
 
     def offline(self) -> None:
         """Stop the service in order."""
         if self._may_run():
             self._be_sure(self._called().act("stop"), ASK_LIMIT_MS)
-        self.resource.forget()
+        self._release(GRACE_S)
 
     def terminate(self) -> None:
         """Have the agent stop it in a short time. Its processes are not killed before that: agents look for them."""
         self._ends += 1
         if self._may_run():
             self._be_sure(self._called().call("stop", STOP_LIMIT_MS), END_LIMIT_MS)
+        self._release(0)
+
+    def _release(self, grace_s: float) -> None:
+        release_disk(self._disk, grace_s, self.resource.log_warning)
+        self._disk = {}
         self.resource.forget()
 
     def promote(self) -> None:
@@ -201,7 +212,7 @@ class OcfAgent(ResourceType):
         answer = calls.call("reload-agent", POLL_LIMIT_MS)
         if answer.status != 0:
             raise ClusterError("agent-failed", f"reload of the agent {calls.agent} answers {calls.words(answer)}")
-        self.resource.remember(calls.record(started=True))
+        self.resource.remember({**calls.record(started=True), "disk": self._disk})
         self._calls = calls
         return True
 
@@ -258,6 +269,7 @@ class OcfAgent(ResourceType):
         agent, stopped, looked = answers
         if not _says_gone(stopped.status, looked.status, killed=True):
             raise ClusterError(STILL_RUNNING, f"after its stop the agent {agent} answers {said_words(looked)}")
+        release_disk(record.get("disk", {}), 0, lambda text: None)
 
     def _agent(self) -> ocf.Agent:
         return ocf.find_agent(text_property(self.resource, "Agent"))

@@ -16,9 +16,11 @@ from clussvc.linux.mounts import mounts
 from clussvc.model.monitoring import TerminateResource
 from clussvc.model.states import ResourceState
 from clussvc.resources.types.physical_disk import PhysicalDisk
+from tests.adapters.monitor.conftest import spec
 from tests.adapters.monitor.disks import Machine, machine, needs_loops
+from tests.adapters.monitor.test_ocf_clones import modprobe
 
-__all__ = ["machine"]
+__all__ = ["machine", "modprobe"]
 pytestmark = needs_loops
 
 PRIVATE = ("unshare", "--mount", "--propagation", "private")
@@ -190,3 +192,17 @@ def test_a_node_with_files_in_the_mount_point_is_not_ready(tmp_path: Path) -> No
     (tmp_path / "point" / ".keep").touch()
 
     assert "is not empty; the mount would hide what is there (.keep)" in PhysicalDisk.ready(values)[0]
+
+
+@pytest.mark.skipif(not os.path.exists("/usr/lib/ocf/resource.d/heartbeat/Filesystem"), reason="needs resource-agents")
+def test_the_agent_filesystem_is_offline_only_when_its_disk_is_free(modprobe: None, machine: Machine) -> None:
+    device, backup = output("losetup", "--find", "--show", machine.disk()), directory(machine, "backup")
+    try:
+        values = {"Agent": "Filesystem", "device": device, "directory": str(machine.point), "fstype": "ext4"}
+        resource = spec("agent", "OCF Agent", pending_timeout_ms=60_000, **values)
+        assert ResourceState.ONLINE is (report := machine.driver.online(resource)).state, report
+        with running(machine, f"mount --bind {machine.point} {backup}; umount {machine.point}", *PRIVATE) as container:
+            assert "" == machine.offline(resource).detail
+            assert (is_free(device), container.poll()) == (True, None)
+    finally:
+        output("losetup", "--detach", device)
