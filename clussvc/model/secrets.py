@@ -144,8 +144,8 @@ def _spans(text: str, *, is_value: bool) -> Iterator[Span]:
             words = _words(name["name"])
             if name.end() < reached or not _ends_secret(words, "") or _HARMLESS.search(words):
                 continue
-            if match := value.match(text, name.end()):
-                span, reached = _span(match, name["name"]), match.end()
+            if found := value.match(text, name.end()):
+                span, reached = _span(found, name["name"]), found.end()
                 secret = text[span.start : span.end]
                 if secret and _ends_secret(words, secret) and not _NO_SECRET.fullmatch(secret):
                     yield span
