@@ -32,5 +32,7 @@ def next_steps(config: Config, answers: Answers, now_ms: int) -> list[str]:
     return [*install, f"On {node.name}: systemctl restart clussvc"]
 
 
-def _numbers(version: str) -> list[int]:
-    return [int(each) for each in re.findall("[0-9]+", version)]
+def _numbers(version: str) -> tuple[list[int], bool]:
+    """The key by which versions are ordered; 0.3.0.dev0 comes before 0.3.0."""
+    release, dev, _ = version.partition(".dev")
+    return [int(each) for each in re.findall("[0-9]+", release)], not dev
