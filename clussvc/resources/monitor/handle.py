@@ -462,15 +462,15 @@ class ResourceHandle:
         finally:
             self._outputs.end(output)
 
-    def last_output(self) -> str:
+    def last_output(self, limit_bytes: int = LAST_OUTPUT_BYTES) -> str:
         """See the interface."""
-        return self._output_from(0)
+        return self._output_from(0, limit_bytes)
 
-    def _output_from(self, first: int) -> str:
+    def _output_from(self, first: int, limit_bytes: int = LAST_OUTPUT_BYTES) -> str:
         try:
             with open(self._log_path(), "rb") as log:
                 size = os.fstat(log.fileno()).st_size
-                log.seek(max(first if first <= size else 0, size - LAST_OUTPUT_BYTES))
+                log.seek(max(first if first <= size else 0, size - limit_bytes))
                 return log.read().decode(errors="replace").strip()
         except OSError:
             return ""

@@ -298,7 +298,7 @@ class Resource(Protocol):
         been killed then.
         """
 
-    def last_output(self) -> str:
+    def last_output(self, limit_bytes: int = 4_096) -> str:
         """The end of what its processes printed, in this and earlier runs; nothing when there is none."""
 
     def stop_processes(self, grace_ms: int) -> None:

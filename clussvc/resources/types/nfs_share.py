@@ -41,6 +41,8 @@ WITHOUT_BUS: Final = {"DBUS_SYSTEM_BUS_ADDRESS": "unix:path=/dev/null"}
 """On the system's bus there is one name for all servers of the node."""
 STOP_GRACE_MS: Final = 5_000
 LOOK_EVERY_MS: Final = 20
+LOG_BYTES: Final = 16_384
+"""How much of its log is searched for the cause of a failure; a start alone writes several kilobytes."""
 RELOAD_LIMIT_MS: Final = 8_000
 AT_NEXT_ONLINE: Final = frozenset(("graceperiod", "statefolder"))
 WAY_OUT: Final = (
@@ -243,12 +245,15 @@ class NFSShare(ResourceType):
         return path
 
     def _last_error(self) -> str:
-        return last_error(self.resource.last_output())
+        return last_error(self.resource.last_output(LOG_BYTES))
 
 
 def last_error(log: str) -> str:
-    """The lines of Ganesha's log that explain a failure. A backtrace may follow them."""
-    return "; ".join(re.findall(r":(?:FATAL|CRIT) :(.*)", log)[-3:]) or "its log gives no reason"
+    """The lines of Ganesha's log that explain a failure. A backtrace, or harmless messages about D-Bus, may follow."""
+    fatal = re.findall(r":FATAL :(.*)", log)[-1:]
+    causes = re.findall(r":(?:FSAL|EXPORT|CONFIG) :CRIT :(.*)", log)
+    causes = [each for each in causes if not re.search(r"errors in block|Errors processing|is NULL", each)]
+    return "; ".join([*causes[-3:], *fatal]) or "its log gives no reason"
 
 
 def _maps_to_ipv6(address: str) -> bool:

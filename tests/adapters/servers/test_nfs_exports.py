@@ -105,7 +105,8 @@ def test_networks_of_every_size_are_exported(site):
 
 @real
 def test_it_is_not_online_unless_every_share_is_exported(site):
-    assert "does not export /kernel" in site.fails(share(site, FurtherShares=("kernel=/proc/sys",)))
+    why = site.fails(share(site, FurtherShares=("kernel=/proc/sys",)))
+    assert "does not export /kernel" in why and "/proc/sys" in why and "DBUS" not in why
 
 
 @real
@@ -120,7 +121,9 @@ def test_it_listens_only_at_the_address_of_its_group(site):
 def test_at_an_ipv6_address(site):
     site.run("ip", "address", "replace", "fd77::51/64", "dev", "eth0", "nodad")
     access = ("fd77::9", "grant", "C", "fd77::100/120", "grant", "R", "fd78::/64", "grant", "R", "::/0", "deny", "F")
-    site.online(share(site, at="fd77::51", Access=access))
+    nfs = share(site, at="fd77::51", Access=access)
+    (site.disk / "data").chmod(0o700)  # The health check needs no rights in the folder.
+    site.online(nfs)
 
 
 @pytest.mark.parametrize("upgraded", [False, True])
