@@ -88,6 +88,8 @@ class ProposalFate(Enum):
 
     NOT_APPLIED = "not applied"
     UNKNOWN = "unknown"
+    UNENCODABLE = "unencodable"
+    """It is too large or cannot be serialized, so repeating it is pointless."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -412,6 +412,8 @@ class NodeCore:
                 self._leader.node, self._leader.here = event.leader, event.leads
                 self._leader.members = event.members
                 self._replanning.forget()
+            case ProposalFailed(fate=ProposalFate.UNENCODABLE):
+                self._conclude(self._proposals.unencodable(event.request, event.detail, self._now_ms))
             case ProposalFailed():
                 certain = event.fate is ProposalFate.NOT_APPLIED
                 self._conclude(
@@ -844,6 +846,8 @@ class NodeCore:
         if wish is not None and refusal is not None:
             message = f"What a resource set itself was not stored: {refusal.message}"
             self._say("property.lost", message, 0, Severity.ERROR)
+            if self._config is not None and is_checkpoint(wish.name, wish.resource):
+                self._notices.add(EventReported(resource=wish.resource, text=refusal.message, error=True), self._config)
 
     # --- lease and phases (rules R2 and R4) -------------------------------------------------------------------------
 

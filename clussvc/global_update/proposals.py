@@ -7,6 +7,7 @@ Pure. Each ends in a *fate*, and whoever proposed draws the consequences of all 
 | the log answers | :class:`Decided` | the administrator gets the answer |
 | certainly not applied | :class:`Dropped`, and a short pause | proposed again, until its time is over |
 | nobody can say | the same | "outcome unknown" |
+| it cannot be encoded | :class:`Decided` with a refusal, and a short pause | refused |
 | no answer in time | :class:`Dropped` | "outcome unknown" |
 
 The service's own proposals are known by their purpose, of which one at a time is under way. All of them are safe to
@@ -163,6 +164,15 @@ class Proposals:
         undone = certain and not command.uncertain
         refusal = reports.no_quorum(node, why) if undone else reports.outcome_unknown(why)
         return [Reply(request=request, refusal=refusal)]
+
+    def unencodable(self, request: RequestId, why: str, now_ms: int) -> list[Fate]:
+        """It can never reach the log, which counts as a refusal. The same purpose is not proposed again at once."""
+        refusal = reports.bad_argument(f"The change cannot be stored: {why}.")
+        if self._commands.pop(request, None) is not None:
+            return [Reply(request=request, refusal=refusal)]
+        purposes = [purpose for purpose, (waiting, _) in self._own.items() if waiting == request]
+        self._own.update(dict.fromkeys(purposes, (RequestId(""), now_ms + RETRY_PAUSE_MS)))
+        return [Decided(request=request, purpose=next(iter(purposes), ""), refusal=refusal)]
 
     def overdue(self, now_ms: int) -> list[Fate]:
         """Whatever has waited for long enough, be it for an answer or for the end of a pause."""

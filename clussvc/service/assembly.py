@@ -650,7 +650,7 @@ class Node(Runtime):
         try:
             command = codec.encode_proposal(action.proposal)
         except ClusterError as error:
-            failed(ProposalFate.NOT_APPLIED, error.message)
+            failed(ProposalFate.UNENCODABLE, error.message)
             return
         self._logs.propose(command, action.timeout_ms / 1000, done)
 

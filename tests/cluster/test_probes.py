@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -88,7 +89,7 @@ def test_what_another_node_runs_is_refused_with_the_name_of_that_node(cluster: C
         assert ("on NODE1" in shown, "on NODE3" in shown, "NODE2 lacks nothing" in shown) == (False, False, False)
 
         exported = cluster.command("/export")
-        (tmp_path / "online.yaml").write_text(exported.replace("  AGENT:\n", "  AGENT:\n        PersistentState: 1\n"))
+        (tmp_path / "online.yaml").write_text(re.sub(r"(?s)(AGENT:.*?PersistentState:) 0", r"\1 1", exported))
         for words in (
             ("group", "OLD", "/online"),
             ("group", "OLD", "/online:NODE1"),

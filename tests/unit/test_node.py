@@ -863,6 +863,19 @@ def test_a_property_that_is_refused_is_not_proposed_again(bench: Bench) -> None:
     assert [update.private for _, update in settings(actions)] == [{"CommandLine": "one"}]
 
 
+def test_a_property_that_cannot_be_encoded_is_dropped(bench: Bench) -> None:
+    """Otherwise it would be proposed for ever, and the release of its group would wait for it."""
+    bench.online()
+    request, _ = settings(bench.monitor(sets("CommandLine", "too long")))[0]
+    bench.monitor(sets("CurrentDirectory", "/srv"))
+
+    actions = bench.give(ProposalFailed(request=request, fate=ProposalFate.UNENCODABLE, detail="it is too large"))
+    assert ["property.lost"] == [action.record.name for action in actions if isinstance(action, Note)]
+
+    bench.now_ms += 150
+    assert [update.private for _, update in settings(bench.give(Tick()))] == [{"CurrentDirectory": "/srv"}]
+
+
 def test_a_property_set_while_the_node_is_no_member_is_kept(bench: Bench) -> None:
     """Such as in a terminate after the lease was lost."""
     bench.online()

@@ -24,12 +24,14 @@ from typing import ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import PropertyValue
+from clussvc.model.probes import Activity
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.type_info import Claim, PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types import postgresql_data as data
 from clussvc.resources.types.base import STILL_RUNNING, Finished, Process, Resource, ResourceType, text_property
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.places import addresses, on_disk
+from clussvc.resources.types.postgresql_probe import find_server
 
 ASK_LIMIT_MS: Final = 10_000
 """How long the health query may take."""
@@ -108,6 +110,10 @@ class PostgreSQL(ResourceType):
             ports=[int(str(values["Port"]))],
             address=SOMEWHERE_LOCAL,
         )
+
+    def find_running(self) -> str | Activity:
+        """Whether a server runs on the data directory."""
+        return find_server(self._folder())
 
     def online(self) -> None:
         """Look at the data, start the server, and wait until it answers a query."""

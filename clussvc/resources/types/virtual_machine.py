@@ -24,6 +24,7 @@ from clussvc.resources.monitor.kernel import monotonic_ms
 from clussvc.resources.type_info import Claim, PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types import qemu_disks
 from clussvc.resources.types.base import Process, Resource
+from clussvc.resources.types.foreign_processes import having_open
 from clussvc.resources.types.places import on_disk, own_run_folder
 from clussvc.resources.types.qemu_migration import WORD, Migration
 from clussvc.resources.types.qemu_probe import EVENT_SOCKET, ProbeOutage, ResetWatch, Verdict
@@ -164,6 +165,10 @@ class VirtualMachine(Server):
             self._launch("-incoming", "defer")
             port = self.number("MigrationPort")
             Migration(self.resource).invite(journey.epoch, journey.address, port, self._hardware_digest())
+
+    def find_running(self) -> str:
+        """Whether another QEMU, such as one of libvirt, has a disk of the guest open."""
+        return next(having_open("qemu", [on_disk(self.resource, each) for each in items(self.values, "Disks")]), "")
 
     def start(self) -> None:
         """Go on where the guest has stopped on the last owner, or boot it."""

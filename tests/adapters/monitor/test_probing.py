@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import threading
 from pathlib import Path
@@ -68,3 +69,28 @@ def test_a_probe_that_hangs_is_reported_as_unknown(monkeypatch: pytest.MonkeyPat
         assert probe("Generic Application", 0.05, CommandLine="true").evidence is Evidence.UNKNOWN
     finally:
         released.set()
+
+
+@pytest.mark.parametrize(
+    ("program", "type_name", "values", "text"),
+    [
+        ("postgres", "PostgreSQL", {"DataFolder": "{}/data"}, "a PostgreSQL server runs on"),
+        ("qemu-system-x86", "Virtual Machine", {"Disks": ("{}/data/disk",)}, "/data/disk open"),
+    ],
+)
+def test_a_server_is_found_by_its_data(tmp_path: Path, program: str, type_name: str, values: dict, text: str) -> None:
+    """The server is played by a copy of cat that has its name, its working directory and its open file."""
+    (tmp_path / "data").mkdir()
+    shutil.copy("/bin/cat", tmp_path / program)
+    values = {
+        name: v.format(tmp_path) if isinstance(v, str) else (v[0].format(tmp_path),) for name, v in values.items()
+    }
+    assert probe(type_name, **values) is None
+
+    with (
+        (tmp_path / "data/disk").open("w") as disk,
+        subprocess.Popen([tmp_path / program], cwd=tmp_path / "data", stdin=subprocess.PIPE, stdout=disk),
+    ):
+        found = probe(type_name, **values)
+
+    assert (text in found.text, found.evidence, found.replaceable) == (True, Evidence.CERTAIN, False)
