@@ -46,12 +46,13 @@ def fork(world: World, owner: Machine) -> None:
     isolate(world, owner)
 
 
-def _change_something(world: World, on: Machine) -> None:
+def change_something(world: World, on: Machine) -> None:
+    """Have that node propose an entry."""
     name = f"extra-{world.new_request()}"
     world.command(CreateGroup(group=GroupId(name), name=name), on=on.name)
 
 
-def _roles(trouble: Trouble, step: Step) -> tuple[Machine, Machine] | None:
+def roles_in(trouble: Trouble, step: Step) -> tuple[Machine, Machine] | None:
     """The owner and a standby; None unless the cluster is whole."""
     world = trouble.world
     if world.leader is None or len(world.members()) < max(2, len(world.nodes)):
@@ -63,10 +64,10 @@ def _roles(trouble: Trouble, step: Step) -> tuple[Machine, Machine] | None:
 def restore_disk(trouble: Trouble, step: Step) -> None:
     """An older copy replaces the disk, by a rename or in place. Then the owner crashes or is isolated."""
     world, disk = trouble.world, disk_of(trouble.world)
-    if (roles := _roles(trouble, step)) is None:
+    if (roles := roles_in(trouble, step)) is None:
         return
     owner, copy, later = roles[0], disk.copy(), world.scheduler.later
-    _change_something(world, owner)
+    change_something(world, owner)
     later(step.for_ms, lambda: disk.restore(copy, renamed=step.picks[1] < 0.5))
     if step.picks[2] < 0.6:
         later(step.for_ms + NOTICED_MS, lambda: world.crash(owner.name))
@@ -79,7 +80,7 @@ def restore_disk(trouble: Trouble, step: Step) -> None:
 def standby_sees_copy(trouble: Trouble, step: Step) -> None:
     """A standby finds a copy under the name of the disk, as below a missing mount. Then it is isolated."""
     world, disk = trouble.world, disk_of(trouble.world)
-    if (roles := _roles(trouble, step)) is None:
+    if (roles := roles_in(trouble, step)) is None:
         return
     standby, later = roles[1], world.scheduler.later
     disk.private[standby.id] = disk.copy()
@@ -91,12 +92,12 @@ def standby_sees_copy(trouble: Trouble, step: Step) -> None:
 def two_owners(trouble: Trouble, step: Step) -> None:
     """Storage and network split together, and both sides go on. The former owner may restart before they meet."""
     world, disk = trouble.world, disk_of(trouble.world)
-    if (roles := _roles(trouble, step)) is None:
+    if (roles := roles_in(trouble, step)) is None:
         return
     (owner, standby), later = roles, world.scheduler.later
     fork(world, owner)
     for number in range(int(step.picks[1] * 12)):
-        later(3_000 + 20 * number, lambda: _change_something(world, standby))
+        later(3_000 + 20 * number, lambda: change_something(world, standby))
     if step.picks[2] < 0.5:
         later(SPLIT_MS - 100, lambda: world.crash_service(owner.name))
         later(SPLIT_MS + 100, lambda: world.start(owner.name))

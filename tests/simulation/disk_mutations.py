@@ -26,7 +26,7 @@ from clussvc.quorum_disk.log import QuorumDiskLog
 from clussvc.quorum_disk.office import Office
 from clussvc.quorum_disk.reading import LogReader
 from clussvc.quorum_disk.slots import SlotAccess
-from tests.simulation import disk_copies
+from tests.simulation import disk_copies, late_writes
 from tests.simulation.faults import DISK_KINDS, UNDRAWN
 from tests.simulation.mutation import Mutation, broken_by
 from tests.simulation.story import Plot
@@ -37,25 +37,23 @@ _DISK = dict.fromkeys(DISK_KINDS, 2.0) | {"administration": 3.0}
 _NETWORK = {"isolation": 2.0, "partition": 2.0, "cut links": 1.0, "one-way cut": 1.0, "administration": 2.0}
 _POWER = {"crash": 2.0, "crash of a service": 1.0, "stopped service": 2.0, "suspended machine": 1.0}
 _ALL = _DISK | _NETWORK | _POWER
-_WORDS = {"stalled quorum disk": 3.0, "failing quorum disk": 1.0, "owner in trouble": 3.0, "administration": 2.0}
-"""Writes that take effect late, or not at all, while the disk changes hands."""
 _RUNS = frozenset({"R1", "R2", "R3", "one owner"})
 _LOST = frozenset({"one log", "acknowledged", "equal state", "applied once"})
 
 DISK_COPIES = "disk-copies"
 """Stands for the stories of :mod:`tests.simulation.disk_copies`."""
 
-UNDRAWN.update(disk_copies.KINDS)
+UNDRAWN.update(disk_copies.KINDS | late_writes.KINDS)
 
 
-def _with_copies(kind: str, nodes: int = 2) -> Draw:
+def _scripted(kind: str, nodes: int = 2) -> Draw:
     return again_and_again(kind, every_ms=13_000, for_ms=(50, 1_500), log=LEASES, nodes=nodes)
 
 
 def draw_disk_copies(seed: int, *, nodes: int | None = None) -> Plot:
     """A story in which the quorum disk is restored, copied or split."""
     rng = random.Random(f"disk copies of {seed}")
-    return _with_copies(rng.choice(list(disk_copies.KINDS)), nodes or rng.choice([2, 2, 3, 4]))(seed)
+    return _scripted(rng.choice(list(disk_copies.KINDS)), nodes or rng.choice([2, 2, 3, 4]))(seed)
 
 
 def _ignore(*_: object) -> None:
@@ -144,8 +142,8 @@ DISK_MUTATIONS: tuple[Mutation, ...] = (
         what="Every owner writes into the same areas, so that late writes of one before meet what is in use.",
         caught_as=_LOST,
         broken=broken_by((arbitration, "pair_for", lambda slots: 0)),
-        plot=tempting(_ALL, log=LEASES),
-        seeds_max=40,
+        plot=_scripted("late log write"),
+        seeds_max=10,
     ),
     Mutation(
         name="slot without memory",
@@ -161,10 +159,9 @@ DISK_MUTATIONS: tuple[Mutation, ...] = (
         breaks="log",
         what="A slot is written over its own newest words, and an old word may come back.",
         caught_as=frozenset({"one owner of the disk", *_RUNS, *_LOST}),
-        # An owner would take the old word for a restored disk, and repair that.
-        broken=broken_by((SlotAccess, "_usable_copy", _one_copy), (Office, "_replaced", _ignore)),
-        plot=tempting(_WORDS, log=LEASES, nodes=2),
-        seeds_max=20,
+        broken=broken_by((SlotAccess, "_usable_copy", _one_copy)),
+        plot=_scripted("late slot write"),
+        seeds_max=10,
     ),
     Mutation(
         name="jury of nobody's past",
@@ -181,7 +178,7 @@ DISK_MUTATIONS: tuple[Mutation, ...] = (
         what="The owner goes on writing to a disk that was restored from a copy, and leaves a gap in its log.",
         caught_as=_LOST,
         broken=broken_by((Office, "_replaced", _ignore)),
-        plot=_with_copies("restored quorum disk"),
+        plot=_scripted("restored quorum disk"),
         seeds_max=10,
     ),
     Mutation(
@@ -190,7 +187,7 @@ DISK_MUTATIONS: tuple[Mutation, ...] = (
         what="A standby takes over a copy of the disk, on which the owner's slot never moves.",
         caught_as=frozenset({"one owner of the disk", *_RUNS}),
         broken=broken_by((contest, "is_stale", lambda slots, owner, counter: False)),
-        plot=_with_copies("standby sees a copy"),
+        plot=_scripted("standby sees a copy"),
         seeds_max=10,
     ),
     Mutation(
@@ -199,7 +196,7 @@ DISK_MUTATIONS: tuple[Mutation, ...] = (
         what="An owner that meets another one follows it, and applies its entries to a diverged history.",
         caught_as=frozenset({"equal state"}),
         broken=broken_by((QuorumDiskLog, "_check_rival", _ignore), (History, "check_mark", _ignore)),
-        plot=_with_copies("two owners"),
+        plot=_scripted("two owners"),
         seeds_max=10,
     ),
     Mutation(
@@ -208,7 +205,7 @@ DISK_MUTATIONS: tuple[Mutation, ...] = (
         what="A node that restarts with a diverged history applies the owner's entries to it.",
         caught_as=frozenset({"equal state"}),
         broken=broken_by((History, "check_mark", _ignore)),
-        plot=_with_copies("two owners"),
+        plot=_scripted("two owners"),
         seeds_max=10,
     ),
 )

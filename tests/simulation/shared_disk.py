@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from clussvc.model.ids import NodeId
-from clussvc.quorum_disk.layout import SECTOR_BYTES, Superblock, decode_superblock, encode_superblock
+from clussvc.quorum_disk.layout import FIRST_AREA_SECTOR, SECTOR_BYTES, Superblock, decode_superblock, encode_superblock
 from clussvc.quorum_disk.messages import (
     Clear,
     DiskFailed,
@@ -56,6 +56,17 @@ class SharedDisk:
         """The copy that a machine finds in place of the disk."""
         self._replaced_for: set[NodeId] = set()
         """Machines whose next request fails, because they still have the replaced file open."""
+        self._to_delay: dict[NodeId, bool] = {}
+        self._delayed: list[tuple[NodeId, Write]] = []
+
+    def delay_next_write(self, node: NodeId, *, of_log: bool) -> None:
+        """Cut the node off during its next write to the log, or to its slot, and keep that write for later."""
+        self._to_delay[node] = of_log
+
+    def deliver_delayed_writes(self) -> None:
+        """Let the kept writes take effect."""
+        while self._delayed:
+            self._perform(*self._delayed.pop(0))
 
     def copy(self) -> dict[int, bytes]:
         """The present content."""
@@ -85,6 +96,10 @@ class SharedDisk:
         delay_ms = 0.05 + 0.6 * rng.random() + (5.0 * rng.random() if rng.random() < 0.1 else 0.0)
         stall_ms = max(0.0, (self.stalled_until_us.get(machine.id, 0) - world.scheduler.now_us) / 1000)
         lost = DiskFailed(code="device-lost", detail="no answer")
+        if isinstance(request, Write) and self._to_delay.get(machine.id) == (request.sector >= FIRST_AREA_SECTOR):
+            del self._to_delay[machine.id]
+            self._delayed.append((machine.id, request))
+            self.cut_off.add(machine.id)
         if machine.id in self.cut_off or (self.failing and rng.random() < self.failing):
             wait_ms = TIMEOUT_MS * rng.random() if machine.id in self.cut_off else delay_ms
             world.scheduler.later(wait_ms, lambda: answer(lost))
