@@ -14,6 +14,8 @@ STATE_PREFIX: Final = "State."
 
 STATE: Final[Mapping[str, tuple[str, ...]]] = {
     "Network Load Balancing": ("HostStates",),
+    "PostgreSQL": ("Version",),
+    "PostgreSQL Leader": ("Timeline",),
     "Scheduled Task": ("LastRun",),
     "Virtual Machine": ("Migration",),
 }

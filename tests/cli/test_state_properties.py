@@ -29,7 +29,11 @@ def resource_sets(access, **values):
 
 @pytest.mark.parametrize(
     ("type_name", "private", "name"),
-    [("Scheduled Task", TASK, "LastRun"), ("Generic Script", {"ScriptFilepath": "/x.py"}, "State.Cursor")],
+    [
+        ("Scheduled Task", TASK, "LastRun"),
+        ("PostgreSQL", {"Port": 5433}, "Version"),
+        ("Generic Script", {"ScriptFilepath": "/x.py"}, "State.Cursor"),
+    ],
 )
 def test_state_is_not_exported_applied_or_pruned(type_name, private, name):
     access = cluster_with(type_name, {**private, name: RAN})
