@@ -136,6 +136,12 @@ def now_ms() -> int:
 class Host:
     """See the module. All methods are called by one thread."""
 
+    _last_heard: tuple[int, int, int] | None = None
+    """Host code, boot and sequence number of the last heartbeat, which may arrive again in the other form."""
+    _mtu_trouble = ""
+    _online: frozenset[str] = frozenset()
+    """The names of the resources that are online on this node."""
+
     def __init__(
         self,
         interface: str,
@@ -158,10 +164,6 @@ class Host:
         self._link_up = True
         self._boot = next_life(folder, resource)
         self.outbox = Outbox(self._boot)
-        self._last_heard: tuple[int, int, int] | None = None
-        """Host code, boot and sequence number of the last heartbeat, which may arrive again in the other form."""
-        self._mtu_trouble = ""
-        self._online: frozenset[str] = frozenset()
         self._names: dict[HostId, str] = {}
         self._identity_ms = 0
         self._identity_seq = 0
@@ -232,8 +234,9 @@ class Host:
             self._filter.load(self._filter_table(self._machine.table))
         self._tell(ProbesAnswered(titles=self._probes.answering))
         self._drain_s = int(_private(facts).get("DrainSeconds", 0))  # type: ignore[arg-type]  # the type's table says so
-        # A service of an earlier release does not relay claims.
-        relayed = instance.hosts if facts.get("relays_claims") else ()
+        # A service of an earlier release does not relay claims. In a team, the master's map decides for all members.
+        follows_master = instance.cluster.team is not None and not instance.cluster.team.master
+        relayed = instance.hosts if facts.get("relays_claims") and not follows_master else ()
         self._tell(HostsConfigured(hosts=frozenset(one.host for one in relayed)))
         up = {str(name).casefold() for name in facts["up"]}
         self._tell(NodesUp(hosts=frozenset(one.host for one in instance.hosts if one.node.casefold() in up)))

@@ -837,7 +837,7 @@ class Convergence:
         rest = Passing.DRAINING if self._own.draining else Passing.ENABLED
         passing = {self._setting.codes[slot]: self._own.passing(slot) for slot in range(len(self._rules))}
         nothing = Table(number=0, generation=0, active=False, host=self._me, rules=self._rules, slots=())
-        unheard = bool(self._arbiter.undecided(self._unheard()))
+        unheard = any(not self._hand.is_stranger(host) for host in self._arbiter.undecided(self._unheard()))
         if self._hand.renew_table(self._peers.values(), passing, rest, nothing, unheard=unheard):
             assert self._hand.table is not None
             self._chronicle.do(UseTable(table=self._hand.table))

@@ -157,7 +157,7 @@ def test_applying_an_export_leaves_the_commanded_states_alone(farm: Farm, tmp_pa
     saved.write_text(farm.cluster.command("/export"))
     farm.nlb("start", f"{VIP}:NODE3")
     farm.nlb("stop", f"{VIP}:NODE2")
-    farm.cluster.command(f"/apply:{saved}", "/yes")
+    assert "Nothing has to be changed" in farm.lab[1].cluster(f"/apply:{saved}", "/yes").stdout
     assert "HostStates" not in saved.read_text()
     farm.wait_converged("NODE1", "NODE3")
     farm.nlb("start", f"{VIP}:NODE2")

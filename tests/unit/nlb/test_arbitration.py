@@ -142,3 +142,12 @@ def test_a_late_grant_does_not_count(void: Callable[[Arbiter], None]) -> None:
     assert [other] == arbiter.undecided({other})
     assert arbiter.take(ClaimAnswered(host=other, ticket=second.ticket, verdict=Verdict.GRANTED), 30)
     assert [] == arbiter.undecided({other})
+
+
+def test_buckets_of_a_dead_host_do_not_stay_dirty() -> None:
+    """Its clients must get a reset, also from a host that is not the leader and so has never seen a verdict."""
+    wire = farm()
+    serve(wire, 1_000)
+    wire.remove(3)
+    assert (30, 30, 0) == serve(wire, 1_000)
+    assert [0, 0] == [wire.tables[number].slots[1].dirty for number in (1, 2)]
