@@ -35,7 +35,6 @@ from clussvc.quorum_disk.messages import (
     Answer,
     DiskAction,
     DiskFailed,
-    Diverged,
     Done,
     Entries,
     Fate,
@@ -282,7 +281,8 @@ class QuorumDiskLog:
     def _led(self, sender: NodeId, epoch: int) -> bool:
         """The sender says that it is the owner; False if a later one is known."""
         role = self._tenure.role
-        self._check_rival(sender, epoch)
+        if self._check_rival(sender, epoch):
+            return False
         # A restored disk may have an owner with an earlier epoch than this node has seen.
         leaderless = role is Role.FOLLOWING and self._following.leader is None and self._following.unheard
         if (epoch < self._following.epoch and not leaderless) or (role is Role.OWNER and epoch <= self._tenure.epoch):
@@ -294,15 +294,12 @@ class QuorumDiskLog:
         self._followers.send(sender, Have(epoch=epoch, index=self._history.index))
         return True
 
-    def _check_rival(self, sender: NodeId, epoch: int) -> None:
-        """Raises Diverged if a second owner takes precedence: the later epoch, then the lower node number.
-
-        On one disk no successor is chosen while this node's hold runs, so the other owner uses another disk.
-        """
-        if self._office.defends and (epoch, self._node) > (self._tenure.epoch, sender):
-            raise Diverged(
-                f"node {sender} owns the quorum disk while this node does too: the two use different copies of the disk"
-            )
+    def _check_rival(self, sender: NodeId, epoch: int) -> bool:
+        """Whether the sender is a second owner that takes precedence: the later epoch, then the lower node number."""
+        rival = self._office.defends and (epoch, self._node) > (self._tenure.epoch, sender)
+        if rival:
+            self._office.meet_rival(sender)
+        return rival
 
     def _leads_us(self, sender: NodeId, epoch: int) -> bool:
         if (sender, epoch) != (self._following.leader, self._following.epoch):

@@ -108,6 +108,8 @@ class Office:
         self._gave_way_to: NodeId | None = None
         self._standby_reads = standby_reads
         self._next_check_ms = present.now_ms
+        self._rival: NodeId | None = None
+        """A node that claims to be the owner while this node's hold runs."""
         self._rewrite_due = False
         """Whether the disk may lack entries that this node, its owner, has written."""
 
@@ -162,6 +164,18 @@ class Office:
             self._yielding = True
             self._next_renew_ms = self._present.now_ms
 
+    def meet_rival(self, node: NodeId) -> None:
+        """Renew at once. If the disk shows the other node as successor, only this node's clock has stood still. If it
+        does not, the two use different disks, and this node's history is void."""
+        self._rival, self._next_renew_ms = node, self._present.now_ms
+
+    def _stop_for_rival(self) -> None:
+        if self._rival is not None:
+            raise Diverged(
+                f"node {self._rival} owns the quorum disk while this node does too: the two use different copies of the"
+                " disk"
+            )
+
     @property
     def defends(self) -> bool:
         """Whether this node owns the disk and is not about to give it back."""
@@ -188,6 +202,7 @@ class Office:
         if isinstance(error, DiskFailed):
             if error.code == CONFLICT:
                 self._reservation.lost()
+                self._rival = None
                 if not follows:
                     self.lose(f"the quorum disk refuses this node: {error.detail}")
             elif error.code != "device-lost":
@@ -332,6 +347,7 @@ class Office:
         """Defend: write the slot, look at the others'."""
         began_ms, epoch, hold_ms = self._present.now_ms, self._tenure.epoch, self._present.timing.hold_ms
         self._next_renew_ms = began_ms + self._present.timing.renew_ms
+        had_rival = self._rival is not None
         if self._yielding:
             yield from self._slots.say(lambda mine: replace(mine, held=False, wants=False))
             yield from self._reservation.give_back()
@@ -347,8 +363,11 @@ class Office:
                 self._next_renew_ms = self._present.now_ms + RETRY_MS
             raise
         if self._is_overtaken(slots, epoch):
+            self._rival = None
             self.lose("another node contests the quorum disk, since it has not seen this one renew its hold")
             return
+        if had_rival:
+            self._stop_for_rival()
         self._tenure.hold_until_ms = max(self._tenure.hold_until_ms, began_ms + min(hold_ms, said_ms))
         if self._tenure.role is Role.OWNER:
             self._out.put(self._tenure.held)
@@ -368,6 +387,7 @@ class Office:
 
     def lose(self, because: str) -> None:
         """This node owns the disk no more."""
+        self._stop_for_rival()
         tenure, was_owner = self._tenure, self._tenure.role is Role.OWNER
         tenure.role = Role.FOLLOWING
         tenure.bound_until_ms, tenure.hold_until_ms = tenure.hold_until_ms, -1

@@ -43,7 +43,7 @@ from clussvc.quorum.forcing import Forcing, Offer
 from clussvc.quorum.news import PIECE_BYTES, NewsPiece, NewsReader, Notice, pieces
 from clussvc.quorum_disk.office import RESET_LEAP
 from clussvc.replication.state import ReplicatedState
-from clussvc.setup.lifecycle import Birth, read_beginning, write_birth
+from clussvc.setup.lifecycle import BOOT_S_MAX, Birth, read_beginning, write_birth
 from clussvc.setup.memory import LOST_NAME, OVERRULED_NAME, Memory
 from clussvc.setup.node_file import NodeFile
 
@@ -235,7 +235,9 @@ def _listed(file: NodeFile, config: Config, names: tuple[str, ...]) -> tuple[Nod
 
 def _beginning(file: NodeFile, stored: Stored, voters: frozenset[NodeId]) -> Snapshot:
     """With what the new log begins."""
-    generation = max(stored.config.quorum.generation + 1, int(time.time()))
+    # Frames have 32 bits for the generation, so a clock beyond that is ignored.
+    now_s = int(time.time())
+    generation = max(stored.config.quorum.generation + 1, now_s if now_s < BOOT_S_MAX else 0)
     return beginning(
         cluster_id=file.cluster_id,
         members=frozenset(map(int, voters)),

@@ -7,6 +7,8 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
+import pytest
+
 from clussvc.comms.authority import Authority
 from clussvc.comms.key_ring import HERITAGE
 from clussvc.global_update.apply_member import evict_node
@@ -20,14 +22,18 @@ from clussvc.setup.recovery import recover
 from tests.unit.groups.samples import cluster, node
 
 CLUSTER = "c" * 32
+BACKUP_BOOT = 1_800_000_000
 
 
-def test_the_node_is_admitted_whatever_its_clock_shows_and_the_lost_ones_can_be_evicted(tmp_path: Path) -> None:
-    tomorrow = int(time.time()) + 86_400
+@pytest.mark.parametrize("clock_s", [BACKUP_BOOT - 86_400, 60, 2**32 + 1], ids=["a day behind", "1970", "2106"])
+def test_the_node_is_admitted_whatever_its_clock_shows_and_the_lost_ones_can_be_evicted(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, clock_s: int
+) -> None:
+    monkeypatch.setattr(time, "time", lambda: clock_s)
     with socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))
         where = {"addresses": ("127.0.0.1",), "port": unused.getsockname()[1]}
-        nodes = [replace(node(number), boot=tomorrow, **where) for number in (1, 2)]
+        nodes = [replace(node(number), boot=BACKUP_BOOT, **where) for number in (1, 2)]
         pair = Authority.create(cluster_id=CLUSTER, cluster_name="C").pair
         keys = {
             "ca.pem": pair.certificate,
@@ -40,5 +46,6 @@ def test_the_node_is_admitted_whatever_its_clock_shows_and_the_lost_ones_can_be_
 
         file = recover(tmp_path / "node.toml", backup, data=tmp_path / "data", socket=tmp_path / "sock", self_fence=())
 
-    assert next_boot(file, 0) > tomorrow
+    assert next_boot(file, 0) > BACKUP_BOOT
+    assert read_birth(file).quorum.generation < 2**32
     assert isinstance(evict_node(read_stored(file, read_birth(file)).config, EvictNode(node=NodeId(2))), Done)

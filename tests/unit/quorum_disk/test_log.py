@@ -20,7 +20,8 @@ from clussvc.quorum_disk.layout import (
     Superblock,
 )
 from clussvc.quorum_disk.log import QuorumDiskLog
-from clussvc.quorum_disk.messages import DiskFailed, DiskRequest, Perform, Write
+from clussvc.quorum_disk.messages import DiskFailed, DiskRequest, Leading, Perform, Read, Write
+from clussvc.quorum_disk.tenure import Role
 from tests.unit.quorum_disk.disk_world import TIMING, DiskWorld, Node, State
 
 BOTH = pytest.mark.parametrize("reservations", [True, False], ids=["reservations", "leases"])
@@ -482,3 +483,30 @@ def test_a_node_that_lacks_the_beginning_says_who_has_it(reservations: bool) -> 
         code, text = node.troubles[-1]
         assert code == "quorum-behind"
         assert "Start a node that was up when this disk was chosen" in text and "/forcequorum:NODE,..." in text
+
+
+@BOTH
+def test_an_owner_whose_clock_stood_still_follows_its_successor(reservations: bool) -> None:
+    """After the pause of a virtual machine the hold seems to run, but the disk shows that the other is no rival."""
+    world = DiskWorld(3, 2, reservations=reservations)
+    owner = world.nodes[settled(world)]
+    other = next(node for node in world.nodes.values() if node is not owner)
+    paused, paused_ms = owner.log, world.now_ms
+    assert paused is not None
+    owner.crash()
+    settled(world)
+    assert other.log is not None
+
+    paused.received(other.id, Leading(epoch=other.log.epoch, index=other.log.index), now_ms=paused_ms)
+    while requests := [each.request for each in paused.take() if isinstance(each, Perform)]:
+        paused.answered(performed(world, owner.id, requests[-1]), now_ms=paused_ms)
+
+    assert paused.role is Role.FOLLOWING
+
+
+def performed(world: DiskWorld, node: NodeId, request: DiskRequest) -> bytes | DiskFailed:
+    if isinstance(request, Read):
+        return world.disk.read(request.sector, request.count)
+    assert isinstance(request, Write)
+    accepted = world.disk.put(node, request.sector, request.data)
+    return b"" if accepted else DiskFailed(code="reservation-conflict", detail="refused")
