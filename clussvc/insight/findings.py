@@ -54,7 +54,8 @@ def of_groups(answers: Answers) -> Iterator[Finding]:
     for name, kinds in prints.items():
         if len(kinds) > 1:
             sides = " than on ".join(", ".join(nodes) for nodes in kinds.values())
-            yield Finding(WARNING, "groups", f"{name} is another one on {sides}.", "Give all nodes the same script.")
+            remedy = "Give all nodes the same script or container image."
+            yield Finding(WARNING, "groups", f"{name} is another one on {sides}.", remedy)
 
 
 def worst_first(found: Iterable[Finding]) -> list[Finding]:
