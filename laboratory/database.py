@@ -59,7 +59,7 @@ class Database:
                 subprocess.run(["mkfs.ext4", "-qF", node.folder / "sql", SMALL], check=True, capture_output=True)
             else:
                 (node.folder / "sql").mkdir()
-            self._mount(node)
+            self.mount(node)
 
     def create(self, *values: str) -> None:
         """Make it and bring it online on NODE1, with tables for the clients."""
@@ -88,7 +88,8 @@ class Database:
         eventually(look, "a node takes part", timeout_s=SETTLE_LIMIT_S)
         return found[0]
 
-    def _mount(self, node: Node) -> None:
+    def mount(self, node: Node) -> None:
+        """Mount the data disk of a machine."""
         done = node.run(
             "mount", "-o", f"{'loop' if self._small else 'bind'},X-mount.mkdir", f"{node.folder}/sql", FOLDER
         )
@@ -97,7 +98,7 @@ class Database:
     def boot(self, node: Node) -> None:
         """Switch a machine on, with its disk and its service."""
         node.boot()
-        self._mount(node)
+        self.mount(node)
         self.start(node)
 
     def start(self, node: Node) -> None:

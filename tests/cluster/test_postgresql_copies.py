@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
+import time
 
 import pytest
 
@@ -103,8 +105,9 @@ def test_no_acknowledged_commit_is_lost(database, fault):
 
 def test_settings_reach_the_copies_before_the_leader(database):
     leader, *copies = roles(database)
-    database.command("res", "SQL Copy", "/priv", "Settings=work_mem=lots")
-    logs(leader, "the server would not start")
+    for value in ("Settings=work_mem=lots", "Access=host shop shop 10.0.0.0/8 scram-sha256"):
+        refused = leader.cluster("res", "SQL Copy", "/priv", value)
+        assert refused.returncode and "invalid" in refused.stderr, refused
 
     database.command("res", "SQL Copy", "/priv", "Settings=max_connections=120,work_mem=9MB")
     answers(database, database.lab.nodes, "show work_mem", "9MB")
@@ -197,3 +200,136 @@ def test_when_nobody_in_step_is_left(database):
     database.boot(leader)
     database.settle()
     answers(database, database.lab.nodes, "select to_regclass('late') is null, * from old", "t|7")
+
+
+def insert(database, first, last):
+    database.ask(
+        database.leader,
+        f"create table if not exists rows (n int); insert into rows select generate_series({first}, {last})",
+    )
+
+
+def groups(database, word, *names):
+    for name in names:
+        database.command("group", name, word, "/wait:60")
+
+
+def copy_group(database, node):
+    instances = database.cluster.ask("group", "SQL Copies", on=node)[0]["instances"]
+    return next(each["name"] for each in instances if each["node"] == node.name)
+
+
+def test_replicas_follow_a_limit_that_alter_system_raised_on_the_primary(database):
+    for node in database.lab.nodes:
+        database.ask(node, "alter system set max_prepared_transactions = 0")
+    database.ask(database.leader, "alter system set max_prepared_transactions = 5")
+    restart(database)
+    database.ask(database.leader, "create table after_the_restart ()")
+    answers(
+        database,
+        database.lab.nodes,
+        "select current_setting('max_prepared_transactions'), count(*) from after_the_restart",
+        "5|0",
+    )
+
+
+def test_a_primary_whose_disk_hangs_is_failed_over(database):
+    leader, *copies = roles(database)
+    before = database.client()
+    try:
+        before.wait_for(10, since_s=0)
+        assert not leader.run("fsfreeze", "-f", FOLDER).returncode
+        try:
+            wait_until(
+                lambda: any(database.ask(each, "select pg_is_in_recovery()") == "f" for each in copies),
+                "a replica is promoted",
+                limit_s=90,
+            )
+            before.wait_for(10, since_s=time.monotonic())
+        finally:
+            leader.run("fsfreeze", "-u", FOLDER)
+    finally:
+        before.end()
+    database.settle()
+    assert [] == before.lost(database.leader, FOLDER)
+    assert "has not completed a write" in leader.log.read_text()
+
+
+def test_a_node_whose_disk_went_back_is_not_promoted(database):
+    """The Raft log still lists it as in step, and the primary comes back last."""
+    leader, stale, other = roles(database)
+    groups(database, "/offline", copy_group(database, stale), copy_group(database, other))
+    stale.run("cp", "-a", DATA, f"{FOLDER}/snapshot")
+    groups(database, "/online", copy_group(database, stale))
+    database.wait_in_step(*(node for node in database.lab.nodes if node is not other))
+    insert(database, 1, 100)
+    written = int(database.ask(leader, "select pg_current_wal_flush_lsn() - '0/0'"))
+    wait_until(
+        lambda: database.cluster.ask("res", "SQL Leader", on=leader)[0]["position"]["offset"] >= written,
+        "it is recorded",
+    )
+
+    for node in (leader, stale):
+        node.crash()
+    stale.boot()
+    database.mount(stale)
+    assert not stale.run("sh", "-c", f"find {DATA} -mindepth 1 -delete; mv {FOLDER}/snapshot/* {DATA}").returncode
+    database.start(stale)
+    logs(stale, "lack commits: they end at")
+    assert "t" == database.ask(stale, "select pg_is_in_recovery()")
+
+    database.boot(leader)
+    groups(database, "/online", "SQL Copies")
+    database.wait_in_step(*database.lab.nodes)
+    answers(database, database.lab.nodes, "select count(*) from rows", "100")
+
+
+def test_a_point_in_time_recovery_survives_a_move(database):
+    """The backup is restored into the same directory, and the other nodes keep their later data until then."""
+    leader, heir, _ = roles(database)
+    database.ask(leader, "drop table if exists rows")
+    insert(database, 1, 10)
+    place = f"host={ADDRESS} user=clussvc passfile={FOLDER}/password"
+    as_postgres(leader, f"{PROGRAMS}/pg_basebackup", "-N", "-c", "fast", "-D", f"{FOLDER}/backup", "-d", place)
+    insert(database, 11, 20)
+    database.ask(leader, "select pg_create_restore_point('good')")
+    database.ask(leader, "delete from rows")
+    groups(database, "/offline", "SQL", "SQL Copies")
+    restore = f"""
+        mv {DATA}/pg_wal {FOLDER}/archive; find {DATA} -mindepth 1 -delete; mv {FOLDER}/backup/* {DATA}; cd {DATA}
+        echo "restore_command = 'cp {FOLDER}/archive/%f %p'" >> postgresql.auto.conf
+        echo "recovery_target_name = 'good'" >> postgresql.auto.conf; touch recovery.signal
+    """
+    as_postgres(leader, "sh", "-ec", restore)
+
+    groups(database, "/online", "SQL Copies")
+    database.lab[1].cluster("group", "SQL", f"/online:{leader.name}", "/wait:0")
+    shows(database, "is a restored backup and waits for confirmation")
+    assert "add /yes" in leader.cluster("res", "SQL Leader", f"/forceleader:{leader.name}").stderr
+    database.command("res", "SQL Leader", f"/forceleader:{leader.name}", "/yes")
+    database.settle()
+    insert(database, 21, 30)
+    database.move(leader)
+    database.settle()
+    answers(database, database.lab.nodes, "select count(*) from rows", "30")
+    assert "recovery_target" not in heir.run("cat", f"{DATA}/postgresql.auto.conf").stdout
+
+
+def test_foreign_data_with_commits_of_their_own_are_kept_until_discarded(database):
+    _, node, other = roles(database)
+    groups(database, "/offline", copy_group(database, node))
+    elsewhere = f"""
+        cd {FOLDER}; cp -a data other; rm -r data other/standby.signal; mv other data
+        echo 'create table precious as select 1' | {PROGRAMS}/postgres --single -D data postgres
+    """
+    as_postgres(node, "sh", "-ec", elsewhere)
+    database.command("group", "SQL", f"/moveto:{other.name}", "/wait:60")
+    database.lab[1].cluster("group", copy_group(database, node), "/online", "/wait:0")
+    logs(node, "were not created by the cluster, and have changes")
+    assert not node.run("grep", "-rqs", "precious", f"{DATA}/base").returncode
+
+    code = re.findall(r"Discard=(\w+)", node.log.read_text())[-1]
+    database.command("res", "SQL Copy", "/priv", f"Discard={code}")
+    database.lab[1].cluster("group", "SQL Copies", "/online", "/wait:0")
+    database.settle()
+    answers(database, [node], "select to_regclass('precious') is null", "t")

@@ -31,7 +31,9 @@ from clussvc.resources.types import postgresql_data as data
 from clussvc.resources.types.base import STILL_RUNNING, Finished, Process, Resource, ResourceType, text_property
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.places import addresses, on_disk
+from clussvc.resources.types.postgresql_checker import check_running_server
 from clussvc.resources.types.postgresql_probe import find_server
+from clussvc.resources.types.trial import Trial
 
 ASK_LIMIT_MS: Final = 10_000
 """How long the health query may take."""
@@ -99,6 +101,11 @@ class PostgreSQL(ResourceType):
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Rules that need no look at the node."""
         return data.wrong_values(values)
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Have the running server check HealthQuery and, for ``validate``, the files that its next start will read."""
+        return check_running_server(values, trial)
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
@@ -177,7 +184,11 @@ class PostgreSQL(ResourceType):
             os.close(watched)
 
     def reload(self, changed: Sequence[str]) -> bool:
-        """What only the cluster reads counts at once."""
+        """What only the cluster reads counts at once. Raises ClusterError(``bad-property``) for a failing query."""
+        if {"healthquery", "healthdatabase"} & {name.casefold() for name in changed}:
+            done = self._psql(self._text("HealthQuery"), ASK_LIMIT_MS)
+            if done.status == 1:
+                raise ClusterError("bad-property", f"HealthQuery fails: {done.output}")
         return all(name.casefold() in AT_ONCE for name in changed)
 
     def looks_alive(self) -> bool:

@@ -6,7 +6,8 @@ them the leader. A node without data waits until there is a leader to copy from,
 A server that the leader's resource has ended comes back as a copy at once; any other end is a failure. A copy that
 cannot follow, since it has what the leader never had, is rewound, or made anew if the cluster had made it. That happens
 only when no commit waits for it: then the log does not let it lead (see :mod:`clussvc.resources.copies`), and nothing
-depends on its data.
+depends on its data. Data of any other :mod:`origin <clussvc.resources.types.postgresql_origin>` are compared with the
+leader before they are connected to it, and are kept if they have anything that it lacks.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ import os
 import signal
 import threading
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
@@ -27,17 +28,28 @@ from clussvc.resources.type_info import Claim, PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types import postgresql_data as data
 from clussvc.resources.types.base import STILL_RUNNING, Process, Resource, ResourceType, text_property
 from clussvc.resources.types.needs import missing
+from clussvc.resources.types.postgresql_checker import check_properties
+from clussvc.resources.types.postgresql_conf import listed
+from clussvc.resources.types.postgresql_configuration import LEADS, Configuration
 from clussvc.resources.types.postgresql_home import NOBODY, Home
 from clussvc.resources.types.postgresql_keeper import node_of, places_in
-from clussvc.resources.types.postgresql_settings import PENDING, Settings, listed, wrong_settings
-from clussvc.resources.types.postgresql_source import NO_LIMIT_MS, Headway, Source
-from clussvc.resources.types.postgresql_talk import Talk, literal
+from clussvc.resources.types.postgresql_origin import (
+    Origin,
+    discard_code,
+    settle_origin,
+    unlogged_tables,
+)
+from clussvc.resources.types.postgresql_settings import PENDING, wrong_settings
+from clussvc.resources.types.postgresql_source import Headway, Source
+from clussvc.resources.types.postgresql_talk import NO_LIMIT_MS, SERVER_FULL, Talk, literal
+from clussvc.resources.types.postgresql_timelines import newest_timeline
+from clussvc.resources.types.trial import Trial
 from clussvc.resources.value_rules import check_absolute
 
 SETTINGS_EVERY_S: Final = 2.0
 RESTARTS_APART_S: Final = 2 * SETTINGS_EVERY_S
 """Copies that need a restart take turns, by the numbers of their instances."""
-AT_ONCE: Final = frozenset({"password", "settings", "access", "readable"})
+AT_ONCE: Final = frozenset({"password", "settings", "access", "readable", "discard"})
 LOOK_EVERY_S: Final = 0.05
 LOOK_AGAIN_S: Final = 0.02
 CALM_S: Final = 0.5
@@ -51,9 +63,8 @@ PATIENCE_S: Final = 2.0
 """How long a copy may be without a leader that answers before something is done about it."""
 STEADY: Final = 5
 """Looks in a row at which a copy is sent its timeline; then it follows."""
-REPLAYS: Final = "select pg_is_in_recovery(), case when pg_is_in_recovery() then pg_is_wal_replay_paused() end"
 FOLLOWS: Final = f"""
-select not pg_is_in_recovery() and current_setting('synchronous_standby_names') <> {literal(NOBODY)},
+select {LEADS},
        (select received_tli from pg_stat_wal_receiver where status = 'streaming'),
        (select pid from pg_stat_activity where backend_type = 'walreceiver'),
        pg_last_wal_replay_lsn()
@@ -107,9 +118,14 @@ class PostgreSQLCopy(ResourceType):
                 default="",
                 doc=f"Where postgres and its tools are; empty: in {data.HOME}, by the version of the data.",
             ),
+            PropertyInfo(
+                name="Discard",
+                kind="S",
+                doc="The code from the message of a failed copy. It gives up exactly the data that the message names.",
+            ),
         ),
         claims=(Claim(kind="port", properties=("Port",), everywhere=True),),
-        version=2,
+        version=3,
     )
 
     def __init__(self, resource: Resource) -> None:
@@ -119,6 +135,11 @@ class PostgreSQLCopy(ResourceType):
         self._over = threading.Event()
         self._mended = 0
         self._complaint = ""
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Have the server's programs check Settings and Access."""
+        return check_properties(values, trial)
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
@@ -145,18 +166,20 @@ class PostgreSQLCopy(ResourceType):
         self._home = home = Home.of({name: self.resource.properties[name] for name in self.resource.properties})
         self._source = Source(self.resource, home, self._programs)
         self._prepare()
-        if not home.has_data:
-            self.resource.log_information(f"{home.data} is empty: it is filled as soon as there is a leader")
-        while not home.has_data:
-            self.resource.wait_until(lambda: home.has_data or self._source.answers(), limit_ms=NO_LIMIT_MS)
-            if not home.has_data:
-                self._source.copy()
+        self._get_data()
         data.check(home.data, home.user)
         data.refuse_second_server(home.data)
-        self._settings = Settings(self.resource, home, self._programs())
+        self._configuration = Configuration(self.resource, home, self._programs())
+        self._settings = self._configuration.settings
         self._over = threading.Event()
         self._start()
-        self.resource.wait_until(self._answers, every_ms=10)
+        self._await_server()
+        if not self._settings.origin.is_own and self._source.answers():
+            try:
+                self._adopt()
+            except ClusterError as error:
+                if error.code == "data-unusable":
+                    raise
         leader = Neighbour(text_property(self.resource, "LeaderAddress"))
         threading.Thread(target=self._attend, args=(self._over, leader), name="follower", daemon=True).start()
 
@@ -184,9 +207,12 @@ class PostgreSQLCopy(ResourceType):
             os.close(watched)
 
     def reload(self, changed: Sequence[str]) -> bool:
-        """A new password is used for the next connection; rules and settings are found by the next look."""
+        """Take over a password, rules and settings. Raises ClusterError(``bad-property``) for invalid ones."""
+        names = {name.casefold() for name in changed}
         self._prepare()
-        return {name.casefold() for name in changed} <= AT_ONCE
+        if names & {"settings", "access"} and not self._mended and (rejected := self._configure(names)):
+            raise ClusterError("bad-property", "; ".join(rejected))
+        return names <= AT_ONCE
 
     def looks_alive(self) -> bool:
         """Whether the server runs, or is being started again."""
@@ -197,7 +223,7 @@ class PostgreSQLCopy(ResourceType):
         """Whether it answers; not while it is rewound or copied anew, which takes its time."""
         if self._mended or not self.looks_alive():
             return bool(self._mended)
-        return bool(self.resource.wait_until(self._answers, limit_ms=20_000))
+        return bool(self.resource.wait_until(self._home.answers, limit_ms=20_000))
 
     # --- starting -------------------------------------------------------------------------------------------------
 
@@ -206,6 +232,39 @@ class PostgreSQLCopy(ResourceType):
         self._home.prepare(
             str(values["Password"]).strip(), listed(values.get("Access")), readable=bool(values.get("Readable"))
         )
+
+    def _get_data(self) -> None:
+        """Copy from the leader if there are no data, or if an administrator has discarded them."""
+        home = self._home
+
+        def usable() -> bool:
+            return home.has_data and not self._is_discarded("data")
+
+        if data.version_of(home.data):
+            settle_origin(home)
+        if not usable():
+            self.resource.log_information(f"{home.data} has no usable data: it is filled as soon as there is a leader")
+        while not usable():
+            self.resource.wait_until(lambda: usable() or self._source.answers(), limit_ms=NO_LIMIT_MS)
+            if not usable():
+                self._source.copy(discard=self._is_discarded("data"))
+
+    def _is_discarded(self, what: str) -> bool:
+        code = discard_code(self._home, what)
+        return bool(code) and code == str(self.resource.properties.latest("Discard") or "").strip()
+
+    def _protect_unlogged_tables(self) -> None:
+        """Refuse the first start of a database whose unlogged tables have survived so far."""
+        home = self._home
+        if self._is_discarded("unlogged") or self._settings.control()["Database cluster state"] != "shut down":
+            return
+        if unlogged_tables(home.data):
+            raise ClusterError(
+                "data-unusable",
+                f"{home.data} has unlogged tables, which a start would empty. Start it by hand and run ALTER TABLE"
+                f' ... SET LOGGED, or accept the loss: cluster res "{self.resource.base_name}"'
+                f" /priv Discard={discard_code(home, 'unlogged')}",
+            )
 
     def _stop(self) -> None:
         """In order, to be started again."""
@@ -218,15 +277,17 @@ class PostgreSQLCopy(ResourceType):
 
     def _start(self) -> None:
         home = self._home
-        home.refuse_if_written()
-        self._settings.read()
-        self._settings.write(leads=False)
         if self._server is not None:
-            self._settings.lower()
+            self.resource.wait_until(lambda: not data.processes_in(home.data), every_ms=10)
+        origin = settle_origin(home)
+        home.refuse_if_written()
+        if origin is Origin.FOREIGN:
+            self._protect_unlogged_tables()
+        self._configuration.prepare_start(origin, is_restart=self._server is not None)
         self._restart_s: float | None = None
-        home.make_copy(self._source.place())
+        home.make_copy(self._source.place() if origin.is_own else "", restoring=origin is Origin.RESTORE)
         self._timeline = self._sent = self._receiver = ""
-        self._known = max((int(each.stem, 16) for each in home.data.glob("pg_wal/*.history")), default=1)
+        self._known = newest_timeline(home.data)
         self._steady, self._tried_s, self._headway = 0, time.monotonic(), Headway()
         self._changing_until_s = self._tried_s + CHANGE_S
         self.close()
@@ -239,11 +300,24 @@ class PostgreSQLCopy(ResourceType):
         server = self._server
         if server is not None and not self._home.was_stopped(server.pid):
             said = data.last_words(self.resource.last_output()) if (server.ended or 0) > 0 else ""
+            if said:
+                with contextlib.suppress(OSError):
+                    self._settings.start_failed(said)
             self.resource.failed(said or server.describe_end())
 
-    def _answers(self) -> bool:
-        with self._home.talk() as talk:
-            return bool(talk.ask("select 1"))
+    def _await_server(self) -> None:
+        """Wait until the server answers, and give it its rules for clients."""
+        self.resource.wait_until(self._home.answers, every_ms=10)
+        self._settings.started()
+        self._configure()
+
+    def _configure(self, changed: Collection[str] = ()) -> list[str]:
+        """Apply settings and rules now, and return the problems with the ``changed`` properties."""
+        try:
+            with self._home.talk() as talk:
+                return self._configuration.update(talk, changed)
+        except ClusterError:
+            return []  # The follower applies them when the server answers again.
 
     # --- following ------------------------------------------------------------------------------------------------
 
@@ -275,7 +349,7 @@ class PostgreSQLCopy(ResourceType):
                     if not self._home.was_stopped(server.pid):
                         return
                     self._start()
-                    self.resource.wait_until(self._answers, every_ms=10)
+                    self._await_server()
                     talk = None
                 before, card = card, leader.card()
                 if card != before:
@@ -297,18 +371,17 @@ class PostgreSQLCopy(ResourceType):
                     self.resource.failed(str(error))
                     return
                 talk = None
-                if code not in ("no-answer", "query-failed") and str(error) != self._complaint:
+                if code not in ("no-answer", "query-failed", SERVER_FULL) and str(error) != self._complaint:
                     self._complaint = str(error)
                     self.resource.log_warning(f"following the leader: {error}")
+                elif code == "leader-refuses":  # A new primary refuses for a moment; this is the second time.
+                    self.resource.raise_warning("replication", str(error))
 
     def _mind_settings(self, talk: Talk) -> None:
         """Have the server read what has changed. A copy restarts where that is not enough; the leader never does."""
-        ((copy, paused),) = talk.ask(REPLAYS)
-        if (self._settings.read() or paused == "t" or self._settings.raised) and self._settings.write(
-            leads=copy != "t"
-        ):
-            talk.ask("select pg_reload_conf()")
-        pending = talk.ask(PENDING)[0][0] if copy == "t" and self._steady > STEADY else ""
+        pending = ""
+        if self._configuration.update_settings(talk):
+            pending = self._settings.outdated or (talk.ask(PENDING)[0][0] if self._steady > STEADY else "")
         if not pending:
             self._restart_s = None
         elif self._restart_s is None:
@@ -325,8 +398,7 @@ class PostgreSQLCopy(ResourceType):
     def _follow(self, talk: Talk, *, moved: bool) -> None:
         """Tell the leader by the copy's name which timeline it follows, when it does; only then its word counts."""
         ((leads, timeline, pid, replayed),) = talk.ask("execute follows")
-        if self._home.write_access(leads=leads == "t"):  # Also when somebody has changed pg_hba.conf.
-            talk.ask("select pg_reload_conf()")
+        self._configuration.update_access(talk, leads=leads == "t")
         now_s = time.monotonic()
         if timeline != self._sent:
             # One that it knew at its start may be that of a leader to be, who is about to begin its own.
@@ -336,7 +408,8 @@ class PostgreSQLCopy(ResourceType):
         self._steady = self._steady + 1 if timeline and timeline == self._timeline else 0
         self._headway.see(replayed, sent=bool(timeline))
         if leads == "t" or (self._steady > STEADY and not self._headway.in_vain(timeline, self._source.timeline)):
-            self._followed_s, self._mended = now_s, 0
+            self._followed_s, self._mended, self._complaint = now_s, 0, ""
+            self.resource.clear_warning("replication")
         elif timeline and not self._steady and now_s >= self._name_after_s:
             self._timeline = timeline
             talk.ask(f"alter system set primary_conninfo = {literal(self._source.place(int(timeline)))}")
@@ -353,6 +426,9 @@ class PostgreSQLCopy(ResourceType):
     def _mend(self) -> None:
         """The leader answers, and does not send: have a place there first, then rewind, then copy."""
         home = self._home
+        if not self._settings.origin.is_own:
+            self._adopt()
+            return
         home.refuse_if_written()
         self._source.refuse_other_database(self._settings.control()["Database system identifier"])
         setting = self._source.take_place()
@@ -368,6 +444,17 @@ class PostgreSQLCopy(ResourceType):
             self._start()
         else:
             self.resource.failed(f"{home.data} could neither be rewound nor copied anew")
+
+    def _adopt(self) -> None:
+        """Restart data of another origin as a replica if they can be one. Otherwise stop the server and raise."""
+        self._home.refuse_if_written()
+        try:
+            if self._source.adopt(self._settings.control()["Database system identifier"]):
+                self._stop()
+        except ClusterError as error:
+            if error.code == "data-unusable":
+                self._stop()
+            raise
 
     def _programs(self) -> Path:
         return data.find_programs(text_property(self.resource, "ProgramFolder"), data.version_of(self._home.data))

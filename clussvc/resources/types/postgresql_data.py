@@ -9,7 +9,7 @@ import re
 import shutil
 import signal
 import stat
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -155,10 +155,17 @@ def is_empty(folder: Path) -> bool:
     return not folder.exists() or (folder.is_dir() and not any(folder.iterdir()))
 
 
-def make_data(resource: Resource, folder: Path, programs: Path, user: str, *options: str) -> None:
+def make_data(
+    resource: Resource,
+    folder: Path,
+    programs: Path,
+    user: str,
+    *options: str,
+    mark: Callable[[Path], None] | None = None,
+) -> None:
     """Make a new database beside the folder, and put it there whole. What is there already is kept.
 
-    Raises ClusterError(``not-initialised``).
+    ``mark`` is called with the new directory before it is moved. Raises ClusterError(``not-initialised``).
     """
     new = folder.with_name(f".{folder.name}.new")
     shutil.rmtree(new, ignore_errors=True)  # A crash may have left it.
@@ -175,6 +182,8 @@ def make_data(resource: Resource, folder: Path, programs: Path, user: str, *opti
             rules.write("\n# Who has a password, from the networks of the nodes.\nhost all all samenet scram-sha-256\n")
             rules.flush()
             os.fsync(rules.fileno())
+        if mark is not None and is_empty(folder):
+            mark(new)
         os.replace(new, folder)  # Refused by the system when the folder is not empty.
     finally:
         shutil.rmtree(new, ignore_errors=True)

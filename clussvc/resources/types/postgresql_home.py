@@ -5,6 +5,8 @@
 ``.s.PGSQL.PORT``  the socket; only root and the server's user get into the folder, so whoever reaches it is trusted
 ``access.conf``    who may connect: copies, and at the leader whoever ``data/pg_hba.conf`` lets in
 ``clients``        the rules of the property Access, and ``readable`` whether they count at a copy as well
+``access.good``    the last valid client rules; see :mod:`clussvc.resources.types.postgresql_access`
+``origin``         see :mod:`clussvc.resources.types.postgresql_origin`
 ``settings.conf``  see :mod:`clussvc.resources.types.postgresql_settings`
 ``follows``        the number of the data folder while it is a copy: if it is none, somebody else has let it write
 ``password``       by which copies reach the leader
@@ -25,8 +27,8 @@ import shutil
 import signal
 import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -36,7 +38,9 @@ from clussvc.model.errors import ClusterError
 from clussvc.resources.monitor.processes import started_at
 from clussvc.resources.types import postgresql_data
 from clussvc.resources.types.base import STILL_RUNNING
-from clussvc.resources.types.postgresql_talk import Talk, literal
+from clussvc.resources.types.postgresql_conf import AUTO_CONF, name_in
+from clussvc.resources.types.postgresql_talk import SERVER_FULL, Talk, literal
+from clussvc.resources.types.postgresql_timelines import remove_unused_placeholders
 
 ROLE: Final = "clussvc"
 """By which copies reach the leader."""
@@ -44,6 +48,8 @@ NOBODY: Final = 'FIRST 1 ("-")'
 """Requires a copy that there never is: no node has such a name."""
 SLOTS: Final = "clussvc_"
 KILL_LIMIT_S: Final = 5.0
+MARK_LIMIT_S: Final = 0.2
+ACCEPTED_RULES: Final = "access.good"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -72,6 +78,16 @@ class Home:
     def talk(self, limit_s: float = 3.0) -> Talk:
         """A session as the server's own user."""
         return Talk(self.folder, self.port, self.user, limit_s=limit_s)
+
+    def answers(self) -> bool:
+        """Whether the server answers a query, or reports that all its connections are in use. Raises ClusterError."""
+        try:
+            with self.talk() as talk:
+                return bool(talk.ask("select 1"))
+        except ClusterError as error:
+            if error.code != SERVER_FULL:
+                raise
+            return True
 
     def write(self, name: str, text: str, *, durable: bool = False) -> None:
         """A small file for the server's user alone, whole or as it was; ``durable``: also after a loss of power."""
@@ -103,14 +119,27 @@ class Home:
         line = (self.folder / "password").read_text().rstrip("\n")
         return re.sub(r"\\(.)", r"\1", line.removeprefix(f"*:*:*:{ROLE}:"))
 
+    @property
+    def own_rules(self) -> str:
+        """The authentication rules for the cluster's own connections."""
+        return f"local all {self.user} trust\nhost replication,postgres {ROLE} all scram-sha-256\n"
+
+    @property
+    def accepted_rules(self) -> str:
+        """The last rules for clients that the server found valid."""
+        path = self.folder / ACCEPTED_RULES
+        return path.read_text() if path.exists() else ""
+
+    def admits_clients(self, *, leads: bool) -> bool:
+        """Whether the rules for clients apply on this node."""
+        return leads or bool((self.folder / "readable").stat().st_size)
+
     def write_access(self, *, leads: bool) -> bool:
         """Say who may connect; whether that has changed, and the server is to read it again.
 
         Unless it is readable, clients come to the leader alone: a copy may lack the newest commits for a moment.
         """
-        rules = f"local all {self.user} trust\nhost replication,postgres {ROLE} all scram-sha-256\n"
-        if leads or (self.folder / "readable").stat().st_size:
-            rules += (self.folder / "clients").read_text() + (self.data / "pg_hba.conf").read_text()
+        rules = self.own_rules + (self.accepted_rules if self.admits_clients(leads=leads) else "")
         path = self.folder / "access.conf"
         if path.exists() and path.read_text() == rules:
             return False
@@ -119,29 +148,22 @@ class Home:
 
     # --- whose data these are -------------------------------------------------------------------------------------
 
-    def install(self, new: Path) -> None:
-        """Put data that the cluster has made where they belong; they may be made anew from now on."""
+    def install(self, new: Path, mark: Callable[[Path], None]) -> None:
+        """Put data that the cluster has made where they belong; ``mark`` records their origin."""
         old = self.folder / "old"
         self.cease_to_follow()
         shutil.rmtree(old, ignore_errors=True)
         if self.data.exists():
             os.rename(self.data, old)
-        self.mark_made(new)
+        mark(new)
         os.rename(new, self.data)
         (self.folder / "rewinding").unlink(missing_ok=True)
         shutil.rmtree(old, ignore_errors=True)
 
-    def mark_made(self, data: Path) -> None:
-        """These data were made by the cluster."""
-        self.write("made", str(data.stat().st_ino), durable=True)
-
-    @property
-    def made_by_cluster(self) -> bool:
-        """Whether nobody else has put data there."""
-        path = self.folder / "made"
-        if postgresql_data.is_empty(self.data):
-            return True
-        return path.exists() and path.read_text() == str(self.data.stat().st_ino)
+    def names_data(self, mark: str) -> bool:
+        """Whether the file ``mark`` holds the inode number of the data directory."""
+        path = self.folder / mark
+        return path.exists() and self.data.exists() and path.read_text() == str(self.data.stat().st_ino)
 
     def cease_to_follow(self) -> None:
         """The cluster itself is about to make something else than a copy of the data."""
@@ -150,8 +172,8 @@ class Home:
 
     def refuse_if_written(self) -> None:
         """Raises ClusterError(``data-unusable``) for a copy that somebody else has let write."""
-        mark, sign = self.folder / "follows", self.data / "standby.signal"
-        if not sign.exists() and mark.exists() and mark.read_text() == str(self.data.stat().st_ino):
+        sign = self.data / "standby.signal"
+        if not sign.exists() and self.names_data("follows") and not (self.data / "recovery.signal").exists():
             raise ClusterError(
                 "data-unusable",
                 f"the copy in {self.data} was promoted without the cluster, and may have been written to. It is kept:"
@@ -160,44 +182,29 @@ class Home:
 
     # --- the server -----------------------------------------------------------------------------------------------
 
-    def make_copy(self, leader: str) -> None:
-        """See to it that the server, which does not run, starts as a copy of the leader that libpq finds so."""
+    def make_copy(self, leader: str, *, restoring: bool = False) -> None:
+        """See to it that the server, which does not run, starts as a copy of the leader that libpq finds so.
+
+        Recovery targets are removed unless a backup is being restored: a replica would stop at them.
+        """
         postgresql_data.remove_stale_locks(self.data)
         unfinished = (f"data/{name}.[0-9]*-{'[0-9]' * 9}*" for name in ("postgresql.auto.conf", "standby.signal"))
         for path in [path for pattern in (".s.PGSQL.*", *unfinished) for path in self.folder.glob(pattern)]:
             path.unlink()
         for slot in (self.data / "pg_replslot").glob(f"{SLOTS}*"):
             shutil.rmtree(slot)  # Else it keeps the log for copies that follow another leader now.
-        for history in (self.data / "pg_wal").glob("*.history"):
-            if not history.stat().st_size:
-                history.unlink()  # Of ``timelines_taken``, when the node died.
-        settings = self.data / "postgresql.auto.conf"
+        remove_unused_placeholders(self.data)
+        settings = self.data / AUTO_CONF
         lines = settings.read_text().splitlines() if settings.exists() else []
         ours = {"synchronous_standby_names": NOBODY, "primary_conninfo": leader}
-        kept = [line for line in lines if line.partition(" ")[0] not in ours]
+        kept = [line for line in lines if name_in(line) not in ours]
+        kept = [line for line in kept if restoring or not name_in(line).startswith("recovery_target")]
         kept += [f"{name} = {literal(value)}" for name, value in ours.items()]
         self.write("data/postgresql.auto.conf", "\n".join([*kept, ""]), durable=True)
         self.write("data/standby.signal", "", durable=True)
+        (self.data / "recovery.signal").unlink(missing_ok=True)  # With it the server would promote itself.
         self.write("follows", str(self.data.stat().st_ino), durable=True)
-        self.write_access(leads=False)
-
-    @contextmanager
-    def timelines_taken(self, wanted: int) -> Iterator[None]:
-        """While this lasts, a promotion begins that timeline, or a later one if it is taken.
-
-        A server takes the first one of which it knows no history. Two leaders that have not heard of each other would
-        take the same, and nobody could tell their histories apart afterwards.
-        """
-        taken = [self.data / "pg_wal" / f"{number:08X}.history" for number in range(2, wanted)]
-        made = [path for path in taken if not path.exists()]
-        for path in made:
-            path.touch()
-            shutil.chown(path, self.user)
-        try:
-            yield
-        finally:
-            for path in made:
-                path.unlink(missing_ok=True)
+        self.write("access.conf", self.own_rules)
 
     def server(self) -> int:
         """The number of the server's first process. Raises OSError or ValueError when none runs."""
@@ -219,9 +226,12 @@ class Home:
         Raises ClusterError(``still-running``).
         """
         if started is not None and started_at(server) == started:
-            self.say_stopped(server)
+            # The write may never return if the disk hangs.
+            marking = threading.Thread(target=self.say_stopped, args=(server,), name="stop mark", daemon=True)
+            marking.start()
+            marking.join(MARK_LIMIT_S)
         deadline_s = time.monotonic() + KILL_LIMIT_S
-        while left := postgresql_data.processes_in(self.data):
+        while left := [pid for pid in postgresql_data.processes_in(self.data) if not _is_doomed(pid)]:
             if started_at(server) != started and (self.data / "standby.signal").exists():
                 return  # These belong to the next one, which starts when no other process is left.
             if time.monotonic() > deadline_s:
@@ -232,6 +242,19 @@ class Home:
                 except ProcessLookupError:
                     continue
             time.sleep(0.002)
+
+
+def _is_doomed(pid: int) -> bool:
+    """Whether a process waits in the kernel with SIGKILL pending.
+
+    It never runs its own code again, so it cannot acknowledge a commit, and it can write only to this node's disk.
+    """
+    try:
+        status = Path(f"/proc/{pid}/status").read_text()
+    except OSError:
+        return False
+    masks = re.findall(r"^(?:Sig|Shd)Pnd:\s+(\w+)", status, re.MULTILINE)
+    return "State:\tD" in status and any(int(mask, 16) >> (signal.SIGKILL - 1) & 1 for mask in masks)
 
 
 def slot_of(node: str) -> str:

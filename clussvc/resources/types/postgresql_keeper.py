@@ -23,19 +23,28 @@ import time
 from collections.abc import Callable, Collection
 from typing import Final
 
+from clussvc.model.copies import Position, Standing
 from clussvc.model.errors import ClusterError
 from clussvc.resources.copies import Agree, Names, Require, next_step
 from clussvc.resources.followers import Connection, Followers, Progress
 from clussvc.resources.types.base import Copies, Resource
+from clussvc.resources.types.postgresql_floor import Floor
 from clussvc.resources.types.postgresql_home import ROLE, Home, slot_of
+from clussvc.resources.types.postgresql_origin import unlogged_tables
+from clussvc.resources.types.postgresql_password import scram_verifier
+from clussvc.resources.types.postgresql_promotion import SkippedTimelines
 from clussvc.resources.types.postgresql_status import remarks, standings
-from clussvc.resources.types.postgresql_talk import Row, Talk, literal
+from clussvc.resources.types.postgresql_talk import SERVER_FULL, Row, Talk, literal
 
 LOOK_EVERY_S: Final = 0.2
 LOOK_AGAIN_S: Final = 0.03
 BEGINNING_S: Final = 1.0
 """So long it looks more often, since clients wait for what it finds."""
 TELL_EVERY_S: Final = 5.0
+RECORD_EVERY_S: Final = 1.0
+"""How often a new WAL position is written to the Raft log."""
+LAST_RECORD_LIMIT_S: Final = 0.3
+UNLOGGED_EVERY_S: Final = 30.0
 FORCE_LIMIT_S: Final = 5.0
 CHECKPOINT_LIMIT_S: Final = 600.0
 NOBODY_PREFIX: Final = "-"
@@ -50,11 +59,15 @@ FOR_REWINDING: Final = (
 
 LOOK: Final = f"""
 select current_setting('synchronous_standby_names'), pg_current_wal_flush_lsn() - '0/0'::pg_lsn,
-       application_name, flush_lsn - '0/0'::pg_lsn, sync_priority, state
+       application_name, flush_lsn - '0/0'::pg_lsn, sync_priority, state,
+       pg_current_wal_insert_lsn() - '0/0'::pg_lsn
 from (values (1)) as one left join pg_stat_replication
   on usename = '{ROLE}' and state <> 'backup'
 """  # noqa: S608
 ROLE_NOW: Final = f"select rolpassword, rolcanlogin, rolreplication from pg_authid where rolname = '{ROLE}'"  # noqa: S608
+IDENTITY: Final = "select pg_walfile_name(pg_current_wal_insert_lsn()), system_identifier from pg_control_system()"
+QUIET: Final = "set log_statement = none; set log_min_duration_statement = -1; set log_min_error_statement = panic"
+"""Keeps the verifier of the password out of the server log."""
 PLACES: Final = "select application_name, sync_priority from pg_stat_replication"
 
 
@@ -121,11 +134,21 @@ class Keeper:
         self._over = threading.Event()
         self._thread = threading.Thread(target=self._run, name="keeper of copies", daemon=True)
         self._complaint = ""
+        self._floor = Floor()
+        self._standings: list[Standing] = []
+        self._recorded = 0
+        self._record_at_s = 0.0
+        self._finishing = self._unlogged = False
+        self._unlogged_at_s = 0.0
 
-    def start(self) -> None:
-        """Have commits wait for all that may lead, and look after the copies from now on."""
-        ((timeline,),) = self.ask("select pg_walfile_name(pg_current_wal_insert_lsn())")
+    def start(self, skipped: Collection[int] = ()) -> None:
+        """Have commits wait for all that may lead, and look after the copies from now on.
+
+        ``skipped`` are the timelines whose placeholder history files must be archived.
+        """
+        ((timeline, self._system),) = self.ask(IDENTITY)
         self._timeline = int(timeline[:8], 16)
+        self._skipped = SkippedTimelines(self._home, skipped)
         self._require(self._agreed - {self._me})
         self._home.write_access(leads=True)
         self.ask("select pg_reload_conf()")
@@ -140,6 +163,18 @@ class Keeper:
     def stop(self) -> None:
         """Do nothing more; what is under way may still end."""
         self._over.set()
+
+    def finish(self) -> None:
+        """Record the last position before an orderly stop, and do nothing more."""
+        self._finishing = True
+        self.stop()
+        if self._thread.is_alive():
+            self._thread.join(LAST_RECORD_LIMIT_S)
+
+    @property
+    def timeline(self) -> int:
+        """The timeline of this primary, once it has started."""
+        return self._timeline
 
     def ask(self, query: str, *, limit_s: float | None = None) -> list[Row]:
         """In the keeper's own session."""
@@ -172,16 +207,31 @@ class Keeper:
                     self._tell_at_s = time.monotonic() + TELL_EVERY_S
                     self._keep_password()
                     self._tell()
+                if time.monotonic() >= self._record_at_s:
+                    self._record_at_s = time.monotonic() + RECORD_EVERY_S
+                    if self._floor.offset != self._recorded:
+                        self._report()
+                    self._skipped.archive(self.ask, self._timeline)
                 self._complaint = ""
+            except OSError as error:
+                pause_s = LOOK_EVERY_S
+                self._complain(str(error))
             except ClusterError as error:
                 pause_s = LOOK_EVERY_S
                 if error.code == "copies-refused":
                     if not self._over.is_set():
                         self._refused(error.message)
                     return
-                if error.message != self._complaint and not self._over.is_set():
-                    self._resource.log_warning(f"looking after the copies: {error.message}")
-                self._complaint = error.message
+                self._complain(error.message)
+        if self._finishing:
+            with contextlib.suppress(ClusterError):
+                self._observe(self.ask("execute look"))
+                self._report()
+
+    def _complain(self, message: str) -> None:
+        if message != self._complaint and not self._over.is_set():
+            self._resource.log_warning(f"looking after the copies: {message}")
+        self._complaint = message
 
     def _keep_password(self) -> None:
         """Copies get in by the property, whatever anybody has made of their role."""
@@ -189,15 +239,45 @@ class Keeper:
         if (password, found) != self._password:
             if password == self._password[0]:
                 self._resource.log_warning(f"the role {ROLE} was changed; it has the Password of the copies again")
-            self.ask(role_of_copies(password))
+            self.ask(QUIET)
+            try:
+                self.ask(role_of_copies(password))
+            finally:
+                self.ask("reset log_statement; reset log_min_duration_statement; reset log_min_error_statement")
             self._password = password, self.ask(ROLE_NOW)
 
     def _tell(self) -> None:
         whole = self._agreed if self._synchronous else frozenset()
-        remarked = list(remarks(self.ask, waits=self._synchronous))
-        self._resource.tell_standings(
-            standings(self._me, self._timeline, self._progress, whole=whole, remarked=remarked)
-        )
+        remarked = list(remarks(self.ask, waits=self._synchronous, unlogged=self._has_unlogged_tables()))
+        self._standings = list(standings(self._me, self._timeline, self._progress, whole=whole, remarked=remarked))
+        self._report()
+
+    def _has_unlogged_tables(self) -> bool:
+        if time.monotonic() >= self._unlogged_at_s:
+            self._unlogged_at_s = time.monotonic() + UNLOGGED_EVERY_S
+            threading.Thread(target=self._find_unlogged_tables, name="unlogged tables", daemon=True).start()
+        return self._unlogged
+
+    def _find_unlogged_tables(self) -> None:
+        """List the files of all databases, which takes too long for the keeper's own thread."""
+        with contextlib.suppress(OSError):
+            self._unlogged = bool(unlogged_tables(self._home.data))
+
+    def _report(self) -> None:
+        self._recorded = offset = self._floor.offset
+        position = Position(system=self._system, timeline=self._timeline, offset=offset) if offset else None
+        self._resource.tell_standings(self._standings, position=position, term=self._term)
+
+    def _observe(self, rows: list[Row]) -> dict[str, int]:
+        """Advance the floor, and return what each replica on this timeline has flushed."""
+        confirmed = {
+            node_of(name): int(at or 0)
+            for _, _, name, at, _, state, _ in rows
+            if state == "streaming" and name == known_as(node_of(name), self._timeline)
+        }
+        replicas = (self._required | self._agreed | (self._asked or frozenset())) - {self._me}
+        self._floor.see(inserted=int(rows[0][6]), flushed=int(rows[0][1]), confirmed=confirmed, replicas=replicas)
+        return confirmed
 
     def _turn(self) -> bool:
         """Look, and do one thing; whether there was something to do."""
@@ -207,13 +287,9 @@ class Keeper:
             self._require((self._agreed | (self._asked or frozenset())) - {self._me})
             return True
         required = places_in(setting)
-        if any(name in required and place == "0" for _, _, name, _, place, _ in rows):
+        if any(name in required and place == "0" for _, _, name, _, place, _, _ in rows):
             self.ask("select pg_reload_conf()")  # Its sender began when this server was a copy itself.
-        counts = {
-            node_of(name): int(at or 0)
-            for _, _, name, at, _, state in rows
-            if state == "streaming" and name == known_as(node_of(name), self._timeline)
-        }
+        counts = self._observe(rows)
         connected = [Connection(name=name, confirmed=at) for name, at in counts.items()]
         self._progress.see(written, connected, time.time_ns() // 1_000_000)
         seen = self._followers.judge(
@@ -260,11 +336,21 @@ class Keeper:
 
     def _in_force(self, setting: str) -> bool:
         """Whether a new session and every sender know the setting."""
-        with self._home.talk() as new:
-            if new.ask("show synchronous_standby_names")[0][0] != setting:
-                return False
-            wanted = places_in(setting)
-            return all(wanted.get(name, 0) == int(place or 0) for name, place in new.ask(PLACES))
+        try:
+            with self._home.talk() as new:
+                return _knows(new.ask, setting)
+        except ClusterError as error:
+            if error.code != SERVER_FULL:
+                raise
+        # The postmaster reads the files before it signals the sessions, so an old session proves the same.
+        return _knows(self.ask, setting)
+
+
+def _knows(ask: Callable[[str], list[Row]], setting: str) -> bool:
+    if ask("show synchronous_standby_names")[0][0] != setting:
+        return False
+    wanted = places_in(setting)
+    return all(wanted.get(name, 0) == int(place or 0) for name, place in ask(PLACES))
 
 
 def make_slot(node: str) -> str:
@@ -280,7 +366,7 @@ def role_of_copies(password: str) -> str:
     return (
         f"do $$ begin if not exists (select from pg_roles where rolname = '{ROLE}') then"
         f" create role {ROLE};{grants} end if; end $$;"
-        f" alter role {ROLE} login replication password {literal(password)}"
+        f" alter role {ROLE} login replication password {literal(scram_verifier(password))}"
     )
 
 

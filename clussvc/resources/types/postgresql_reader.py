@@ -12,6 +12,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import ResourceType
 from clussvc.resources.types.postgresql_home import Home
+from clussvc.resources.types.postgresql_talk import SERVER_FULL
 
 PATIENCE_MS: Final = 5_000
 """Longer than a change of the leader, during which readers are served all the same."""
@@ -42,7 +43,13 @@ class PostgreSQLReader(ResourceType):
 
     def looks_alive(self) -> bool:
         """Whether the copy answers, and gets what is written."""
-        with Home.of({name: self.resource.properties[name] for name in self.resource.properties}).talk() as talk:
+        try:
+            talk = Home.of({name: self.resource.properties[name] for name in self.resource.properties}).talk()
+        except ClusterError as error:
+            if error.code != SERVER_FULL:
+                raise
+            return True  # The readers who use up its connections would do the same on the next node.
+        with talk:
             if talk.ask(CURRENT) != [("t",)]:
                 raise ClusterError("not-alive", "the copy on this node follows no leader")
         return True

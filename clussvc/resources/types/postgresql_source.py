@@ -9,17 +9,24 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
+from clussvc.model.copies import Position
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types import postgresql_data as data
 from clussvc.resources.types.base import Resource, text_property
 from clussvc.resources.types.postgresql_home import ROLE, Home, slot_of
 from clussvc.resources.types.postgresql_keeper import known_as, make_slot
-from clussvc.resources.types.postgresql_talk import literal
+from clussvc.resources.types.postgresql_origin import Origin, discard_code, may_replace, origin_of, record_origin
+from clussvc.resources.types.postgresql_replay import Replay
+from clussvc.resources.types.postgresql_talk import NO_LIMIT_MS, literal
+from clussvc.resources.types.postgresql_timelines import Lineage, history_name, parse_history
 
-NO_LIMIT_MS: Final = 2**31
-"""Copying a large database, and waiting for somebody to copy from."""
 CHECKPOINT_LIMIT_MS: Final = 600_000
 QUESTION_LIMIT_MS: Final = 5_000
+SESSION: Final = {"PGOPTIONS": "-c statement_timeout=0"}
+LINEAGE: Final = """
+select system_identifier, pg_current_wal_flush_lsn() - '0/0'::pg_lsn, encode(pg_read_binary_file({}), 'hex')
+from pg_control_system()
+"""
 IDENTITY: Final = (
     "select current_setting('server_version_num')::int / 10000, system_identifier from pg_control_system()"
 )
@@ -74,11 +81,48 @@ class Source:
         version, _, theirs = self._ask(IDENTITY).partition("|")
         own = data.version_of(self._home.data)
         if (version, theirs) != (own, identifier):
-            raise ClusterError(
-                "data-unusable",
-                f"the data in {self._home.data} are another database (PostgreSQL {own}, system {identifier}) than the"
-                f" leader's (PostgreSQL {version}, system {theirs}). They are kept: move them away to have it copied",
+            raise self.kept(
+                f"are another database (PostgreSQL {own}, system {identifier}) than the leader's"
+                f" (PostgreSQL {version}, system {theirs})"
             )
+
+    def kept(self, problem: str, *, may_lead: bool = False) -> ClusterError:
+        """The error for data that cannot become a replica unless an administrator gives them up."""
+        code = discard_code(self._home)
+        promote = "use /forceleader, or " if may_lead else ""
+        discard = f'replace them: cluster res "{self._resource.base_name}" /priv Discard={code}'
+        remedy = promote + (discard if code else "move them away")
+        message = f"the data in {self._home.data} {problem}. They are kept; {remedy}"
+        self._resource.log_error(message)  # The text of a failure is cut off if the names are long.
+        return ClusterError("data-unusable", message)
+
+    def adopt(self, identifier: str) -> bool:
+        """Take over data of that system which the cluster did not create, if they are an earlier state of the primary.
+
+        Returns False if this node is the primary. Raises ClusterError(``data-unusable``) for any other data.
+        """
+        home = self._home
+        self.timeline()  # This fails unless a primary answers.
+        with home.talk() as talk:
+            if talk.ask("select pg_is_in_recovery()") != [("t",)]:
+                return False
+            self.refuse_other_database(identifier)
+            if origin_of(home) is Origin.RESTORE:
+                raise self.kept("are a restored backup, and another node is the primary", may_lead=True)
+            ours = Replay(home).wait(self._resource, talk).lineage
+        if not self.lineage().continues(ours):
+            raise self.kept("were not created by the cluster, and have changes that the primary lacks", may_lead=True)
+        self._resource.log_information(f"the data in {home.data} are an earlier state of the primary and now follow it")
+        record_origin(home, Origin.ADOPTED)
+        return True
+
+    def lineage(self) -> Lineage:
+        """The end of the primary's WAL and its history."""
+        timeline = self.timeline()
+        path = literal(f"pg_wal/{history_name(timeline)}")
+        system, offset, history = self._ask(LINEAGE.format(path), limit_ms=QUESTION_LIMIT_MS).split("|")
+        ancestors = parse_history(bytes.fromhex(history).decode(errors="replace"))
+        return Lineage(end=Position(system=system, timeline=timeline, offset=int(offset)), ancestors=ancestors)
 
     def timeline(self) -> int:
         """The one on which it writes."""
@@ -88,32 +132,36 @@ class Source:
         """The last line of the answers."""
         words = [str(self._programs() / "psql"), "-XAtqw", "-d", f"{self.place()} dbname=postgres"]
         words += [word for query in queries for word in ("-c", query)]
-        done = self._resource.run(words, user=self._home.user, limit_ms=limit_ms)
+        done = self._resource.run(words, user=self._home.user, limit_ms=limit_ms, environment=SESSION)
         if done.status:
             raise ClusterError("leader-refuses", f"the leader does not let this copy in: {done.output}")
         return done.output.split("\n")[-1]
 
     def rewind(self) -> bool:
         """Take back what the leader never had; whether that could be done."""
+        origin = origin_of(self._home)
+        if not origin.is_own:
+            raise self.kept("were not created by the cluster and cannot follow the primary")
         self._resource.log_information("it has what the leader never had, and is rewound")
         source = f"--source-server={self.place()} dbname=postgres"
         self._home.cease_to_follow()
         self._home.write("rewinding", "", durable=True)
-        if self._to_its_end("pg_rewind", f"--target-pgdata={self._home.data}", source):
+        failed = self._to_its_end("pg_rewind", f"--target-pgdata={self._home.data}", source)
+        record_origin(self._home, origin)  # pg_rewind removes the token and writes a backup_label.
+        if failed:
             self._resource.log_warning(f"it cannot be rewound: {data.last_words(self._resource.last_output())}")
             return False
         (self._home.folder / "rewinding").unlink()
         return True
 
-    def copy(self) -> None:
-        """Get all data anew; a failure is logged. Raises ClusterError(``data-unusable``)."""
+    def copy(self, *, discard: bool = False) -> None:
+        """Get all data anew; a failure is logged. Raises ClusterError(``data-unusable``).
+
+        ``discard``: an administrator has given up the present data. They are removed once the new ones are complete.
+        """
         home, new = self._home, self._home.folder / "new"
-        if not home.made_by_cluster:
-            raise ClusterError(
-                "data-unusable",
-                f"the data in {home.data} cannot follow the leader. The cluster has not made them and keeps them: move"
-                " them away, and they are copied from the leader",
-            )
+        if not discard:
+            self._refuse_to_replace()
         shutil.rmtree(new, ignore_errors=True)
         try:
             self.take_place()
@@ -129,12 +177,18 @@ class Source:
             self._complaint = error.message
             time.sleep(1)
             return
-        home.install(new)
+        if not discard:
+            self._refuse_to_replace()  # Somebody may have put data there meanwhile.
+        home.install(new, lambda made: record_origin(home, Origin.MADE, made))
+
+    def _refuse_to_replace(self) -> None:
+        if not may_replace(self._home):
+            raise self.kept("were not created by the cluster and cannot follow the primary")
 
     def _to_its_end(self, program: str, *words: str) -> int | None:
         """However long it takes."""
         process = self._resource.start_process(
-            [str(self._programs() / program), *words], user=self._home.user, essential=False
+            [str(self._programs() / program), *words], user=self._home.user, essential=False, environment=SESSION
         )
         self._resource.wait_until(lambda: process.ended is not None, limit_ms=NO_LIMIT_MS, every_ms=50)
         return process.ended

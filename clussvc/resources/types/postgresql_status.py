@@ -18,12 +18,14 @@ where wal_status = 'lost' or (not active and safe_wal_size < pg_current_wal_lsn(
 """Those that have used up half of what they may keep."""
 
 
-def remarks(ask: Callable[[str], list[Row]], *, waits: bool) -> Iterator[str]:
+def remarks(ask: Callable[[str], list[Row]], *, waits: bool, unlogged: bool = False) -> Iterator[str]:
     """What an administrator should know of the leader."""
     if not waits:
         yield ASYNCHRONOUS
     if pending := ask(PENDING)[0][0]:
         yield f"it waits for its restart to take {pending}"
+    if unlogged:
+        yield "it has unlogged tables, which every move, restart and failover empties"
     for name, lost in ask(HEAVY_SLOTS):
         yield f"the slot {name} " + ("was given up at KeepMB" if lost == "t" else "keeps much of the log, up to KeepMB")
 

@@ -22,6 +22,21 @@ Row = tuple[str, ...]
 PROTOCOL: Final = 3 << 16
 CONNECT_LIMIT_S: Final = 3.0
 ANSWER_BYTES_MAX: Final = 16 * 1024 * 1024
+NO_LIMIT_MS: Final = 2**31
+"""For waits that take as long as they take, such as the copy of a large database."""
+SERVER_FULL: Final = "server-full"
+"""The code of the error when the server has no free connection. It is serving clients, so it has not failed."""
+SESSION: Final = {
+    "database": "postgres",
+    "application_name": "clussvc",
+    # Whatever the cluster itself writes must not wait for copies that may be gone.
+    "synchronous_commit": "local",
+    # Defaults that are meant for applications must not disable the cluster's sessions.
+    "default_transaction_read_only": "off",
+    "default_transaction_isolation": "read committed",
+    "statement_timeout": "0",
+    "lock_timeout": "0",
+}
 
 
 class Talk:
@@ -33,8 +48,7 @@ class Talk:
         self._socket.settimeout(limit_s)
         try:
             self._socket.connect(str(folder / f".s.PGSQL.{port}"))
-            # Whatever the cluster itself writes must not wait for copies that may be gone.
-            said = ("user", user, "database", "postgres", "application_name", "clussvc", "synchronous_commit", "local")
+            said = ("user", user, *(word for pair in SESSION.items() for word in pair))
             body = struct.pack("!i", PROTOCOL) + b"".join(word.encode() + b"\0" for word in said) + b"\0"
             self._socket.sendall(struct.pack("!i", len(body) + 4) + body)
             self._answer()
@@ -85,7 +99,7 @@ class Talk:
             elif kind == b"E":
                 refusal = _said(body)
                 if body.startswith((b"SFATAL", b"SPANIC")):
-                    raise ClusterError("query-failed", refusal)
+                    raise ClusterError(SERVER_FULL if b"\0C53300\0" in body else "query-failed", refusal)
             elif kind == b"R" and body != b"\0\0\0\0":
                 raise ClusterError("query-failed", "the server asks for a password at its own socket")
             elif kind == b"Z":

@@ -19,6 +19,7 @@ from clussvc.model.monitoring import (
     OpenResource,
     PropertyChanged,
     ProviderSpec,
+    ReloadFailed,
     ResourceLogged,
     ResourceSpec,
     TakeOffline,
@@ -28,6 +29,7 @@ from clussvc.model.states import ResourceState
 from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.resources.types.questions import ask_check, ask_ready
+from clussvc.resources.types.trial import ConfigCheck, run_check
 from tests.adapters.monitor.conftest import COMMAND, Driver, spec, wait_until
 
 PROGRAMS = max(Path("/usr/lib/postgresql").glob("*/bin"), default=None)
@@ -356,6 +358,34 @@ def test_a_query_that_fails(driver: Driver, folder: Path) -> None:
     assert 'relation "orders" does not exist' in report.detail
     driver.send(TerminateResource(resource=wanted.resource, epoch=1))
     wait_until(lambda: not (folder / "data" / "postmaster.pid").exists(), "it ends in order")
+
+
+def test_mistakes_are_found_before_they_restart_the_server(driver: Driver, folder: Path) -> None:
+    wanted = database(folder)
+    assert ResourceState.ONLINE is driver.online(wanted).state, told(driver)
+
+    def check(**changes: str) -> str:
+        values = {**wanted.private, **changes}
+        asked = ConfigCheck(
+            type="PostgreSQL", name="db", values=values, providers=wanted.providers, online=True, changed=tuple(changes)
+        )
+        return "; ".join(run_check(TYPE, asked, limit_s=60))
+
+    assert "" == check() == check(HealthQuery="create table written ()")
+    assert "syntax error" in check(HealthQuery="selct 1")
+    assert "does not exist" in check(HealthDatabase="shop")
+    for name, line in (
+        ("pg_hba.conf", "host all all all scram-sha256"),
+        ("postgresql.conf", "shared_preload_libraries = nope"),
+    ):
+        with (folder / "data" / name).open("a") as file:
+            file.write(f"{line}\n")
+    said = check()
+    assert "of pg_hba.conf is invalid" in said and "nope, which is not installed" in said
+
+    driver.send(OpenResource(spec=replace(wanted, private={**wanted.private, "HealthQuery": "selct 1"})))
+    assert "syntax error" in driver.wait(ReloadFailed).text
+    stop(driver, wanted)
 
 
 def test_a_server_that_mends_itself_is_let_alone(driver: Driver, folder: Path) -> None:

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from clussvc.model.copies import History
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import (
     BringOnline,
@@ -58,6 +59,8 @@ class Pair:
         self.in_step: tuple[str, ...] = ()
         self.term = 0
         self.refusal = ""
+        self.history: History | None = None
+        """None plays functional level 1."""
         private = complete_private(
             COPY.info,
             {"Folder": str(home.folder), "Port": home.port, "LeaderAddress": "127.0.0.1", "Password": "a:'\\ secret"},
@@ -91,19 +94,28 @@ class Pair:
             )
             if isinstance(report, ResourceReported):
                 return report
-            if report.nodes is None:
-                self.term += 1
-            elif not self.refusal:
-                self.in_step = report.nodes
-            self.driver.send(
-                CopiesAnswered(
-                    resource=report.resource,
-                    ticket=report.ticket,
-                    refusal=self.refusal,
-                    nodes=self.in_step,
-                    term=self.term,
-                )
+            self.answer(report)
+
+    def answer(self, report: CopiesTold) -> None:
+        refusal = self.refusal
+        if report.nodes is None:
+            self.term += 1
+        elif report.term != self.term:
+            refusal = "the term is over"
+        elif not refusal:
+            self.in_step = report.nodes
+        if self.history is not None and report.timeline:
+            self.history = replace(self.history, allotted=report.timeline)
+        self.driver.send(
+            CopiesAnswered(
+                resource=report.resource,
+                ticket=report.ticket,
+                refusal=refusal,
+                nodes=self.in_step,
+                term=self.term,
+                history=self.history,
             )
+        )
 
     def ask(self, query: str) -> str:
         with self.home.talk() as talk:
