@@ -15,6 +15,7 @@ STATE_PREFIX: Final = "State."
 STATE: Final[Mapping[str, tuple[str, ...]]] = {
     "Network Load Balancing": ("HostStates",),
     "PostgreSQL": ("Version",),
+    "PostgreSQL Copy": ("Discard",),
     "PostgreSQL Leader": ("Timeline",),
     "Scheduled Task": ("LastRun",),
     "Virtual Machine": ("Migration",),
