@@ -31,6 +31,7 @@ from clussvc.global_update.object_values import (
     values_of,
 )
 from clussvc.global_update.secret_values import marked_names
+from clussvc.model.agents import INSTANCE, OCF_TYPE
 from clussvc.model.config import Config, FenceDevice, Group, Resource
 from clussvc.model.ids import FenceDeviceId, GroupId, NodeId, ResourceId
 from clussvc.model.properties import BadValue, common_values, convert, find_property, kind_of
@@ -430,6 +431,8 @@ class _Planner:
                 yield name, one
         named = {name.casefold() for name in said} | hidden
         secret = {name.removeprefix(PRIVATE).casefold() for name in secrets_of(self._config, thing)}
+        if isinstance(thing, Resource) and thing.type == OCF_TYPE:
+            named.add(INSTANCE.casefold())  # It was set at creation; removing it would change the agent's identity.
         if self._prune and whole:
             yield from ((name, None) for name in thing.private if name.casefold() not in named | secret)
 

@@ -36,6 +36,7 @@ from clussvc.admin.dto import Plain
 from clussvc.admin.names import meant, new_name
 from clussvc.admin.pieces import Transfers
 from clussvc.admin.probes import start_refusal
+from clussvc.admin.requests import bind_request
 from clussvc.admin.roles import Caller, Role, find_role, on_behalf
 from clussvc.admin.stored_output import without_printed_secrets
 from clussvc.admin.type_check import refusal_of_types
@@ -125,9 +126,12 @@ def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
                     if not args:
                         raise Refused(reports.bad_argument("A change begins with a request id."))
                     request, args = self.request_id(args[0]), args[1:]
+                arguments = _checked(signature, method, args, kwargs)
+                if request is not None:
+                    request = self.bound(request, method.__qualname__.replace("Servant", ""), arguments)
                     if request in self.config.recent:
                         return self.answer(self.config.recent[request])
-                result = method(self, **_checked(signature, method, args, kwargs))
+                result = method(self, **arguments)
                 if changes:
                     return self.answer(self.execute(result, request))
                 return {"ok": to_plain(result), "notes": dto.notes_of(self.access.view(), self.config)}
@@ -187,6 +191,7 @@ def _checked(
         raise Refused(reports.bad_argument(f"{method.__qualname__}: {problem}.")) from problem
     hints = _hints_of(method)
     checked = {}
+    bound.apply_defaults()  # A retry may spell out a default, and is still the same request.
     for name, value in list(bound.arguments.items())[1:]:
         try:
             checked[name] = from_plain(hints[name], value)
@@ -276,6 +281,13 @@ class Servant:
         if not isinstance(given, str) or not 8 <= len(given) <= REQUEST_ID_LENGTH_MAX or not given.isascii():
             raise Refused(reports.bad_argument("A request id is an ASCII text of 8 to 64 characters."))
         return RequestId(given)
+
+    def bound(self, request: RequestId, method: str, arguments: Mapping[str, Any]) -> RequestId:
+        """The id of a change in the Raft log. Refuses an id that was used for a different change."""
+        found = request if self.among_others else bind_request(self.config, request, method, arguments)
+        if isinstance(found, Report):
+            raise Refused(found)
+        return found
 
     def reason_given(self, given: object) -> str:
         """What somebody said with /reason, as far as it can be kept."""

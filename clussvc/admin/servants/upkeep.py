@@ -10,6 +10,7 @@ from typing import Final
 
 from clussvc.admin import dto
 from clussvc.admin.dto import Plain
+from clussvc.admin.requests import find_request
 from clussvc.admin.roles import Role
 from clussvc.admin.servant import WHO_LENGTH_MAX, Refused, change, query
 from clussvc.admin.servants.console_access import ConsoleAccess
@@ -59,11 +60,12 @@ class UpkeepServant(ConsoleAccess):
     def outcome(self, request: str) -> Plain:
         """Whether a change of that request id is ``known`` among the last ones, and its ``refusal`` if it has one."""
         self.catch_up()
-        recent, asked = self.config.recent, self.request_id(request)
-        refusal = recent.get(asked)
+        config = self.config
+        recent, found = config.recent, find_request(config, self.request_id(request))
+        refusal = None if found is None else recent[found]
         if refusal is not None:
             refusal = replace(refusal, message=self.access.redactor().by_form(refusal.message))
-        return {"known": asked in recent, "refusal": refusal and dto.report_of(refusal), "among": len(recent)}
+        return {"known": found is not None, "refusal": refusal and dto.report_of(refusal), "among": len(recent)}
 
     @query(Role.ADMINISTRATOR)
     def backup(self, offset: int = 0) -> Plain:
