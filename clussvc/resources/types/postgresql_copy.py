@@ -24,6 +24,7 @@ from typing import ClassVar, Final
 from clussvc.linux.neighbours import Neighbour
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitoring import PropertyValue
+from clussvc.model.probes import Activity
 from clussvc.resources.type_info import Claim, PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types import postgresql_data as data
 from clussvc.resources.types.base import STILL_RUNNING, Process, Resource, ResourceType, text_property
@@ -39,6 +40,7 @@ from clussvc.resources.types.postgresql_origin import (
     settle_origin,
     unlogged_tables,
 )
+from clussvc.resources.types.postgresql_probe import find_server
 from clussvc.resources.types.postgresql_settings import PENDING, wrong_settings
 from clussvc.resources.types.postgresql_source import Headway, Source
 from clussvc.resources.types.postgresql_talk import NO_LIMIT_MS, SERVER_FULL, Talk, literal
@@ -160,6 +162,10 @@ class PostgreSQLCopy(ResourceType):
             users=[str(values["User"])],
             ports=[] if runs else [home.port],
         )
+
+    def find_running(self) -> str | Activity:
+        """Whether a server runs on the data directory of this node."""
+        return find_server(Home.of({name: self.resource.properties[name] for name in self.resource.properties}).data)
 
     def online(self) -> None:
         """Get data if there are none, start the server as a copy, and wait until it answers."""

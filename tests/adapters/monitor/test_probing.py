@@ -75,6 +75,7 @@ def test_a_probe_that_hangs_is_reported_as_unknown(monkeypatch: pytest.MonkeyPat
     ("program", "type_name", "values", "text"),
     [
         ("postgres", "PostgreSQL", {"DataFolder": "{}/data"}, "a PostgreSQL server runs on"),
+        ("postgres", "PostgreSQL Copy", {"Folder": "{}"}, "a PostgreSQL server runs on"),
         ("qemu-system-x86", "Virtual Machine", {"Disks": ("{}/data/disk",)}, "/data/disk open"),
     ],
 )
