@@ -16,7 +16,7 @@ from typing import Final
 import pytest
 
 from laboratory.farm import FARM, VIP, Farm, open_farm
-from laboratory.lab import Lab, eventually
+from laboratory.lab import NETWORK, Lab, eventually
 
 HOSTS: Final = ("NODE1", "NODE2", "NODE3")
 DROP_HEARTBEATS: Final = (
@@ -161,3 +161,20 @@ def test_applying_an_export_leaves_the_commanded_states_alone(farm: Farm, tmp_pa
     assert "HostStates" not in saved.read_text()
     farm.wait_converged("NODE1", "NODE3")
     farm.nlb("start", f"{VIP}:NODE2")
+
+
+def test_a_failover_address_that_is_removed_comes_back_without_a_restart(farm: Farm) -> None:
+    """The program that depends on it keeps running, and the removal is an event."""
+    address, command, owner = f"{NETWORK}.220", farm.cluster.command, farm.lab[2]
+    command("group", "DB", "/create")
+    command("res", "IP", "/create", "/group:DB", "/type:IP Address", "/priv", f"Address={address}", "SubnetMask=24")
+    command("res", "App", "/create", "/group:DB", "/type:Generic Application", "/priv", "CommandLine=sleep 1000")
+    command("res", "App", "/adddep:IP")
+    command("group", "DB", f"/online:{owner.name}", "/wait:60")
+    program = owner.run("pgrep", "-x", "sleep").stdout
+
+    farm.lab.node_ip(owner, f"address delete {address}/24 dev eth0")
+
+    eventually(lambda: f"{address} was removed from eth0" in command("events"), "an event")
+    assert {owner.name} == set(farm.clients("connect", 5, 0, address=address))
+    assert program and program == owner.run("pgrep", "-x", "sleep").stdout
