@@ -443,8 +443,8 @@ class ResourceType(ABC):
 
         Called on every possible owner before an administrator's start and in validation, outside the monitor and
         without ``open``. It must change nothing: the resource offers only properties, providers and ``run``. Any
-        result refuses the start on other nodes, unless it is an ``Activity`` with weaker evidence. The default uses
-        ``service_runs``.
+        result refuses the start on other nodes, unless it is an ``Activity`` with weaker evidence. If the type has
+        ``service_runs``, a text also means that the monitor can stop or adopt the service. The default calls it.
         """
         self.open()
         try:

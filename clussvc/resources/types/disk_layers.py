@@ -179,17 +179,17 @@ def give_back(record: Mapping[str, Any], *, grace_s: float, sync_s: float | None
 
 
 def find_use(disk: str) -> str | Activity:
-    """How this node uses the disk now; empty if it does not."""
+    """How this node uses the disk now; empty if it does not. The cluster never ends or adopts such a use."""
     names = volumes.split_name(disk)
     path = volumes.device_of(*names) if names else disk
     if not os.path.exists(path):
         return ""
     for device in loops.devices_of(path) if os.path.isfile(path) else [path]:
         if points := [mount.point for mount in mounts() if mount.source.startswith("/") and mount.shows(device)]:
-            return f"{disk} is mounted at {points[0]}"
+            return Activity(text=f"{disk} is mounted at {points[0]}")
         number = os.stat(device).st_rdev
         if users := [*holders.kernel_users(number), *map(describe_process, holders.raw_writers(number, SEARCH_S))]:
-            return f"{disk} is used by {users[0]}"
+            return Activity(text=f"{disk} is used by {users[0]}")
         if _stays_claimed(device):
             text = f"{disk} is in use; it may be mounted in a container, or have been unmounted lazily"
             return Activity(text=text, evidence=Evidence.REPORTED)
