@@ -141,8 +141,8 @@ def plain_text(text: object) -> str:
 
 def _checked_value(name: str, value: Any) -> PropertyValue:
     """Scripts are not type-checked, so what they set is looked at here."""
-    if isinstance(value, bool):
-        value = int(value)
+    if isinstance(value, int):
+        value = int(value)  # Subclasses, such as bool and the exit status of a command, cannot be encoded.
     if isinstance(value, int) and -(2**31) <= value < 2**32:
         return value
     if isinstance(value, list):

@@ -96,6 +96,7 @@ def test_an_answer_that_is_true_by_accident_fails_with_a_hint(driver, tmp_path):
         "open('/none')": "hides Python's open()",
         "open('/none', 'w')": "hides Python's open()",
         "1": "",
+        "resource.add_property('Status', resource.run(['false']).status) or resource.Status == 1": "",
         "resource.run(['true']).status == 0": "",
     }
     head = f"import subprocess, sys\nfrom pathlib import Path\n{BLIND}def open(resource): resource.name\n"
