@@ -145,7 +145,7 @@ class _Reader:
             raise ValueError(f"it has more than {self._values_max} values")
         line = node.start_mark.line + 1
         if str(node.tag).removeprefix("tag:yaml.org,2002:") not in _TAGS:
-            raise ValueError(f"line {line}: {node.tag} means nothing here; leave it out")
+            raise ValueError(f"line {line}: YAML reads a value that starts with '!' as a tag; put the value in quotes")
         if isinstance(node, yaml.MappingNode):
             return self._mapping(node)
         if isinstance(node, yaml.SequenceNode):

@@ -167,7 +167,7 @@ def _of_several(invocation: Invocation, sessions: Sequence[Session]) -> render.S
 def screen_of(invocation: Invocation, session: Session) -> render.Screen:
     """Let the module of the object do what the command says, or with /whatif tell what that would mean."""
     if session.whatif and (invocation.object, invocation.action.name) in _AT_ONCE:
-        message = f"What /{invocation.action.name} does cannot be tried in thought; nothing was done."
+        message = f"/{invocation.action.name} does not support /whatif; nothing was done."
         raise Failed(BAD_SYNTAX, message, "cannot-suppose")
     commands = cast(_Commands, importlib.import_module(f"cluster_cli.commands.{_MODULES[invocation.object]}"))
     try:

@@ -217,7 +217,7 @@ _WORDS: Final = {word: spec for spec in _COMMANDS for word in (spec.name, *spec.
 _EXPLAINED: Final = {
     "passw": "There is no remote password: who may do what is told by the certificate (see 'cluster admincert').",
     "port": "Remote control goes to the administration port of the service, not to port 2504.",
-    "dest": "The addresses of the nodes are taken from the certificate folder.",
+    "dest": "/dest only selects a host; the addresses of the nodes are taken from the certificate folder.",
 }
 """Options of the original that mean nothing here, and why."""
 
@@ -304,6 +304,9 @@ def parse(words: Sequence[str]) -> NlbInvocation:
             _check_count(spec, rest, spec.least, spec.most)
             own = tuple(rest)
     _check_effects(spec, own, options)
+    if options.get("dest") and spec.shape in (Shape.SCOPE, Shape.PORT_SCOPE) and scope.host is None:
+        # The original sends the command to that address, so only the host that has it acts.
+        scope = scope if options["dest"] == scope.cluster else Scope(cluster=scope.cluster, host=options["dest"])
     if "local" in options and scope.cluster is None:
         scope = Scope()
     return NlbInvocation(
@@ -320,12 +323,14 @@ def _check_effects(spec: CommandSpec, own: Sequence[str], options: Mapping[str, 
         and (own[1:] or spec.name == "create")
     ):
         raise SyntaxProblem(f"'nlb {spec.name}' changes the cluster for all hosts; leave /local out.", "nlb")
+    edit = own[1].casefold() if own[1:] else ""
     for name, value in options.items():
         if name == "local" and value:
             raise SyntaxProblem(f"/local takes no argument, but {value!r} was given.", "nlb")
-        if not value.strip() and name in ("cluster", *spec.options) and name not in ("resource", "probe"):
+        clears = name in ("resource", "probe") and edit == "set"
+        if not value.strip() and name in ("cluster", "dest", *spec.options) and not clears:
             raise SyntaxProblem(f"/{name} has an empty value; give one, or leave /{name} out.", "nlb")
-        if name in ("resource", "probe") and [word.casefold() for word in own[1:2]] not in (["add"], ["set"]):
+        if name in ("resource", "probe") and edit not in ("add", "set"):
             raise SyntaxProblem(f"/{name} belongs to 'nlb rule CLUSTER add' and 'set'; leave it out here.", "nlb")
 
 

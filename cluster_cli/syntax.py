@@ -161,7 +161,8 @@ def parse(words: Sequence[str]) -> Invocation:
     if invocation.wants_help:
         return invocation
     _check(spec, invocation)
-    return replace(invocation, warnings=_check_effects(spec, invocation))
+    empty = ("The name of the cluster is empty, so the cluster of this machine is used.",) if cluster == "" else ()
+    return replace(invocation, warnings=(*empty, *_check_effects(spec, invocation)))
 
 
 def _read_options(spec: ObjectSpec, rest: list[str], cluster: str | None) -> tuple[str | None, list[Option]]:

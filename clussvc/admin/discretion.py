@@ -27,7 +27,20 @@ def discreet(answer: Plain, known: Redactor, arguments: object, *, by_value: boo
     ``by_value``: also compare with the secrets in the cluster and in the call's ``arguments``, which
     is only safe for an administrator.
     """
-    given = [each for each in _assignments(arguments) if len(str(each[1])) <= PROPERTY_BYTES_MAX] if by_value else []
+    own = redactor_of_call(known, arguments if by_value else ())
+
+    def clean(text: str) -> str:
+        text = text if len(text) <= MESSAGE_LENGTH_MAX else f"{text[:MESSAGE_LENGTH_MAX]}..."
+        return own.redact(known.by_value(text) if by_value else text)
+
+    if "report" in answer:
+        return {**answer, "report": {**answer["report"], "message": clean(answer["report"]["message"])}}
+    return {**answer, "notes": [clean(each) for each in answer["notes"]]}
+
+
+def redactor_of_call(known: Redactor, arguments: object) -> Redactor:
+    """A redactor for the secrets among the arguments of a call, which the cluster does not know yet."""
+    given = [each for each in _assignments(arguments) if len(str(each[1])) <= PROPERTY_BYTES_MAX]
     names = known.names.union(mark.casefold() for name, value in given if name == MARKS for mark in _items(value))
     values = {
         text
@@ -39,15 +52,7 @@ def discreet(answer: Plain, known: Redactor, arguments: object, *, by_value: boo
             else embedded_secrets(value)
         )
     }
-    own = Redactor(values, names)
-
-    def clean(text: str) -> str:
-        text = text if len(text) <= MESSAGE_LENGTH_MAX else f"{text[:MESSAGE_LENGTH_MAX]}..."
-        return own.redact(known.by_value(text) if by_value else text)
-
-    if "report" in answer:
-        return {**answer, "report": {**answer["report"], "message": clean(answer["report"]["message"])}}
-    return {**answer, "notes": [clean(each) for each in answer["notes"]]}
+    return Redactor(values, names)
 
 
 def _assignments(arguments: object) -> Iterator[tuple[str, PropertyValue]]:

@@ -60,6 +60,8 @@ TYPE: Final = "Type"
 AGENT: Final = "Agent"
 SEPARATE: Final = "SeparateMonitor"
 WISH: Final = "PersistentState"
+_NOT_LINES: Final = "has a single value where 'NAME: VALUE' lines are expected, each with a space after the colon"
+"""The value is not quoted, because it may be a password."""
 _KEYWORDS: Final = (
     *(PARAMETERS, RESOURCES, LEFT_OUT, TYPE, AGENT, SEPARATE, WISH, NODE),
     *(DEPENDENCIES, ALTERNATIVES, POSSIBLE_OWNERS, PREFERRED_OWNERS, FILES, KEYS),
@@ -179,7 +181,7 @@ def _spelled(said: Plain, keywords: Iterable[str]) -> Plain:
 
 def _check_object(where: str, said: object) -> None:
     if said is not None and not isinstance(said, dict):
-        raise BadDocument(f"{where} has {said!r} where 'NAME: VALUE' lines are expected")
+        raise BadDocument(f"{where} {_NOT_LINES}")
 
 
 class _Planner:
@@ -239,7 +241,9 @@ class _Planner:
         for name, said in self._section(section).items():
             thing = find(name)
             if thing is None:
-                raise BadDocument(f"there is no {name!r} among the {section}, and a document cannot make one")
+                raise BadDocument(
+                    f"there is no {name!r} among the {section}, and a document cannot make one; remove it from the file"
+                )
             yield from self._values(SECTIONS[section], (name,), thing, said)
 
     def _removed(self, members: Sequence[tuple[str, str, Plain]]) -> Iterator[Change]:
@@ -406,12 +410,14 @@ class _Planner:
         """The common and the private properties that are to be other ones than they are."""
         private = said.get(PARAMETERS) or {}
         if not isinstance(private, dict):
-            raise BadDocument(f"{PARAMETERS} of {thing.name!r} has {private!r} where 'NAME: VALUE' lines are expected")
+            raise BadDocument(f"{PARAMETERS} of {thing.name!r} {_NOT_LINES}")
+        if joined := next((name for name, value in private.items() if value is None and ":" in name), None):
+            raise BadDocument(f"{PARAMETERS} of {thing.name!r} needs a space after the colon of {joined.split(':')[0]}")
         shown = thing.effective if isinstance(thing, RegisteredType) else thing
         given = {name: _assigned(name, value) for name, value in _without(said, PARAMETERS, LEFT_OUT).items()}
         common = {name: one for name, one in given.items() if _differs(shown, name, one)}
         if isinstance(thing, RegisteredType) and self._prune:
-            common |= dict.fromkeys(_without(_object(self._config, thing), PARAMETERS, *given))
+            common |= dict.fromkeys(_without(_object(self._config, thing), PARAMETERS, LEFT_OUT, *given))
         wanted = self._private(thing, private, {*map(str.casefold, _texts(said.get(LEFT_OUT)))}, whole=whole)
         return common, {name: one for name, one in wanted if _file_decides(thing, name, removing=one is None)}
 

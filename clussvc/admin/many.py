@@ -97,7 +97,7 @@ class Supposed(Ahead):
         return getattr(self._access, name)
 
     def _refused(self) -> ClusterError:
-        return ClusterError("cannot-suppose", "What this command does cannot be tried in thought; nothing was done.")
+        return ClusterError("cannot-suppose", "This command does not support /whatif; nothing was done.")
 
 
 def prepare(
@@ -132,6 +132,6 @@ def prepare(
 
 def _which(report: Plain, position: int, what: str, args: list[Any]) -> Report:
     """The refusal of one change, as that of the list."""
-    about = f" {str(args[0])[:60]!r}" if args else ""
+    about = f" {args[0][:60]!r}" if args and isinstance(args[0], str) else ""
     message = f"Change {position} ({what}{about}) would be refused, so none was made: {report['message']}"
     return Report(code=report["code"], status=report["status"], message=message)

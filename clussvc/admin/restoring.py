@@ -36,17 +36,20 @@ def _renamable(config: Config) -> Mapping[str, list[Any]]:
 
 
 def former_names(config: Config, document: Plain) -> Iterator[Change]:
-    """The changes that give renamed objects their names back, unless another object has that name now."""
+    """The changes that give renamed objects their names back. An object that has taken such a name is renamed first."""
     try:
         names = msgspec.convert(document[IDENTIFIERS], dict[str, dict[str, str]])
     except msgspec.ValidationError as error:
         raise BadDocument(f"the section {IDENTIFIERS!r} belongs to backups; leave it out") from error
     for kind, things in _renamable(config).items():
-        taken = {each.name.casefold() for each in things}
+        former = names.get(kind, {})
+        renamed = {each.id: former[each.id] for each in things if former.get(each.id, each.name) != each.name}
+        wanted = {name.casefold() for name in renamed.values()}
+        aside = {each.id: f"{each.name[:40]} ({each.id[:12]})" for each in things if each.name.casefold() in wanted}
+        yield from ((kind, "rename", [each.name, aside[each.id]], {}) for each in things if each.id in aside)
         for thing in things:
-            former = names.get(kind, {}).get(thing.id)
-            if former is not None and former.casefold() not in taken:
-                yield kind, "rename", [thing.name, former], {}
+            if thing.id in renamed:
+                yield kind, "rename", [aside.get(thing.id, thing.name), renamed[thing.id]], {}
 
 
 def fitted(config: Config, document: Plain) -> tuple[Plain, list[str]]:

@@ -31,7 +31,7 @@ import Pyro5.server
 import structlog
 
 from clussvc.admin import dto
-from clussvc.admin.discretion import discreet
+from clussvc.admin.discretion import discreet, redactor_of_call
 from clussvc.admin.dto import Plain
 from clussvc.admin.names import meant, new_name
 from clussvc.admin.pieces import Transfers
@@ -122,7 +122,7 @@ def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
                 if not changes and kwargs.pop("fresh", False) is not False:
                     self.catch_up()
                 if changes:
-                    self.reason = self.reason_given(kwargs.pop("reason", ""))
+                    self.reason = self.reason_given(kwargs.pop("reason", ""), args)
                     if not args:
                         raise Refused(reports.bad_argument("A change begins with a request id."))
                     request, args = self.request_id(args[0]), args[1:]
@@ -289,13 +289,14 @@ class Servant:
             raise Refused(found)
         return found
 
-    def reason_given(self, given: object) -> str:
-        """What somebody said with /reason, as far as it can be kept."""
+    def reason_given(self, given: object, arguments: object = ()) -> str:
+        """What somebody said with /reason, without known secrets and those among the ``arguments`` of the change."""
         if not isinstance(given, str) or len(given) > REASON_LENGTH_MAX:
             raise Refused(reports.bad_argument(f"A reason is a text of at most {REASON_LENGTH_MAX} characters."))
         if not given:
             return ""
         reason, redactor = harmless(" ".join(given.split())), self.access.redactor()
+        reason = redactor_of_call(redactor, arguments).by_value(reason)
         return redactor.redact(reason) if self.caller.role is Role.ADMINISTRATOR else redactor.by_form(reason)
 
     @property

@@ -10,6 +10,7 @@ from clussvc.model.log_lines import lasting, when
 from clussvc.model.tags import tag_of
 
 HOLD_S_MAX: Final = 7 * 86_400
+NOT_HELD: Final = "The {kind} {name} has no hold of its own, so nothing was ended."
 
 
 def key_of(thing: Config | Node | Group) -> str:

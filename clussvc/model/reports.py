@@ -362,7 +362,8 @@ def no_quorum(node: str, detail: str) -> Report:
         code="no-quorum",
         status=5050,
         message=f"Node {node} does not hold quorum ({detail}), so nothing can be changed here; ask a node of the"
-        " majority, or start the missing nodes. If they or the quorum disk are gone for good, stop the service on all"
+        " majority, or start the missing nodes; if the service has just started, try again in a moment. If the other"
+        " nodes or the quorum disk are gone for good, stop the service on all"
         f" nodes and start this one with 'clussvc run /forcequorum:{node}'. Nothing was changed.",
     )
 

@@ -63,6 +63,8 @@ _POSITIONAL: Final = tuple(
         ("://", r"://(?P<name>[^\s/:@\[]{0,99}):(?P<secret>[^\s/]{1,999}|(?!\d+[/?,])[^\s@]{1,200})@"),
         # Cut off before the @.
         ("://", r"://(?P<name>[^\s/:@\[]{0,99}):(?!\d+\b)(?P<secret>[^\s@]{1,99}?)['\"]?\.\.\."),
+        # A password with both @ and /, whose middle would pass for a host name.
+        ("://", r"://(?P<name>[^\s/:@\[]{0,99}):(?P<secret>[^\s/@]{1,99}@[^\s/@.:]{0,99}/[^\s@:?]{0,99})@"),
         ("iscsi://", r"iscsi://(?P<name>[^\s/:@%]{1,99})%(?P<secret>\S{1,200})@"),
         ("://", r"(?P<name>https?)://(?P<secret>[^\s/:@]{20,999}|\*\*\*)@"),
         ("@tcp( @unix(", r"(?<![^\s='\"])(?P<name>\w{1,99}):(?P<secret>\S{1,200})@(?:tcp|unix)\("),

@@ -116,4 +116,5 @@ def _at_rest(config: Config) -> Config:
         checkpoints={key: replace(each, node=None) for key, each in config.checkpoints.items()},
         tokens={},
         holds={},
+        holds_left={},
     )

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.linux.files import write_whole
+from clussvc.model.holds import NOT_HELD
 from cluster_cli import render
 from cluster_cli.commands import common
 from cluster_cli.render import Screen
@@ -26,13 +27,16 @@ def hold(invocation: Invocation, session: Session) -> Screen:
         raise Failed(87, f"/hold:{text} is no time such as 30m, 4h or 2d, nor 'off'.", "bad-argument")
     seconds = sum(int(count) * UNIT_S[unit[0]] for count, unit in re.findall(_SPAN, text))
     session.change("Upkeep", "hold", invocation.object, invocation.name or "", seconds)
+    not_held = [note for note in session.client.notes if note.endswith(NOT_HELD.rpartition("}")[2])]
     session.client.notes.clear()
     session.call("Cluster", "version")  # Every answer says what is held.
+    if not_held:
+        return common.done(not_held[0])
     return common.done(
         "Nothing that runs there is restarted or moved by the cluster, not even when its node dies.\n"
         "Commands still act, a node without quorum still ends what it runs, and a silent one is still fenced."
         if seconds
-        else "The hold is over; what does not work now has failed."
+        else "The hold is over. Resources that are unhealthy now count as failed."
     )
 
 

@@ -87,6 +87,9 @@ REFUSED = {
     "cluster A group WEB /offline /cluster:B": "Two clusters were named",
     "nlb rule FARM add 'All 80 TCP Single' /local": "for all hosts",
     "nlb rule FARM remove 'All 80 TCP Single' /resource:Web": "/resource belongs to",
+    "nlb rule FARM add 'All 81 TCP Single' /probe:": "/probe has an empty value",
+    "cluster res WEBApp /priv CommandLine=": "required while the resource is online",
+    "cluster res PARApp /priv:CommandLine /usedefault": "required while the resource is online",
     "nlb connections FARM:NODE2": "cannot select the host",
     "nlb stop all global /cluster:": "/cluster has an empty value",
 }
@@ -106,6 +109,7 @@ def test_a_harmless_part_causes_a_warning_and_the_command_runs(run):
     for line, message in {
         "cluster group WEB /rename:SHOP /wait": "/wait belongs to",
         "cluster res DBApp /offline /yes": "/yes belongs to /forceleader",
+        "cluster '' node": "name of the cluster is empty",
         "cluster group /reason:because": "/status changes nothing",
         "cluster group DB /prop /whatif": "/properties changes nothing",
         "cluster group SHOP /online /wait:": "It was read as /wait.",
@@ -155,3 +159,23 @@ def test_local_does_not_redirect_a_command_for_another_host(run):
     assert code == 87 and "/local means NODE1" in err
     assert run("cluster res FARM /priv")[1] == before
     assert "(NODE1) stopped" in run("nlb stop FARM:NODE1 /local")[1]
+
+
+def test_dest_limits_a_command_to_one_host(run):
+    assert run("nlb create FARM /ip:10.0.0.200 /mask:255.255.255.0 /hosts:NODE1,NODE2")[0] == 0
+
+    assert run("nlb stop FARM /dest:10.9.9.9")[0] != 0
+    assert [host["node"] for host in run("nlb stop FARM /dest:NODE2", data=True)[1][0]["hosts"]] == ["NODE2"]
+
+
+def test_ending_a_hold_that_does_not_exist_is_reported(run):
+    run("cluster group WEB /hold")
+
+    assert "has no hold of its own" in run("cluster /hold:off")[1]
+    assert "The hold is over" in run("cluster group WEB /hold:off")[1]
+
+
+def test_a_reason_does_not_reveal_the_secret_that_the_same_command_sets(run):
+    assert run("cluster group WEB /priv Password=hunter22 Url=db://a:p@ss/hunter33@h/x '/reason:now hunter22'")[0] == 0
+
+    assert "hunter" not in str(run("cluster events", data=True)[1]) + run("cluster group WEB /priv")[1]

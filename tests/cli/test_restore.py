@@ -86,6 +86,33 @@ def test_a_restore_renames_objects_back_instead_of_replacing_them(cluster, prune
     assert cluster.access.config().network_named("Cluster Network 1")
 
 
+def test_a_restore_follows_objects_whose_names_were_swapped_or_reused(cluster):
+    cluster(f"res TWO /create /group:WEB {APPLICATION}")
+    backup, before = cluster.backup(), (cluster.group("WEB").id, cluster.resource("APP").id, cluster.resource("TWO").id)
+    cluster(
+        "res APP /ren:X", "res TWO /ren:APP", "res X /ren:TWO", "group WEB /ren:OLD", "group WEB /create /node:NODE2"
+    )
+    newer = cluster.group("WEB").id
+
+    cluster(f"/restore:{backup} /yes")
+
+    assert (cluster.group("WEB").id, cluster.resource("APP").id, cluster.resource("TWO").id) == before
+    assert cluster.access.config().groups[newer].name.startswith("WEB (")
+
+
+def test_the_export_of_a_type_with_a_secret_is_applied_with_prune(cluster):
+    cluster('restype "Generic Script" /priv Password=hunter22', f"/export:{cluster.folder}/export.yaml")
+
+    cluster(f"/apply:{cluster.folder}/export.yaml /prune /yes", status=3)
+
+
+@pytest.mark.parametrize("parameters", ["Password:hunter22", "{Password:hunter22}", "{Password: !hunter22 }"])
+def test_a_mistyped_password_is_refused_and_not_quoted(cluster, parameters):
+    path = cluster.file(f"groups:\n  WEB:\n    Parameters: {parameters}\n")
+
+    assert "hunter22" not in cluster(f"/apply:{path} /yes", status=13 if "!" in parameters else 87)
+
+
 def test_a_group_is_pruned_after_its_resources_have_moved_out(cluster):
     path = cluster.file("groups: {NEW: {Resources: {APP: {Parameters: {CommandLine: /bin/true}}}}}")
 

@@ -18,7 +18,7 @@ from clussvc.global_update.update import ExchangeKeys, NoteCertificate, RevokeCe
 from clussvc.insight.updating import next_steps
 from clussvc.membership.rotation import STEPS, Standing, exchange_of, next_step
 from clussvc.model.config import Certificate
-from clussvc.model.holds import HOLD_S_MAX, key_of
+from clussvc.model.holds import HOLD_S_MAX, NOT_HELD, key_of
 from clussvc.model.reports import Report, bad_argument
 
 ROUNDS_MAX: Final = 12
@@ -35,8 +35,10 @@ class UpkeepServant(ConsoleAccess):
     def hold(self, kind: str, name: str, seconds: int) -> Update:
         """Nothing is done by itself to a ``group``, a ``node`` or the ``cluster`` for so long; 0 ends that."""
         if kind not in ("cluster", "node", "group") or not 0 <= seconds <= HOLD_S_MAX:
-            raise Refused(bad_argument("The cluster, a node or a group can be held, for a week at most."))
+            raise Refused(bad_argument("A hold is on the cluster, a node or a group, and lasts at most 7 days."))
         thing = self.config if kind == "cluster" else self.node(name or None) if kind == "node" else self.group(name)
+        if not seconds and key_of(thing) not in self.config.holds:
+            self.remarks.append(NOT_HELD.format(kind=kind, name=thing.name))
         left_ms = seconds * 1000 if self.config.level >= 2 else 0
         return SetHold(key=key_of(thing), until_ms=seconds and int(time.time() + seconds) * 1000, left_ms=left_ms)
 

@@ -143,7 +143,7 @@ def test_nothing_is_done_in_thought(place: Place, cluster: ClusterClient) -> Non
     ):
         with pytest.raises(CommandRefused) as refused:
             cluster.call("Configuration", "suppose", [change])
-        assert "thought" in refused.value.report.message
+        assert "does not support /whatif" in refused.value.report.message
     assert (made, [], []) == (len(place.access.executed), place.access.witnesses, place.access.switched)
 
 

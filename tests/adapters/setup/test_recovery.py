@@ -41,11 +41,16 @@ def test_the_node_is_admitted_whatever_its_clock_shows_and_the_lost_ones_can_be_
             "heartbeat.key": bytes(16),
             **dict.fromkeys(HERITAGE, b""),
         }
-        backup = Backup(config=replace(cluster(*nodes), cluster=ClusterId(CLUSTER)), index=40, at_ms=0, keys=keys)
+        held = {"holds": {"cluster": 5}, "holds_left": {"cluster": 60_000}}
+        backup = Backup(
+            config=replace(cluster(*nodes), cluster=ClusterId(CLUSTER), **held), index=40, at_ms=0, keys=keys
+        )
         assert all(each.up for each in backup.config.nodes.values())
 
         file = recover(tmp_path / "node.toml", backup, data=tmp_path / "data", socket=tmp_path / "sock", self_fence=())
 
+    stored = read_stored(file, read_birth(file)).config
+    assert not stored.holds and not stored.holds_left, "half a hold would end the service at its start"
     assert next_boot(file, 0) > BACKUP_BOOT
     assert read_birth(file).quorum.generation < 2**32
-    assert isinstance(evict_node(read_stored(file, read_birth(file)).config, EvictNode(node=NodeId(2))), Done)
+    assert isinstance(evict_node(stored, EvictNode(node=NodeId(2))), Done)

@@ -57,7 +57,7 @@ def test_what_is_written_is_read(value: object) -> None:
         (b"groups:\n  WEB: {}\n  web: {}\n", "line 3: 'web' stands there a second time"),
         (b"a: &a {b: *a}\n", "refers to itself"),
         (b"a: !!python/object:os.system x\n", "line 1"),
-        (b"a: !secret x\n", "line 1: !secret means nothing"),
+        (b"a: !secret x\n", "line 1: YAML reads a value that starts with"),
         (b"a: &x {b: 1}\nc:\n  <<: *x\n", "line 3: '<<'"),
         (b"a: 1\n---\nb: 2\n", "line 2"),
         (b"- a\n", "it has no sections"),
