@@ -214,7 +214,7 @@ def test_what_was_deleted_comes_back_without_its_secret(cluster: ClusterClient) 
     cluster.change("Resource", "create", "B", "Generic Application", "ALL")
     cluster.change("Resource", "delete", "B")
 
-    (note,) = restored(cluster, then)
+    note, *_ = restored(cluster, then)
     assert "Password of B" in note
     resource = cluster.call("Configuration", "export")["groups"]["WEB"]["Resources"]["B"]
     assert (resource["Parameters"], resource["Dependencies"]) == ({"Path": "/b"}, ["A"])
