@@ -284,6 +284,24 @@ def test_a_node_whose_disk_went_back_is_not_promoted(database):
     answers(database, database.lab.nodes, "select count(*) from rows", "100")
 
 
+def test_a_replica_follows_across_a_skipped_timeline(database):
+    """The forced primary has missed a timeline. A replica that was only behind needs no new copy."""
+    leader, forced, behind = roles(database)
+    groups(database, "/offline", copy_group(database, behind), copy_group(database, forced))
+    restart(database)
+    groups(database, "/offline", "SQL")
+    copied = behind.log.read_text().count("the data are copied")
+
+    database.command("res", "SQL Leader", f"/forceleader:{forced.name}", "/yes")
+    groups(database, "/online", "SQL Copies", "SQL")
+    database.settle()
+
+    assert forced is database.leader
+    assert copied == behind.log.read_text().count("the data are copied")
+    assert not behind.run("grep", "-rq", "skipped this timeline", f"{DATA}/pg_wal", "--include=*.history").returncode
+    assert "t" == database.ask(leader, "select pg_is_in_recovery()")
+
+
 def test_a_point_in_time_recovery_survives_a_move(database):
     """The backup is restored into the same directory, and the other nodes keep their later data until then."""
     leader, heir, _ = roles(database)

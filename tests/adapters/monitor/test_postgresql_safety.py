@@ -221,6 +221,8 @@ def test_invalid_access_rules_never_replace_the_last_good_ones(node: Node) -> No
 def test_the_replication_password_is_hashed_before_it_is_sent(node: Node, tmp_path: Path) -> None:
     password = "cl\u00aaar\u00a0secret"
     settings = ("password_encryption=md5", "log_statement=all", "default_transaction_read_only=on")
+    if int(PROGRAMS.parent.name) >= 17:
+        settings += ("allow_alter_system=off",)  # As release 0.2.0 could store it.
     node.set(Settings=settings, Password=password)
     node.up()
 
@@ -261,12 +263,19 @@ def test_a_server_without_free_connections_is_promoted_and_stays_online(node: No
                 answer += client.recv(4096) or b"too many"
             return b"too many" in answer
 
+        session = sessions.enter_context(node.home.talk())
         while not is_full():
             pass
         assert ONLINE is node.promote().state, node.told()
         while not is_full():
             pass
         node.logs("all connections are in use")
+        session.ask("alter system set synchronous_standby_names = 'other'")
+        session.ask("select pg_reload_conf()")
+        wait_until(lambda: session.ask("show synchronous_standby_names") == [("",)], "the keeper corrects it")
+        session.ask("create table t()")
+        written = int(session.ask("select pg_current_wal_flush_lsn() - '0/0'")[0][0])
+        node.driver.wait(StandingsTold, lambda each: each.position and each.position.offset >= written)
     assert not [each for each in node.driver.seen if getattr(each, "state", None) is FAILED]
 
 
