@@ -338,7 +338,8 @@ def test_foreign_data_with_commits_of_their_own_are_kept_until_discarded(databas
     groups(database, "/offline", copy_group(database, node))
     elsewhere = f"""
         cd {FOLDER}; cp -a data other; rm -r data other/standby.signal; mv other data
-        echo 'create table precious as select 1' | {PROGRAMS}/postgres --single -D data postgres
+        echo 'create table precious as select 1' |
+            {PROGRAMS}/postgres --single -D data -c synchronous_commit=local postgres
     """
     as_postgres(node, "sh", "-ec", elsewhere)
     database.command("group", "SQL", f"/moveto:{other.name}", "/wait:60")
