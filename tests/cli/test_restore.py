@@ -124,16 +124,17 @@ def test_a_group_is_pruned_after_its_resources_have_moved_out(cluster):
 
 def test_a_configuration_larger_than_a_message_is_exported_and_restored(cluster):
     values = {f"P{number}": f"{number} ä".ljust(60_000, "x") for number in range(72)}
-    for name, value in values.items():
-        cluster(f"group WEB /priv '{name}={value}'")
+    words = [f"{name}={value}" for name, value in values.items()]
+    for start in range(0, len(words), 8):
+        assert not execute(("group", "WEB", "/priv", *words[start : start + 8]), json=False, socket_path=cluster.socket)
     backup, export = cluster.backup(), cluster.folder / "export.yaml"
     cluster(f"/export:{export}")
     assert export.stat().st_size > 4 << 20
-    assert "P71" in cluster("group WEB /priv")
 
-    for line in (f"/restore:{backup} /yes", f"/apply:{export} /yes"):
-        cluster("res APP /delete", "group WEB /delete", line)
-        assert cluster.group("WEB").private == values
+    cluster("res APP /delete", "group WEB /delete", f"/restore:{backup} /yes")
+
+    assert cluster.group("WEB").private == values
+    cluster(f"/apply:{export}", status=3)
     with connect(socket_path=cluster.socket) as library:
         document = library.call("Configuration", "export")
         assert not library.call("Configuration", "compare", document)["changed"]

@@ -57,7 +57,7 @@ class Host:
         with contextlib.suppress(OSError), connection, connection.makefile("rwb") as lines:
             for line in lines:
                 said = json.loads(line)
-                if said.get("ask") != "notes":
+                if said.get("ask") not in ("notes", "outbox"):
                     self.heard.append(said)
                 answer = {"refused": self.refuses} if self.refuses else {"heard": len(self.heard)}
                 lines.write(json.dumps(answer).encode() + b"\n")

@@ -196,7 +196,7 @@ def test_a_slow_turn_has_the_writer_give_way(took_ms: int, gives_way: bool) -> N
         clock.now_ms.return_value = took_ms
         return []
 
-    core = SimpleNamespace(index=0, config=CONFIG, view=lambda _: None, handle=handle)
+    core = SimpleNamespace(index=0, config=CONFIG, view=lambda _: SimpleNamespace(quorum_lease_ms=0), handle=handle)
     with mock.patch.object(runtime, "HistoryWriter") as writer:
         loop = Runtime(
             core=core, inbox=Inbox(), clock=clock, store=SlowStore(), log_record=print, take_heartbeats=tuple
@@ -215,7 +215,9 @@ def test_the_lease_is_looked_after_between_the_lines_of_a_long_entry() -> None:
         happened.append("turn")
         return [StopService(why="enough")] if happened.count("turn") == 6 else []
 
-    core = SimpleNamespace(index=0, config=CONFIG, deadline_ms=0, view=lambda _: None, handle=handle)
+    core = SimpleNamespace(
+        index=0, config=CONFIG, deadline_ms=0, view=lambda _: SimpleNamespace(quorum_lease_ms=0), handle=handle
+    )
     loop = Runtime(
         core=core,
         inbox=inbox,
