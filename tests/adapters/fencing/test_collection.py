@@ -52,7 +52,9 @@ class WithAgents(FakeAccess):
     def __init__(self) -> None:
         super().__init__()
         self.validates = True
-        self._fences = Fences((), None, lambda ended: None, lambda node: (None, 0))
+        self._fences = Fences(
+            (), None, lambda ended: None, lambda node: (None, 0), holds_quorum=lambda: True, record=print
+        )
 
     def fence_agent(self, agent):
         return metadata()[agent]

@@ -39,7 +39,7 @@ from clussvc.service.fences import Fences
 class Clock:
     def now_ms(self):
         return 0
-fences = Fences((f"watchdog:{sys.argv[1]}:{sys.argv[2]}",), Clock(), print, print)
+fences = Fences((f"watchdog:{sys.argv[1]}:{sys.argv[2]}",), Clock(), print, print, holds_quorum=bool, record=print)
 print(*fences.open(PROFILES["wan"]), sep="\\n", flush=True)
 """
 
