@@ -29,7 +29,9 @@ from clussvc.resources.types.trial import Trial
 
 CONTROL_LIMIT_MS: Final = 3_000
 NAME_TAKEN: Final = "another share has that name"
-WARNINGS_MAX: Final = 5
+WARNINGS_MAX: Final = 6
+WARNING_LENGTH_MAX: Final = 500
+"""Subfolders that are not shared are listed in several warnings, because the text of one is limited."""
 NOT_SHARED: Final = frozenset(("lost+found",))
 """Subfolders that are nobody's; neither are those whose names begin with a dot."""
 SERVER_ENDS_TOO: Final = frozenset(
@@ -100,6 +102,7 @@ class FileShare(ResourceType):
         """The subfolders that are shares."""
         self._refused: list[str] = []
         """Why some of them cannot be."""
+        self._logged: frozenset[str] = frozenset()
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
@@ -199,14 +202,26 @@ class FileShare(ResourceType):
         return True
 
     def _warn_of_unshared(self, server: SmbServer) -> None:
-        displaced = server.displaced(self.resource.id) if self._shown else []
-        conflicts = [f"the folder for {name!r} is not shared: {NAME_TAKEN}" for name in displaced]
+        displaced = server.displaced(self.resource.id) if self._shown else {}
+        if displaced:
+            server.reassign_names()
+            displaced = server.displaced(self.resource.id)
+        conflicts = [
+            f"the folder for {name!r} is not shared: {NAME_TAKEN} ({holder}), so rename one of the two"
+            for name, holder in displaced.items()
+        ]
+        logged, self._logged = self._logged, frozenset()
         for key, problems in (("refused-subfolders", self._refused), ("displaced-subfolders", conflicts)):
-            more = f"; and {len(problems) - WARNINGS_MAX} more" if len(problems) > WARNINGS_MAX else ""
-            if problems:
-                self.resource.raise_warning(key, "; ".join(problems[:WARNINGS_MAX]) + more)
-            else:
-                self.resource.clear_warning(key)
+            texts, rest = _as_warnings(problems)
+            self._logged |= frozenset(rest)
+            for problem in rest:
+                if problem not in logged:
+                    self.resource.log_warning(problem)
+            for index in range(WARNINGS_MAX):
+                if index < len(texts):
+                    self.resource.raise_warning(f"{key}-{index + 1}", texts[index])
+                else:
+                    self.resource.clear_warning(f"{key}-{index + 1}")
 
     def is_alive(self) -> bool:
         """Whether the folder can be read, and a server of its own answers; a File Server is asked by itself."""
@@ -236,15 +251,16 @@ class FileShare(ResourceType):
         values, folder = self._values(), self._folder()
         names = self._subfolders()
         sections = {str(values["ShareName"]): folder}
-        taken, self._refused = {name.casefold() for name in sections}, []
+        own, self._refused = str(values["ShareName"]).casefold(), []
         for name in names:
             shown = f"{name}$" if values.get("HideSubDirShares") else name
             why = smb_conf.problem_with_name(shown) or smb_conf.problem_with_path(str(folder / name))
-            if why or shown.casefold() in taken:
-                self._refused.append(f"the folder {name!r} is not shared: {why or NAME_TAKEN}")
+            if why or shown.casefold() == own:
+                # A warning's text has no two blanks in a row, and would name another folder.
+                quoted = repr(name).replace("  ", r"\x20\x20")
+                self._refused.append(f"the folder {quoted} is not shared: {why or NAME_TAKEN}")
             else:
                 sections[shown] = folder / name
-                taken.add(shown.casefold())
         written = {name: smb_conf.section(name, str(path), values) for name, path in sections.items()}
         server.put(self.resource.id, written)
         self._shown = names
@@ -267,6 +283,20 @@ class FileShare(ResourceType):
 
     def _tell(self, words: Sequence[str]) -> object:
         return self.resource.run(words, limit_ms=CONTROL_LIMIT_MS)
+
+
+def _as_warnings(problems: Sequence[str]) -> tuple[list[str], Sequence[str]]:
+    """The texts of warnings that hold whole problems, and the problems for which there is no room."""
+    texts: list[str] = []
+    for index, problem in enumerate(problems):
+        if texts and len(texts[-1]) + len(problem) < WARNING_LENGTH_MAX:
+            texts[-1] += f"; {problem}"
+        elif len(texts) < WARNINGS_MAX - 1:
+            texts.append(problem)
+        else:
+            rest = problems[index:]
+            return [*texts, f"{len(rest)} more folders are not shared; the service log names them"], rest
+    return texts, ()
 
 
 def _name_conflict(trial: Trial, name: str, folder: Path | None) -> list[str]:

@@ -5,7 +5,8 @@ monitors, so they meet in a folder of the node that is called after the address:
 
     smb-192.0.2.10/global       what the server was started with
     smb-192.0.2.10/shares/ID    the shares of one resource
-    smb-192.0.2.10/smb.conf     both, whole at every moment
+    smb-192.0.2.10/holders      the directory that has each share name
+    smb-192.0.2.10/smb.conf     the settings and the shares, whole at every moment
 
 What must follow the group (passwords, the identity of the server, its log) is in the *state folder* on the disk, and
 so is a link to ``smb.conf``, by which administrators reach the server: ``smbpasswd -c /srv/data/.samba/smb.conf``.
@@ -15,6 +16,7 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import json
 import os
 import re
 import secrets
@@ -32,6 +34,7 @@ from urllib.parse import quote, unquote
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.resources.type_info import PropertyInfo
+from clussvc.resources.types import smb_names
 from clussvc.resources.types.base import Process, Resource, text_property
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.places import addresses, link_from_disk, on_disk, run_folder_of_node
@@ -156,6 +159,7 @@ class SmbServer:
         # Of a monitor that was killed there may be something left.
         for left in self.folder.parent.glob(f".{self.folder.name}-*"):
             shutil.rmtree(left, ignore_errors=True)
+        (self.folder / "holders").unlink(missing_ok=True)
         for name in ("shares", "lock", "cache", "ncalrpc"):
             shutil.rmtree(self.folder / name, ignore_errors=True)
             (self.folder / name).mkdir(mode=0o755)
@@ -176,6 +180,7 @@ class SmbServer:
                     " ShareName, or a File Server with an address of its own",
                 )
             (self.folder / "shares" / _file_name(resource)).write_text("".join(sections.values()))
+            self._choose_holders()
             self._compose()
 
     def configured(self) -> dict[str, tuple[str, str]]:
@@ -184,12 +189,18 @@ class SmbServer:
         firsts = ((file, each) for file in files for each in list(_sections(file).items())[:1])
         return {name.casefold(): (unquote(file.name), text) for file, (name, text) in firsts}
 
-    def displaced(self, resource: ResourceId) -> list[str]:
-        """The subfolder shares of that resource which are not served, because another share has the name."""
+    def displaced(self, resource: ResourceId) -> dict[str, str]:
+        """The subfolder shares of that resource which are not served, each with the directory that has its name."""
         with self._locked():
-            served = _sections(self.settings)
+            served, holders = _sections(self.settings), self._holders()
             own = _sections(self.folder / "shares" / _file_name(resource))
-        return [name for name, text in own.items() if served.get(name) != text]
+        return {name: holders.get(name.casefold(), "") for name, text in own.items() if served.get(name) != text}
+
+    def reassign_names(self) -> None:
+        """Pass on the names of offline shares whose directories are gone."""
+        with self._locked():
+            if self._choose_holders():
+                self._compose()
 
     def has(self, resource: ResourceId) -> bool:
         """Whether the shares of that resource are there."""
@@ -223,15 +234,33 @@ class SmbServer:
             fcntl.flock(lock, fcntl.LOCK_EX)
             yield
 
+    def _holders(self) -> dict[str, str]:
+        file = self.folder / "holders"
+        return dict(json.loads(file.read_text())) if file.exists() else {}
+
+    def _choose_holders(self) -> bool:
+        """Decide which directory has each name, and return whether that changed. This uses the shared disk."""
+        state = Path(_setting((self.folder / "global").read_text(), "state directory")).parent
+        online = {
+            unquote(file.name): [(name, _setting(text, "path")) for name, text in _sections(file).items()]
+            for file in sorted((self.folder / "shares").iterdir())
+        }
+        before = self._holders()
+        holders = smb_names.choose(state, online, before)
+        if holders != before:
+            new = self.folder / "holders.new"
+            new.write_text(json.dumps(holders))
+            new.replace(self.folder / "holders")
+        return holders != before
+
     def _compose(self) -> None:
-        """Write smb.conf. Users name the subfolders, so their shares yield to configured ones and to older ones."""
+        """Write smb.conf. Users name the subfolders, so one is served only if it holds its name."""
         files = [list(_sections(file).items()) for file in sorted((self.folder / "shares").iterdir())]
-        served = _sections(self.settings) if self.exists else {}
-        subfolders = [each for sections in files for each in sections[1:]]
-        subfolders.sort(key=lambda each: served.get(each[0]) != each[1])
-        chosen: dict[str, str] = {}
-        for name, text in [each for sections in files for each in sections[:1]] + subfolders:
-            chosen.setdefault(name.casefold(), text)
+        holders = self._holders()
+        chosen = {name.casefold(): text for sections in files for name, text in sections[:1]}
+        for name, text in (each for sections in files for each in sections[1:]):
+            if holders.get(name.casefold()) in (None, _setting(text, "path")):
+                chosen.setdefault(name.casefold(), text)
         new = self.folder / "smb.conf.new"
         new.write_text("".join([(self.folder / "global").read_text(), *chosen.values()]))
         new.replace(self.settings)
@@ -262,6 +291,10 @@ def tell_without_resource(words: Sequence[str]) -> None:
 def _sections(file: Path) -> dict[str, str]:
     """The text of each section by its name, in their order."""
     return {found[1]: found[0] for found in re.finditer(r"^\[(.*)\]\n(?: .*\n)*", file.read_text(), re.MULTILINE)}
+
+
+def _setting(section: str, name: str) -> str:
+    return section.partition(f"\n    {name} = ")[2].partition("\n")[0]
 
 
 def _file_name(resource: ResourceId) -> str:

@@ -256,6 +256,52 @@ def test_no_name_of_a_subfolder_harms_the_server(site: Site, homes_first: bool) 
     assert "" == rejected("File Share", upon=(server,), ShareName="anna", **running)
 
 
+def test_a_new_subfolder_never_takes_the_name_of_an_existing_share(site: Site) -> None:
+    """Neither while it runs, nor after a restart of the server with the shares starting in another order."""
+    for path in ("homes/anna/real", "projects"):
+        (site.disk / path).mkdir(parents=True)
+    (site.disk / "data" / "real").touch()
+    homes, projects = (site.share(f"all-{name}", Path=name, ShareSubDirs=1) for name in ("homes", "projects"))
+    server, data = site.server(), site.share("data")
+    online(site, server, homes, projects, data)
+    site.add_user("games")
+    for path in ("homes/Anna", "projects/anna", "projects/Data", "homes/last", "projects/zlast"):
+        (site.disk / path).mkdir()
+    wait_until(lambda: {"last", "zlast"} <= set(site.listed()), "the new folders were seen")
+    assert "real" in site.client("anna", "ls")
+
+    for each in (data, projects, homes, server):
+        offline(site, each)
+    online(site, server, projects)
+    assert {"all-projects", "zlast"} == set(site.listed())
+    online(site, homes, data)
+    assert "real" in site.client("anna", "ls")
+    assert "real" in site.client("data", "ls")
+
+    offline(site, data)
+    (site.disk / "data").rename(site.disk / "old")
+    wait_until(lambda: "Data" in site.listed(), "the name is free when the folder that had it is gone")
+
+
+def test_every_subfolder_that_is_not_shared_is_named(site: Site) -> None:
+    """In whole sentences, however many there are."""
+    names = [f"{number}%" for number in range(70)]
+    for name in (*names, "a  b"):
+        (site.disk / "data" / name).mkdir()
+    online(site, site.server(), site.share("all", ShareSubDirs=1))
+
+    def logged() -> list[str]:
+        return [each.text for each in site.driver.seen if isinstance(each, ResourceLogged)]
+
+    if not any("more folders" in each for each in logged()):
+        site.driver.wait(ResourceLogged, lambda each: "more folders" in each.text)
+    problems = {problem for text in logged() for problem in text.split("; ")}
+    assert {
+        f"the folder '{name}' is not shared: the name of a share cannot have '%' in it" for name in names
+    } < problems
+    assert any(r"'a\x20\x20b' is not shared" in each for each in problems)
+
+
 def test_a_user_who_renames_the_folder_of_a_share_does_not_fail_it(site: Site) -> None:
     """No other node would have the folder either. The share works again as soon as the folder is back."""
     (site.disk / "data" / "plans").mkdir()
