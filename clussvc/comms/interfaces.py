@@ -37,6 +37,11 @@ LINKS_INTERVAL_S: Final = 5.0
 MISSING_INTERVAL_S: Final = 0.5
 """How often it is looked whether a missing address has come. Each extension of another one's lifetime would be told in
 the same words as an address that comes."""
+REMOVAL_GRACE_S: Final = 2.0
+"""How long an address may be missing from a working link before that is reported. Network managers remove and add all
+addresses when they set up an interface again. Leases do not wait for this."""
+REMOVALS_GRACE_S: Final = 10.0
+"""The limit for removals that follow each other so closely that their grace periods overlap."""
 
 log = structlog.get_logger()
 
@@ -64,6 +69,8 @@ class InterfaceWatcher:
         self._cards: dict[int, int] = {}
         """The cards on which the kernel has had the addresses last, by the places of these."""
         self._links: dict[int, LinkSeen] = {}
+        self._graces: dict[int, tuple[float, float]] = {}
+        """When the latest grace period began and when it ends, by the place of the address."""
         self._last: InterfacesSeen | None = None
         self._targets: Mapping[int, tuple[str, ...]] = {}
         self._pinger = Pinger()
@@ -146,7 +153,7 @@ class InterfaceWatcher:
             return None
         found = next((each for each in addresses if each.address == wanted and _is_on(each, scope, links)), None)
         if found is None:
-            return self._see_none(place, address, wanted)
+            return self._see_none(place, address, wanted, links)
         if self._cards.get(place) != found.index:
             if place in self._links:
                 log.info("address.came", address=address)
@@ -159,12 +166,21 @@ class InterfaceWatcher:
             trouble = f"another host of the network has the address {address}"
         return LinkSeen(prefix=found.prefix, adapter=name, trouble=trouble)
 
-    def _see_none(self, place: int, address: str, wanted: IPv4Address | IPv6Address) -> LinkSeen | None:
+    def _see_none(
+        self, place: int, address: str, wanted: IPv4Address | IPv6Address, links: Mapping[int, Link]
+    ) -> LinkSeen | None:
         """No card has the address."""
-        before, card = self._links.get(place), self._cards.pop(place, None)
-        if before is not None and card is None:
-            return before
+        before, card, now_s = self._links.get(place), self._cards.pop(place, None), time.monotonic()
         if before is not None:
+            if card is None and before.trouble:
+                return before
+            if not before.trouble and any(link.name == before.adapter and link.works for link in links.values()):
+                if card is not None:
+                    began_s = self._graces[place][0] if self._in_grace(place, now_s) else now_s
+                    self._graces[place] = began_s, min(now_s + REMOVAL_GRACE_S, began_s + REMOVALS_GRACE_S)
+                if self._in_grace(place, now_s):
+                    return before
+            self._graces.pop(place, None)
             trouble = f"{address} was removed from {before.adapter}"
         else:
             with contextlib.suppress(OSError):
@@ -176,6 +192,9 @@ class InterfaceWatcher:
         return LinkSeen(
             prefix=before.prefix if before else 0, adapter=before.adapter if before else "", trouble=trouble
         )
+
+    def _in_grace(self, place: int, now_s: float) -> bool:
+        return place in self._graces and now_s < self._graces[place][1]
 
     @property
     def missing(self) -> tuple[str, ...]:
@@ -204,6 +223,9 @@ class InterfaceWatcher:
             for place, age_ms in enumerate(ages[: len(self._addresses)])
             if 0 <= age_ms <= self._lost_ms
         )
+        if self._last is not None:
+            # Without its address the node hears nobody there, which would count as a failed interface as well.
+            heard |= {each for each in self._last.heard if self._in_grace(each[1], now_s)}
         seen = InterfacesSeen(links=links, heard=heard)
         if seen != self._last:
             self._last = seen

@@ -83,6 +83,26 @@ def test_links_and_addresses_are_told_when_they_change(interface: str, address: 
 
 
 @needs_root
+def test_an_address_that_is_removed_for_a_moment_is_not_reported(interface: str) -> None:
+    """Neither is the silence of the peers on that network."""
+    watched = Watched(ADDRESS, "127.0.0.1")
+    watched.ages = {2: [0, -1]}
+    watched.watcher.start()
+    try:
+        wait_until(lambda: watched.link() == LinkSeen(prefix=25, adapter=interface), "the link works")
+        ip("-4", "address", "flush", "dev", interface)
+        wait_until(lambda: watched.watcher.missing, "the removal is noticed")
+        watched.ages = {2: [900, 0]}
+        wait_until(lambda: (NodeId(2), 1) in watched.told[-1].heard, "the new ages are reported")
+        watched.ages = {2: [0, 0]}
+        ip("address", "add", f"{ADDRESS}/25", "dev", interface)
+        wait_until(lambda: not watched.watcher.missing, "the address is back")
+    finally:
+        watched.watcher.stop()
+    assert all((NodeId(2), 0) in seen.heard and not seen.links[0].trouble for seen in watched.told)
+
+
+@needs_root
 def test_an_address_that_comes_later_is_waited_for(interface: str) -> None:
     """It is a trouble until then; whoever needs it is told that it has come, and when it comes back on another card."""
     came: list[int] = []
