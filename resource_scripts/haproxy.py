@@ -13,6 +13,7 @@ import socket
 from typing import Any
 
 DEFAULTS = {"ConfigFile": "/etc/haproxy/haproxy.cfg", "Port": 80}
+KNOWN_PROPERTIES = tuple(DEFAULTS)
 masters: list[Any] = []
 
 

@@ -15,6 +15,7 @@ import shutil
 from typing import Any
 
 DEFAULTS = {"Folder": "mariadb", "Port": 3306, "ConfigFile": "", "User": "mysql", "Initialize": 0}
+KNOWN_PROPERTIES = tuple(DEFAULTS)
 
 
 def check(values: Any) -> str:

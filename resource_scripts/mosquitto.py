@@ -12,6 +12,7 @@ import socket
 from typing import Any
 
 DEFAULTS = {"Folder": "mosquitto", "Port": 1883, "ConfigFile": "", "User": "mosquitto"}
+KNOWN_PROPERTIES = tuple(DEFAULTS)
 END = "clussvc_end_of_check"
 
 

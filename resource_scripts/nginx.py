@@ -14,6 +14,7 @@ import socket
 from typing import Any
 
 DEFAULTS = {"ConfigFile": "/etc/nginx/nginx.conf", "Port": 80, "Path": "/", "FailOnServerError": 0}
+KNOWN_PROPERTIES = tuple(DEFAULTS)
 masters: list[Any] = []
 
 

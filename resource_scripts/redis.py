@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any
 
 DEFAULTS = {"Folder": "redis", "Port": 6379, "ConfigFile": "", "Program": "redis-server", "User": "redis"}
+KNOWN_PROPERTIES = tuple(DEFAULTS)
 FILES = {"dbfilename": "dump.rdb", "appendfilename": "appendonly.aof", "appenddirname": "appendonlydir"}
 STAMP = ".snapshot-at-offline"
 END = "clussvc-end-of-check"

@@ -16,6 +16,7 @@ from importlib.util import find_spec
 from typing import Any
 
 DEFAULTS = {"Folder": "sessions", "Port": 3390}
+KNOWN_PROPERTIES = tuple(DEFAULTS)
 NAME_BYTES_MAX = 256
 AT_ONCE = 16
 

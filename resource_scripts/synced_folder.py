@@ -17,6 +17,7 @@ import threading
 from typing import Any
 
 DEFAULTS = {"Folder": "", "Nodes": "", "Target": "{node}:{folder}", "Interval": 60}
+KNOWN_PROPERTIES = tuple(DEFAULTS)
 MARK = ".synced"
 over, one_round = threading.Event(), threading.Lock()
 keepers: list[threading.Thread] = []

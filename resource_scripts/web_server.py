@@ -19,6 +19,7 @@ import sys
 import time
 from typing import Any
 
+KNOWN_PROPERTIES = ("Port", "DocumentRoot", "Address")
 ASK_LIMIT_S = 5.0
 FIRST_ANSWER_LIMIT_S = 30.0
 LINE_BYTES_MAX = 8_192

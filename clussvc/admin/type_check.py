@@ -16,9 +16,11 @@ from clussvc.admin.typing_check import refusal_of_mistakes
 from clussvc.global_update.object_values import secret_texts
 from clussvc.global_update.outcome import with_resources
 from clussvc.global_update.update import Batch, CreateResource, SetResourceProperties, Update
-from clussvc.groups.config_checks import check_on, checking_node
+from clussvc.groups.config_checks import check_on, checking_node, interface_nodes
 from clussvc.model.config import Config, Resource
+from clussvc.model.config_check import INTERFACE_PROPERTIES
 from clussvc.model.errors import ClusterError
+from clussvc.model.ids import NodeId
 from clussvc.model.redaction import without_secrets
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.resource_type import complete_private
@@ -51,7 +53,9 @@ def _first_objection(access: ClusterAccess, config: Config, update: Update, rema
             remarks.append(f"The values of {owner} were not checked by their type: {error.message}.")
             continue
         if problems := problems or _server_problems(access, config, resource, names, remarks):
-            return bad_property(owner, ", ".join(names)[:255], "; ".join(problems) + _hint(resource, names))
+            named = ", ".join(names)[:255]
+            why = "; ".join(each.removeprefix(f"{named}: ") for each in problems)
+            return bad_property(owner, named, why + _hint(resource, names))
     return None
 
 
@@ -69,10 +73,33 @@ def _server_problems(
     if resource.group not in config.groups:
         return ()
     wished = with_resources(config, [resource])
+    if resource.type in INTERFACE_PROPERTIES:
+        return _interface_problems(access, wished, resource, names, remarks)
     node = checking_node(wished, resource, access.node_id())
-    if node is None:
-        return ()
-    where = config.node_name(node)
+    return () if node is None else _problems_on(access, wished, resource, node, names, remarks)
+
+
+def _interface_problems(
+    access: ClusterAccess, wished: Config, resource: Resource, names: tuple[str, ...], remarks: list[str]
+) -> Sequence[str]:
+    """An interface must exist on every node that runs the resource; if none does, on at least one possible owner."""
+    nodes, running = interface_nodes(wished, resource)
+    found: list[str] = []
+    for node in nodes:
+        problems = _problems_on(access, wished, resource, node, names, remarks) if wished.nodes[node].up else ()
+        if problems and running:
+            return problems
+        if not problems and not running:
+            remarks += [f"Resource {resource.name!r} cannot start on every node: {each}." for each in found]
+            return ()
+        found += problems
+    return found
+
+
+def _problems_on(
+    access: ClusterAccess, wished: Config, resource: Resource, node: NodeId, names: tuple[str, ...], remarks: list[str]
+) -> Sequence[str]:
+    where = wished.node_name(node)
     try:
         problems = access.check_config(check_on(wished, resource, node, names), where)
     except ClusterError as error:

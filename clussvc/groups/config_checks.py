@@ -23,6 +23,12 @@ def checking_node(config: Config, resource: Resource, here: NodeId) -> NodeId | 
     return min(candidates, key=lambda each: (each not in running, each not in owners, each != here), default=None)
 
 
+def interface_nodes(config: Config, resource: Resource) -> tuple[list[NodeId], bool]:
+    """The nodes on which the resource runs, and True; if there are none, its possible owners, and False."""
+    running = [each for each in _running_on(config, resource) if each is not None]
+    return running or possible_nodes(config, resource.group), bool(running)
+
+
 def check_on(config: Config, resource: Resource, node: NodeId, changed: tuple[str, ...] = ()) -> ConfigCheck:
     """The request to check the configured values of a resource on this node."""
     info, values = find_type(config, resource.type), on_this_node(config, replace(resource, reload_failure=None), node)
@@ -33,6 +39,7 @@ def check_on(config: Config, resource: Resource, node: NodeId, changed: tuple[st
         changed=changed,
         providers=providers_of(config, resource, node),
         online=node in _running_on(config, resource),
+        node=config.node_name(node),
     )
 
 

@@ -13,6 +13,7 @@ from typing import Final
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.known_settings import Mistake, Owner, command_line_mistake, setting_mistakes
 from clussvc.resources.known_types import find_type
+from clussvc.resources.server_mistakes import server_mistakes
 
 _WITH_COMMAND_LINE: Final = frozenset({"Generic Application", "Scheduled Task", "Message Trigger"})
 _MILLISECONDS: Final = {"PendingTimeout": "pending_timeout_ms", "RestartPeriod": "restart_period_ms"}
@@ -27,7 +28,7 @@ def mistakes_of(config: Config, owner: Owner, names: Collection[str] | None = No
     if isinstance(owner, Resource):
         info = find_type(config, owner.type)
         undeclared = [name for name in private if info is not None and info.property_named(name) is None]
-        found = [*setting_mistakes(config, owner, undeclared), *_of_resource(owner)]
+        found = [*setting_mistakes(config, owner, undeclared), *_of_resource(owner), *server_mistakes(config, owner)]
     else:
         found = [*setting_mistakes(config, owner, private), *(_of_group(owner) if isinstance(owner, Group) else ())]
     return (each for each in found if wanted is None or each.name.casefold() in wanted)

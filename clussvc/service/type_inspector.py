@@ -96,6 +96,8 @@ class TypeInspector:
 
     def has_checker(self, check: ConfigCheck) -> bool:
         """Whether the type may have a configuration checker for these values. True if this node cannot tell."""
+        if check.is_needless:
+            return False
         if (trusted := self._trusted(check.type)) is not None:
             return has_checker(trusted, check.values)
         with self._lock:

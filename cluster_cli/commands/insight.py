@@ -160,9 +160,15 @@ def _events(invocation: Invocation, session: Session) -> Screen:
     only = _selection(invocation)
     if invocation.has("after"):
         events, cursor = session.client.events(number(invocation, "after", 0), limit=limit, only=only)
+        if len(events) == limit and session.client.events(cursor, limit=1, only=only)[0]:
+            session.remark(f"The list ends at the limit of {limit}. Continue with /after:{cursor}.")
     else:
-        answer = session.call("EventStream", "newest", limit, **({"only": only} if only else {}))
-        events, cursor = answer["events"], answer["cursor"]
+        asked = min(limit + 1, EVENTS_MAX)
+        answer = session.call("EventStream", "newest", asked, **({"only": only} if only else {}))
+        events, cursor = answer["events"][-limit:], answer["cursor"]
+        if len(answer["events"]) == asked:
+            remedy = f"Raise /limit (at most {EVENTS_MAX}), or read from the oldest with /after:0."
+            session.remark(f"The list shows only the newest events, up to the limit of {limit}. {remedy}")
     if invocation.has("follow"):
         _follow(session, events, cursor, only)
     lines = [render.event_line(event) for event in events]

@@ -89,6 +89,43 @@ def test_nodes_survive_the_loss_of_one_network(cluster: Cluster, network: int, w
     assert events(cluster).count("went down") == deaths
 
 
+def test_addresses_that_are_flushed_for_a_moment_move_nothing(cluster: Cluster) -> None:
+    """The gap is longer than a lease, so the nodes also stop hearing each other on that network."""
+    first, second, _ = cluster.lab.nodes
+    worker, losses = cluster.process(first, WORKER), events(cluster).count("has lost")
+    restored = events(cluster).count("has been added again")
+
+    first.run("sh", "-c", f"ip -4 address flush dev eth0; sleep 0.8; ip address add {first.address}/24 dev eth0")
+
+    eventually(lambda: events(cluster).count("has been added again") > restored, "the group's address is back")
+    everything_works(cluster)
+    assert events(cluster).count("has lost") == losses
+    assert worker is not None
+    assert cluster.process(first, WORKER) == worker
+    cluster.wait_group(first.name, on=second)
+
+
+def test_an_interface_that_does_not_exist_is_refused_when_typed(cluster: Cluster) -> None:
+    """A running address needs it on its node, an offline one on any possible owner."""
+    first, second, _ = cluster.lab.nodes
+    create = ("res", "Spare", "/create", "/group:WEB", "/type:IP Address", "/priv", "SubnetMask=24")
+    create += ("Address=10.77.0.231",)
+    cluster.lab.node_ip(second, "link add only2 type bridge")
+    try:
+        assert "NODE3 has no network interface 'eht0'" in second.cluster(*create, "Network=eht0").stderr
+        assert "cannot start on every node: NODE1 has no" in second.cluster(*create, "Network=only2").stderr
+        cluster.command("res", "Spare", "/priv", f"Network={PUBLIC}")
+        cluster.command("res", "Spare", "/online", "/wait")
+        refused = second.cluster("res", "Spare", "/priv", "Network=only2")
+        assert refused.returncode
+        assert f"{first.name} has no network interface 'only2'" in refused.stderr
+        assert "in the subnet of" in second.cluster("res", "Spare", "/priv", "Network=", "Address=10.7.0.231").stderr
+    finally:
+        second.cluster("res", "Spare", "/offline", "/wait")
+        second.cluster("res", "Spare", "/delete")
+        cluster.lab.node_ip(second, "link delete only2")
+
+
 def test_the_history_says_why(cluster: Cluster) -> None:
     """A network that is lost silently is no failure of any resource; the group moves all the same, and says why."""
     first, second, _ = cluster.lab.nodes

@@ -24,7 +24,7 @@ import threading
 import time
 from abc import abstractmethod
 from collections import deque
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final, Protocol
 
 from clussvc.linux import rtnetlink
@@ -32,9 +32,12 @@ from clussvc.linux.cards import Place, place_for
 from clussvc.linux.kept_address import LIFETIME_S, KeptAddress, check_peers_stay_reachable, find_place
 from clussvc.linux.rtnetlink import Address, Link
 from clussvc.model.errors import ClusterError
+from clussvc.model.monitoring import PropertyValue
 from clussvc.resources.type_info import Claim as Claimed
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import STILL_RUNNING, Resource, ResourceType, text_property
+from clussvc.resources.types.interface_check import missing_interface
+from clussvc.resources.types.trial import Trial
 
 DUPLICATE_PAUSE_S: Final = 0.1
 DUPLICATE_PATIENCE_S: Final = LIFETIME_S + 2.0
@@ -115,6 +118,11 @@ class AddressType(ResourceType):
         """All is well with the address, and the machine has these interfaces."""
 
     # --- entry points ---------------------------------------------------------------------------------------------
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Whether this node has the interface that is named or, for a running resource, one in the address's subnet."""
+        return missing_interface(trial, ("Network", "Address"), lambda: cls.ready(values))
 
     def find_running(self) -> str:
         """Whether an interface of this node has the address."""

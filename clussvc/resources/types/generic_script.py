@@ -28,11 +28,12 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitoring import PropertyValue
 from clussvc.model.probes import Activity, Evidence
+from clussvc.model.spelling import meant_name
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types import places
 from clussvc.resources.types.base import Properties, Resource, ResourceType, text_property
 from clussvc.resources.types.questions import sentences
-from clussvc.resources.types.script_file import Functions, Script, explain, load_functions, load_script, read_script
+from clussvc.resources.types.script_file import Functions, Script, explain, load_script, read_script
 from clussvc.resources.types.script_mistakes import fatal_mistakes, find_mistakes, is_blind, returns_exit_status
 from clussvc.resources.types.script_results import ExitStatus, RunResult, misleading
 from clussvc.resources.types.trial import CANNOT_CHECK, Trial
@@ -45,6 +46,8 @@ DOUBTS_MAX: Final = 3
 TRIAL_ID: Final = ResourceId("trial")
 """The id of the resource in ``cluster restype /check``."""
 ALIVE_WHILE_STOPPED: Final = "is_alive of the script says yes although everything was stopped"
+KNOWN_PROPERTIES: Final = "KNOWN_PROPERTIES"
+"""The optional global in which a script lists the names of its properties."""
 _NOTICES: Final = ("raise_warning", "clear_warning", "report_event")
 
 
@@ -135,6 +138,19 @@ def _mistakes(script: Script) -> list[str]:
     return find_mistakes(script, [name for name in {*dir(ScriptResource), *dir(Resource)} if not name.startswith("_")])
 
 
+def _misspelt(script: Script, values: Mapping[str, PropertyValue], changed: Sequence[str]) -> list[str]:
+    """A problem for each name, among the changed ones or else all, that is a near miss of one that the script lists."""
+    known = [str(each) for each in script.names.get(KNOWN_PROPERTIES, ())]
+    wanted = {name.casefold() for name in changed or values}
+    return [
+        f"the script has no property {name}; use {meant}. A property of your own needs a less similar name"
+        for name in values
+        if name.casefold() in wanted
+        and (meant := meant_name(name, known))
+        and meant.casefold() not in (name.casefold(), name.rstrip("0123456789").casefold())
+    ]
+
+
 class GenericScript(ResourceType):
     """Private properties: ScriptFilepath, and whatever the script adds."""
 
@@ -179,19 +195,23 @@ class GenericScript(ResourceType):
 
     @classmethod
     def has_config_checker(cls, values: Mapping[str, PropertyValue]) -> bool:
-        """Whether the script defines ``check_config``. If it cannot be loaded here, a possible owner has to tell."""
+        """Whether the script has something to check with. If it cannot be loaded here, a possible owner has to tell."""
         try:
-            return "check_config" in load_functions(str(values.get("ScriptFilepath") or ""))
+            script = load_script(str(values.get("ScriptFilepath") or ""))
+            return "check_config" in script.functions or KNOWN_PROPERTIES in script.names
         except ClusterError:
             return True
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
-        """Call the script's ``check_config``. A script that cannot be loaded is reported by ``ready``."""
+        """Check the names and call the script's ``check_config``. ``ready`` reports a script that cannot be loaded."""
         try:
-            functions = load_functions(str(values.get("ScriptFilepath") or ""))
+            script = load_script(str(values.get("ScriptFilepath") or ""))
         except ClusterError:
             return ()
+        if misspelt := _misspelt(script, values, trial.changed):
+            return misspelt
+        functions = script.functions
         try:
             return sentences(functions["check_config"](values, trial)) if "check_config" in functions else ()
         except ClusterError:

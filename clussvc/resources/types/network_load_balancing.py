@@ -36,6 +36,8 @@ from clussvc.nlb.parameters import CLUSTER_DEFAULTS
 from clussvc.resources.type_info import Claim, PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.balancer_socket import Connection
 from clussvc.resources.types.base import Process, Resource, ResourceType
+from clussvc.resources.types.interface_check import missing_interface
+from clussvc.resources.types.trial import Trial
 
 LOOK_S: Final = 0.05
 """How often online looks whether the host process is ready."""
@@ -170,6 +172,15 @@ class NetworkLoadBalancing(ResourceType):
     def check(cls, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
         """All parameters, port rules and commands can be read."""
         return tuple(problem.rstrip(".") for problem in read_instance(values)[1])
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Whether this node has the interface that is named for it."""
+        instance = read_instance(values)[0]
+        if instance is None or not ((name := instance.interface_on(trial.node)) or trial.online):
+            return ()
+        properties = ("Interface", "HostInterfaces", "ClusterIPAddress")
+        return missing_interface(trial, properties, lambda: card.find_link(name, instance.address))
 
     def online(self) -> None:
         """Prepare the adapter, start the host process, and wait until it takes part."""

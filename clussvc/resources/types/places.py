@@ -49,8 +49,8 @@ def data_folder(resource: Resource, path: str, *, user: str = "", mode: int = 0o
         if any(folder.iterdir()):
             raise ClusterError(
                 "data-unusable",
-                f"{folder} belongs to user {owner}, and {user} is {account.pw_uid} on this node: give that user the"
-                " same number on all nodes, and the folder to it",
+                f"{folder} is owned by user id {owner}, but {user} has id {account.pw_uid} on this node. Run"
+                f" 'chown -R {user}: {folder}', and make sure that {user} has the same id on all nodes",
             )
         os.chown(folder, account.pw_uid, account.pw_gid)
     return folder

@@ -98,23 +98,23 @@ def read_access(words: Sequence[str]) -> Access:
     if not words:
         return Access(readers=(), writers=("Everyone",), denied=())
     if len(words) % 3:
-        raise ValueError("it consists of WHO,grant,RIGHT and WHO,deny,F, one after the other")
+        raise ValueError("each entry must have three parts, WHO,grant,RIGHT or WHO,deny,F")
     found: dict[str, list[str]] = {"read": [], "write": [], "deny": []}
     for who, verb, right in zip(words[::3], words[1::3], words[2::3], strict=True):
         if not re.fullmatch(r"@?[^\s@+&%\",][^%\",]*", who) or not who.isprintable() or who != " ".join(who.split()):
             raise ValueError(f"{who!r} cannot be a user, or a group such as @staff")
         if right.upper() not in RIGHTS:
-            raise ValueError(f"{right!r} is no right: F and C mean to read and write, R to read")
+            raise ValueError(f"{right!r} is not an access right; use F or C to read and write, or R to read")
         if verb.casefold() == "deny":
             if right.upper() != "F" or who.casefold() == EVERYONE:
-                raise ValueError("deny takes a user or a group, and F: they do not come in at all")
+                raise ValueError("deny needs a user or a group and the right F, as in bob,deny,F")
             found["deny"].append(who)
         elif verb.casefold() == "grant":
             found[RIGHTS[right.upper()]].append(who)
         else:
             raise ValueError(f"{verb!r} is neither grant nor deny")
     if not (found["read"] or found["write"]):
-        raise ValueError("it lets nobody in")
+        raise ValueError("the list grants access to nobody; add an entry such as Everyone,grant,R")
     return Access(readers=tuple(found["read"]), writers=tuple(found["write"]), denied=tuple(found["deny"]))
 
 

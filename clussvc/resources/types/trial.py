@@ -57,7 +57,7 @@ class Trial:
 
     def __init__(self, check: ConfigCheck, folder: Path, limit_s: float = CHECK_LIMIT_S) -> None:
         self.name, self.changed, self.online = check.name, check.changed, check.online
-        self.folder = folder
+        self.folder, self.node = folder, check.node
         self._providers = check.providers
         self._deadline_s = time.monotonic() + limit_s
 

@@ -72,7 +72,7 @@ def test_redis(site):
     site.online(redis)
     assert site.run(*client, "get", "key") == "kept"
     site.offline(redis)
-    assert "same number on all nodes" in site.fails(script(site, "redis", User="nobody"))
+    assert "chown -R nobody: " in site.fails(script(site, "redis", User="nobody"))
 
     site.online(script(site, "session_directory", Port=6379))
     assert "Address already in use" in site.fails(redis)

@@ -1,0 +1,77 @@
+"""Mistakes in the properties of servers: paths that leave the shared disk, and DHCP ranges with addresses in use."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Iterator
+from ipaddress import IPv4Address
+from typing import Final
+
+from clussvc.model.config import Config, Resource
+from clussvc.model.known_settings import Mistake
+
+_PATHS_ON_DISK: Final = {
+    "DHCP Service": ("DatabasePath",),
+    "Distributed Transaction Coordinator": ("LogPath",),
+    "File Server": ("StateFolder",),
+    "File Share": ("Path", "StateFolder"),
+    "Kernel NFS Share": ("Path", "StateFolder"),
+    "Message Queuing": ("Folder",),
+    "NFS Share": ("Path", "FurtherShares", "StateFolder"),
+    "PostgreSQL": ("DataFolder",),
+    "Print Spooler": ("DefaultSpoolDirectory",),
+    "Virtual Machine": ("Disks",),
+}
+_ADDRESSES: Final = {"IP Address": ("Address",), "Network Load Balancing": ("ClusterIPAddress", "VirtualIPAddresses")}
+
+
+def server_mistakes(config: Config, resource: Resource) -> Iterator[Mistake]:
+    """The mistakes of these kinds in one resource."""
+    for name in _PATHS_ON_DISK.get(resource.type, ()):
+        for item in _items(resource, name):
+            path = item.partition("=")[2].strip() if name == "FurtherShares" else item
+            if _leads_out(path):
+                why = f"{path!r} leads out of the shared disk; give a path on the disk, or an absolute path"
+                yield Mistake(name=name, why=why)
+    if resource.type == "DHCP Service":
+        yield from _leased_twice(config, resource)
+
+
+def _leads_out(path: str) -> bool:
+    """Whether a relative path goes above the directory at which it begins."""
+    depth = 0
+    for part in () if path.startswith("/") else path.split("/"):
+        depth += -1 if part == ".." else part not in ("", ".")
+        if depth < 0:
+            return True
+    return False
+
+
+def _leased_twice(config: Config, resource: Resource) -> Iterator[Mistake]:
+    reserved = {each.partition("=")[2].strip() for each in _items(resource, "Reservations")}
+    used = {address: user for address, user in _addresses_in_use(config) if str(address) not in reserved}
+    for first, last in re.findall(r"([0-9.]{7,15})\s*-\s*([0-9.]{7,15})", " ".join(_items(resource, "Scopes"))):
+        try:
+            low, high = IPv4Address(first), IPv4Address(last)
+        except ValueError:
+            continue  # The type's own check reports it.
+        if inside := [f"{address} ({user})" for address, user in sorted(used.items()) if low <= address <= high]:
+            why = f"the range {first}-{last} contains {', '.join(inside)}; leave the cluster's addresses out of it"
+            yield Mistake(name="Scopes", why=why)
+
+
+def _addresses_in_use(config: Config) -> Iterator[tuple[IPv4Address, str]]:
+    found = [(address, f"node {node.name}") for node in config.nodes.values() for address in node.addresses]
+    for each in config.resources.values():
+        if config.groups[each.group].instance_of is None:
+            names = _ADDRESSES.get(each.type, ())
+            found += [(address, f"resource {each.name}") for name in names for address in _items(each, name)]
+    for text, user in found:
+        with contextlib.suppress(ValueError):
+            yield IPv4Address(text.partition("/")[0].strip()), user
+
+
+def _items(resource: Resource, name: str) -> tuple[str, ...]:
+    value = next((value for key, value in resource.private.items() if key.casefold() == name.casefold()), ())
+    return value if isinstance(value, tuple) else (str(value),)
