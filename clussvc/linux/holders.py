@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux import unix_sockets
 from clussvc.linux.mount_namespaces import Inside, entries, here, link_target, other_processes
 from clussvc.linux.mounts import unescaped
 
@@ -57,13 +58,20 @@ def _status(path: str) -> _Status | None:
 
 
 def file_system_users(marks: Marks) -> list[int]:
-    """The processes, in any namespace, with an open or mapped file, a program or a directory on the file system."""
+    """The processes, in any namespace, with a file, a program, a directory or a Unix socket on the file system."""
+    sockets = unix_sockets.bound_on(marks.devices)
     with here() as inside:
         return [
             pid
             for pid in other_processes()
-            if any(_is_on(link, marks, inside) for link in _links_of(pid)) or _maps(pid, marks)
+            if any(_is_on(link, marks, inside) for link in _links_of(pid))
+            or _maps(pid, marks)
+            or _has_any(pid, sockets)
         ]
+
+
+def _has_any(pid: int, sockets: set[str]) -> bool:
+    return bool(sockets) and any(link_target(link) in sockets for link in entries(f"/proc/{pid}/fd"))
 
 
 def _links_of(pid: int) -> Iterator[str]:

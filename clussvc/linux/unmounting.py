@@ -12,7 +12,6 @@ import errno
 import fcntl
 import os
 import signal
-import stat
 import struct
 import threading
 import time
@@ -20,7 +19,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.linux import holders, loops
+from clussvc.linux import holders, locked_mounts, loops
 from clussvc.linux.file_systems import is_free
 from clussvc.linux.mount_namespaces import OWN, Inside, describe_process, other_namespaces, run_in
 from clussvc.linux.mounts import Mount, mounts
@@ -170,7 +169,9 @@ class _Release:
         if pids := self._users([mount for _, mount in left], None if listed else self._disk.mount_id):
             return pids, []
         if any(space is not OWN and mount.point == self._disk.point for space, mount in left):
-            _recreate(self._disk.point)
+            locked_mounts.replace_directory(self._disk.point)
+        else:
+            locked_mounts.detach(tables[OWN], tables.values(), self._is_ours)
         others = holders.kernel_users(self._number) if self._number else []
         others += [f"a mount at {mount.point} in {space.description}" for space, mount in left if space is not OWN]
         return [], others or ([_UNKNOWN_USER] if left or free is False else [])
@@ -255,19 +256,6 @@ def _detach(point: str) -> None:
     # Otherwise, removing a recursive bind mount of /dev would propagate and unmount the real /dev/pts.
     if _LIBC.mount(None, os.fsencode(point), None, ctypes.c_ulong(_RECURSIVELY_PRIVATE), None) == 0:
         unmount(point, _DETACH)
-
-
-def _recreate(point: str) -> None:
-    """Remove and recreate the empty mount point, which detaches what other namespaces have mounted on it.
-
-    This is the only way to remove the locked copy that a user namespace has inherited, short of ending its processes.
-    """
-    with contextlib.suppress(OSError):
-        before = os.stat(point)
-        os.rmdir(point)
-        os.mkdir(point)
-        os.chown(point, before.st_uid, before.st_gid)
-        os.chmod(point, stat.S_IMODE(before.st_mode))
 
 
 def _signal(pids: Iterable[int], number: signal.Signals) -> None:

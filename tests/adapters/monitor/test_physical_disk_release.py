@@ -129,6 +129,38 @@ def test_hidden_holders_are_found(machine: Machine) -> None:
         machine.run("umount", str(pin))
 
 
+@pytest.mark.parametrize("kind", ["ext4", "btrfs"])
+def test_a_process_with_a_bound_unix_socket_is_ended(machine: Machine, kind: str) -> None:
+    def bind(path: Path) -> str:
+        code = "import os, socket, time; s = socket.socket(socket.AF_UNIX); s.bind('s'); os.chdir('/')"
+        return f"cd {path}; exec {sys.executable} -c \"{code}; print('ready', flush=True); time.sleep(600)\""
+
+    with (
+        lun(machine, kind) as (device, resource),
+        running(machine, bind(machine.point)) as holder,
+        running(machine, f"mkdir {machine.point}/d; {bind(machine.point / 'd')}", "unshare", "--net") as contained,
+        running(machine, bind(directory(machine, "other"))) as bystander,
+    ):
+        report = machine.offline(resource)
+
+        assert (ResourceState.OFFLINE, "", True) == (report.state, report.detail, is_free(device))
+        assert (holder.wait(10) < 0, contained.wait(10) < 0, bystander.poll()) == (True, True, None)
+
+
+def test_a_bind_mount_that_a_user_namespace_has_inherited_is_removed(machine: Machine) -> None:
+    export = directory(machine, "export")
+    export.chmod(0o751)
+    os.chown(export, 12, 34)
+    with lun(machine) as (device, resource):
+        machine.run("sh", "-ec", f"mkdir {machine.point}/data; mount --bind {machine.point}/data {export}")
+        with running(machine, ":", "unshare", "--user", "--map-root-user", "--mount") as sandbox:
+            report = machine.offline(resource)
+
+            assert (ResourceState.OFFLINE, "", True) == (report.state, report.detail, is_free(device))
+            assert sandbox.poll() is None
+    assert (0o751, 12, 34) == (export.stat().st_mode & 0o777, export.stat().st_uid, export.stat().st_gid)
+
+
 def test_a_disk_that_the_kernel_holds_is_not_reported_offline(machine: Machine) -> None:
     """The mount point is empty, and no process has a file open."""
     with lun(machine) as (device, resource):
