@@ -98,7 +98,7 @@ def _probe(
         Conflict(node=name, text=f"{name} was not probed for running services: {why}.", remedy=remedy, blocks=False)
         for name, why in silent.items()
     ]
-    return found, unasked
+    return list(probing.with_alternatives(config, found)), unasked
 
 
 def _activities(config: Config, plain: object) -> dict[ResourceId, Activity]:

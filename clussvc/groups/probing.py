@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 
 from clussvc.global_update.instances import copies_of, leaders_of
 from clussvc.groups.providers import providers_of
 from clussvc.model.config import Config, Resource
-from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.probes import Activity, Evidence, Probe
 from clussvc.model.resource_type import complete_private, missing_values
 from clussvc.model.states import ResourceState
@@ -16,6 +16,7 @@ from clussvc.resources.known_types import find_type
 
 Answers = Mapping[NodeId, Mapping[ResourceId, Activity]]
 """What each node that answered has found."""
+_WEAK = (Evidence.REPORTED, Evidence.CLAIMED)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -27,6 +28,10 @@ class Conflict:
     remedy: str
     blocks: bool
     """Starting the resource would run the service twice."""
+    group: GroupId | None = None
+    """Set if the service is certainly active."""
+    replaceable: bool = False
+    """It would not block a start of the group on its own node."""
 
 
 def being_started(before: Config, after: Config) -> list[Resource]:
@@ -88,13 +93,13 @@ def conflicts(config: Config, resources: Iterable[Resource], answers: Answers) -
         managed = managed_on(config, resource)
         asked = (node for node in probed_on(config, resource) if node in answers and node not in managed)
         found = {node: answers[node].get(resource.id) for node in asked}
-        reported = [each for each in found.values() if each is not None and each.evidence is Evidence.REPORTED]
+        reported = [each for each in found.values() if each is not None and each.evidence in _WEAK]
         discriminates = len(reported) <= list(found.values()).count(None)
         doubtful = []
         for node, activity in found.items():
             if activity is None or activity.evidence is Evidence.SKIPPED:
                 continue
-            if activity.evidence is Evidence.REPORTED and not discriminates:
+            if activity.evidence in _WEAK and not discriminates:
                 doubtful.append((config.node_name(node), activity))
             else:
                 yield _conflict(config, resource, node, activity)
@@ -102,12 +107,28 @@ def conflicts(config: Config, resources: Iterable[Resource], answers: Answers) -
         located = managed or any(each is not None and each.evidence is Evidence.CERTAIN for each in found.values())
         if doubtful and not located:
             names = ", ".join(name for name, _ in doubtful)
+            # If the device is busy on every node, no node could mount it, whoever its user is.
+            blocks = all(each is not None and each.evidence is Evidence.CLAIMED for each in found.values())
+            verb = "is already" if blocks else "may already be"
             yield Conflict(
                 node=names,
-                text=f"{resource.name!r} may already be active on {names}: {doubtful[0][1].text}.",
+                text=f"{resource.name!r} {verb} active on {names}: {doubtful[0][1].text}.",
                 remedy="Make sure that it does not run outside the cluster.",
-                blocks=False,
+                blocks=blocks,
+                group=resource.group if blocks else None,
             )
+
+
+def with_alternatives(config: Config, found: Sequence[Conflict]) -> Iterator[Conflict]:
+    """Also advise a start on the node where a service is active, unless that start would be refused as well."""
+    for conflict in found:
+        if conflict.blocks and conflict.group is not None:
+            active = (each for each in found if each.group == conflict.group)
+            if all(each.replaceable and each.node == conflict.node for each in active):
+                command = f'cluster group "{config.groups[conflict.group].name}" /online:{conflict.node}'
+                yield replace(conflict, remedy=f"{conflict.remedy[:-1]}, or start the group on that node: {command}")
+                continue
+        yield conflict
 
 
 def _conflict(config: Config, resource: Resource, node: NodeId, activity: Activity) -> Conflict:
@@ -123,12 +144,12 @@ def _conflict(config: Config, resource: Resource, node: NodeId, activity: Activi
     adopts = any(key.casefold() == "adoptrunning" and value in (1, "1") for key, value in resource.private.items())
     if activity.replaceable and node in _targets(config, resource):
         remedy = f"The cluster {'takes it over' if adopts else 'stops it first'} when the resource starts there."
-        return Conflict(node=name, text=text, remedy=remedy, blocks=False)
-    remedy = f"Stop it on {name} and make sure that it does not start at boot"
+        return Conflict(node=name, text=text, remedy=remedy, blocks=False, group=resource.group, replaceable=True)
+    remedy = f"Stop it on {name} and make sure that it does not start at boot."
     group = config.groups[resource.group]
-    if activity.replaceable and not group.parallel and not managed_on(config, resource):
-        remedy += f', or start the group on that node: cluster group "{group.name}" /online:{name}'
-    return Conflict(node=name, text=text, remedy=remedy if remedy.endswith(f":{name}") else f"{remedy}.", blocks=True)
+    may_own = all(node in probed_on(config, each) for each in config.resources_of(group.id))
+    replaceable = activity.replaceable and may_own and not group.parallel and not managed_on(config, resource)
+    return Conflict(node=name, text=text, remedy=remedy, blocks=True, group=group.id, replaceable=replaceable)
 
 
 def _targets(config: Config, resource: Resource) -> set[NodeId | None]:

@@ -21,6 +21,8 @@ class Evidence(Enum):
     """The service is active on this node."""
     REPORTED = "reported"
     """A check says so, but it might say so anywhere. It counts only if as many nodes give the opposite answer."""
+    CLAIMED = "claimed"
+    """The kernel reports a device as busy, but its user is not visible. Nodes that share a kernel all report that."""
     SIMILAR = "similar"
     """Something of the same kind is active, which may be unrelated. It causes a warning only."""
     UNKNOWN = "unknown"

@@ -192,7 +192,7 @@ def find_use(disk: str) -> str | Activity:
             return Activity(text=f"{disk} is used by {users[0]}")
         if _stays_claimed(device):
             text = f"{disk} is in use; it may be mounted in a container, or have been unmounted lazily"
-            return Activity(text=text, evidence=Evidence.REPORTED)
+            return Activity(text=text, evidence=Evidence.CLAIMED)
     return ""
 
 

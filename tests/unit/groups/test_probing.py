@@ -9,7 +9,7 @@ import pytest
 from clussvc import codec
 from clussvc.admin.probes import start_refusal
 from clussvc.global_update import update as updates
-from clussvc.groups.probing import probe_for
+from clussvc.groups.probing import conflicts, probe_for, with_alternatives
 from clussvc.model.config import Config
 from clussvc.model.probes import Activity, Evidence
 from clussvc.model.states import ResourceState
@@ -22,6 +22,7 @@ ONLINE = updates.OnlineGroup(group="SQL")
 MOUNTED = Activity(text="it is mounted")
 SERVICE = Activity(text="it runs", replaceable=True)
 HEALTHY = replace(SERVICE, evidence=Evidence.REPORTED)
+BUSY = replace(MOUNTED, evidence=Evidence.CLAIMED)
 
 
 class Nodes:
@@ -56,6 +57,8 @@ class Nodes:
         ({"NODE2": SERVICE}, 'cluster group "SQL" /online:NODE2', ""),
         ({"NODE1": SERVICE}, "", "The cluster stops it first"),
         ({"NODE1": SERVICE, "NODE3": SERVICE}, "already active on NODE3", ""),
+        ({"NODE2": BUSY}, "already active on NODE2", ""),
+        (dict.fromkeys(("NODE1", "NODE2", "NODE3"), BUSY), "is already active on NODE1, NODE2, NODE3", ""),
         ({"NODE2": HEALTHY}, "already active on NODE2", ""),
         ({"NODE2": HEALTHY, "NODE3": HEALTHY}, "", "may already be active on NODE2, NODE3"),
         ({"NODE2": replace(MOUNTED, evidence=Evidence.SIMILAR)}, "", "may already be active on NODE2"),
@@ -83,6 +86,15 @@ def test_adoption_needs_the_group_on_that_node() -> None:
     assert start_refusal(nodes, ONLINE, remarks).code == "already-active"
     assert start_refusal(nodes, updates.OnlineGroup(group="SQL", to=2), remarks) is None
     assert "The cluster takes it over" in remarks[0]
+
+
+def test_no_start_is_advised_that_would_be_refused_too() -> None:
+    for other in ("NODE1", "NODE3"):
+        assert "/online" not in start_refusal(Nodes(IDLE, NODE2=SERVICE, **{other: SERVICE}), ONLINE, []).message
+
+    config = cluster(group("SQL", 1), resource("APP", "SQL", **OFFLINE), resource("DISK", "SQL", **OFFLINE))
+    found = list(conflicts(config, config.resources.values(), {2: {"APP": SERVICE, "DISK": MOUNTED}}))
+    assert [False, False] == ["/online" in each.remedy for each in with_alternatives(config, found)]
 
 
 def test_only_possible_owners_count() -> None:
