@@ -49,7 +49,7 @@ def _check_below(resource: Resource, point: str) -> None:
     if missing:
         raise ClusterError("no-disk", f"{point} lies on the disk of {missing[0]}, which is not mounted")
     over = mount_over(point)
-    if over is not None and over.point not in mine and over.point in set(_points_here(resource)):
+    if over is not None and over.point not in (point, *mine) and over.point in set(_points_here(resource)):
         raise ClusterError(
             "no-dependency",
             f"{point} lies on the disk that is mounted at {over.point}: have both in one group, and let this resource"

@@ -21,10 +21,11 @@ from clussvc.model.monitoring import PropertyValue
 from clussvc.model.probes import Activity
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.type_info import Claim, PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types import disk_layers, mount_point
+from clussvc.resources.types import disk_layers, disk_properties, mount_point
 from clussvc.resources.types.base import Resource, ResourceType, text_property
 from clussvc.resources.types.disk_check import RULES, check_before_mount, check_identity, look_after_failure, run_long
 from clussvc.resources.types.needs import missing
+from clussvc.resources.types.trial import Trial
 
 GRACE_S: Final = 1.0
 """How long who still uses the disk has to end by himself, where nothing hurries."""
@@ -117,6 +118,11 @@ class PhysicalDisk(ResourceType):
         if values["DiskRunChkDsk"] not in RULES:
             wrong.append(f"DiskRunChkDsk is {values['DiskRunChkDsk']}; there are {', '.join(map(str, RULES))}")
         return wrong
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Compare the values with the disk and with the kernel's driver, without mounting."""
+        return list(disk_properties.problems(values, trial))
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
