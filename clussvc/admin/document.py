@@ -38,6 +38,7 @@ from clussvc.model.properties import BadValue, common_values, convert, find_prop
 from clussvc.model.reports import Report
 from clussvc.model.resource_type import DWORD_MAX, RegisteredType, TypeDeclaration
 from clussvc.model.state_properties import file_may_remove, file_may_set, is_state
+from clussvc.resources.checkpoints import tidy_path
 from clussvc.resources.known_types import find_type
 
 Plain = dict[str, Any]
@@ -350,16 +351,7 @@ class _Planner:
             wanted = {*self._config.nodes} if every else {*self._nodes(f"resource {name}", said[POSSIBLE_OWNERS])}
             for method, nodes in (("add_owner", wanted - now), ("remove_owner", now - wanted)):
                 yield from (("Resource", method, [name, self._config.node_name(node)], {}) for node in sorted(nodes))
-        for key, secret in ((FILES, False), (KEYS, True)):
-            if key in said:
-                present = _texts(former.get(key, ()))
-                paths = _listed(said[key], present.__contains__)
-                for method, some in (
-                    ("add_checkpoints", [path for path in paths if path not in present]),
-                    ("remove_checkpoints", [path for path in present if path not in paths]),
-                ):
-                    if some:
-                        yield "Resource", method, [name, some, secret], {}
+        yield from _checkpoint_changes(name, said, former)
 
     def _fence_devices(self) -> Iterator[Change]:
         for name, said in self._section("fence devices").items():
@@ -519,3 +511,17 @@ def _sent(one: Assigned | None) -> Plain:
     """As a client sends it."""
     assert one is not None
     return {"name": one.name, "text": one.text, "parts": list(one.parts), "format": one.format}
+
+
+def _checkpoint_changes(name: str, said: Plain, former: Mapping[str, Any]) -> Iterator[Change]:
+    """A path that moves between the two lists is only added, which switches it and keeps what was saved."""
+    present = {key: _texts(former.get(key, ())) for key in (FILES, KEYS) if key in said}
+    wanted = {key: [*map(tidy_path, _listed(said[key], paths.__contains__))] for key, paths in present.items()}
+    kept = {path for paths in wanted.values() for path in paths}
+    for key, paths in wanted.items():
+        for method, some in (
+            ("add_checkpoints", [path for path in paths if path not in present[key]]),
+            ("remove_checkpoints", [path for path in present[key] if path not in kept]),
+        ):
+            if some:
+                yield "Resource", method, [name, some, key == KEYS], {}

@@ -41,7 +41,10 @@ def set_checkpoints(config: Config, update: SetCheckpoints) -> Result:
             return bad_argument(f"'{path[:200]}' {why}. Nothing was changed.")
         known = checkpoint_id(resource.id, path)
         old = checkpoints.get(known)
-        if old is None or old.secret != update.secret:
+        if old is not None and config.level >= 2:
+            # Monitors restore either form, so the saved version stays until the owner replaces it.
+            checkpoints[known] = replace(old, secret=update.secret)
+        elif old is None or old.secret != update.secret:
             checkpoints[known] = Checkpoint(id=known, resource=resource.id, path=path, secret=update.secret)
     if len(checkpoints) > CHECKPOINTS_MAX:
         return limit_reached("files and folders that follow resources", CHECKPOINTS_MAX)

@@ -233,8 +233,12 @@ class Ownership:
 
     def _note_checkpoints(self, before: Config, now: Config) -> None:
         """Monitors of what runs are to know at once which files follow it, and how large they may be."""
+        # A path that was removed and added in one step differs only in that it has lost its content.
         old, new = (
-            {(each.resource, each.id, each.secret, room[each.id]) for each in one.checkpoints.values()}
+            {
+                (each.resource, each.id, each.secret, not each.content, room[each.id])
+                for each in one.checkpoints.values()
+            }
             for one, room in ((before, room_for(before)), (now, room_for(now)))
         )
         for resource in sorted({resource for resource, *_ in old ^ new} & now.resources.keys()):

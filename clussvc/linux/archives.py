@@ -12,7 +12,7 @@ import pwd
 import shutil
 import stat
 import zlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any, Final
 
@@ -60,8 +60,6 @@ def pack(path: Path) -> bytes:
             # A link that has just taken the place of the file is not followed.
             with open(os.open(each, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC), "rb") as file:
                 data = file.read(BYTES_MAX - size + 1)
-        elif not stat.S_ISDIR(found.st_mode):
-            raise ClusterError("cannot-follow", f"{each} is neither a file nor a folder nor a link")
         size += len(data)
         if size > BYTES_MAX:
             raise ClusterError("cannot-follow", f"{path} has more than {BYTES_MAX} bytes")
@@ -79,10 +77,20 @@ def pack(path: Path) -> bytes:
     return zlib.compress(msgspec.msgpack.encode(entries), 9)
 
 
+def is_packed(value: bytes) -> bool:
+    """Whether this is a result of ``pack``, judged by its checksum."""
+    try:
+        zlib.decompress(value)
+    except zlib.error:
+        return False
+    return True
+
+
 def unpack(path: Path, value: bytes) -> bool:
     """Have the path be what the value says; False: it was that already. What else is in a folder is removed.
 
-    Each file is exchanged as a whole. Raises OSError, and ClusterError(``malformed-value``).
+    Special files are left alone. Each file is exchanged as a whole.
+    Raises OSError, and ClusterError(``malformed-value``).
     """
     with contextlib.suppress(OSError, ClusterError):
         if pack(path) == value:
@@ -97,16 +105,36 @@ def unpack(path: Path, value: bytes) -> bool:
         _write(path / entry.name, entry)
     for folder in [path / entry.name for entry in entries if stat.S_ISDIR(entry.mode)]:
         for stranger in {*folder.iterdir()} - wanted:
-            if not stranger.name.endswith(KEPT):
+            if not stranger.name.endswith(KEPT) and not _is_special(stranger.lstat()):
                 _remove(stranger)
     return True
 
 
-def _walk(path: Path) -> Iterator[tuple[Path, os.stat_result]]:
-    """The path and all below it, in an order that is always the same."""
+def describe(paths: Iterable[str]) -> dict[str, str]:
+    """For each of the paths that exists, why a file of its kind cannot be packed; empty if it can."""
+    found = {}
+    for path in paths:
+        with contextlib.suppress(OSError):
+            found[path] = _unsuitable(Path(path))
+    return found
+
+
+def _unsuitable(path: Path) -> str:
     found = path.lstat()
     if stat.S_ISLNK(found.st_mode):
-        raise ClusterError("cannot-follow", f"{path} is a link; name what it leads to, {os.path.realpath(path)}")
+        return f"{path} is a link; name what it leads to, {os.path.realpath(path)}"
+    return f"{path} is a FIFO, socket or device; name a file or directory" if _is_special(found) else ""
+
+
+def _is_special(found: os.stat_result) -> bool:
+    """FIFOs, sockets and devices have no contents to save."""
+    return stat.S_IFMT(found.st_mode) not in (stat.S_IFREG, stat.S_IFDIR, stat.S_IFLNK)
+
+
+def _walk(path: Path) -> Iterator[tuple[Path, os.stat_result]]:
+    """The path and all below it, in an order that is always the same."""
+    if why := _unsuitable(path):
+        raise ClusterError("cannot-follow", why)
     left, waiting = ENTRIES_MAX, [path]
     while waiting:
         each = waiting.pop()
@@ -114,6 +142,8 @@ def _walk(path: Path) -> Iterator[tuple[Path, os.stat_result]]:
         if left < 0:
             raise ClusterError("cannot-follow", f"{path} has more than {ENTRIES_MAX} files and folders")
         found = each.lstat()
+        if each != path and _is_special(found):
+            continue
         yield each, found
         if stat.S_ISDIR(found.st_mode):
             inside = (inner for inner in each.iterdir() if not inner.name.endswith((_NEW, KEPT)))

@@ -18,6 +18,8 @@ from clussvc.model.monitoring import CheckpointSpec
 from clussvc.model.settings import CHECKPOINT_BYTES_MAX, CHECKPOINT_BYTES_SUM_MAX, RESOURCE_CHECKPOINT_BYTES_MAX
 
 PATH_LENGTH_MAX: Final = 1_000
+PATHS_TOPIC: Final = "paths"
+"""The inquiry that asks a node whether its files can be checkpoints."""
 _WINDOWS: Final = re.compile(r"(?i)[^/]*\\|hk(lm|cu|cr|u|cc|ey_)")
 """Registry keys, key containers, files with a drive."""
 
@@ -33,6 +35,11 @@ def checkpoint_id(resource: ResourceId, path: str) -> str:
 def is_checkpoint(name: str, resource: ResourceId) -> bool:
     """Whether that is the identifier of a checkpoint of the resource, and not the name of a property."""
     return name.startswith(f"{resource}:")
+
+
+def tidy_path(path: str) -> str:
+    """The path without trailing and repeated slashes."""
+    return re.sub(r"/+(?=/)|(?<=[^/])/+$", "", path)
 
 
 def bad_path(path: str) -> str:

@@ -14,6 +14,7 @@ listen     the ``ports`` at which it sends back, for a while, what begins with a
 ways       how the ``ways`` do to those who are ``listening``
 ready      what keeps it from running the resources of ``groups`` (none: all), and their fingerprints
 check ...  see :mod:`clussvc.service.config_checks`
+paths      which of the ``paths`` exist, and why they cannot be checkpoints
 probe      see :mod:`clussvc.service.probes`
 log        its ``lines`` from ``since_ms`` to ``until_ms`` after the first ``skip``, and whether there are ``more``
 history    its ``entries`` of the event history ``after`` a cursor, up to the first gap
@@ -43,6 +44,7 @@ from clussvc.comms.wire import Kind
 from clussvc.eventlog.reading import read_log
 from clussvc.groups.networks import on_this_node
 from clussvc.insight.ways import ways_of
+from clussvc.linux import archives
 from clussvc.linux.reserved_disks import tells_reservations
 from clussvc.membership.connectivity import told_of
 from clussvc.model.config import Node
@@ -51,6 +53,7 @@ from clussvc.model.probes import PROBE_TOPIC
 from clussvc.model.records import GAP
 from clussvc.model.states import ResourceState
 from clussvc.ports import ClusterAccess
+from clussvc.resources.checkpoints import PATHS_TOPIC
 from clussvc.service import config_checks
 from clussvc.service.keys import tls_of
 from clussvc.service.probes import answer_probes
@@ -134,6 +137,7 @@ class Inquiries:
             "ready": self._ready,
             PROBE_TOPIC: lambda question: answer_probes(self._access, self._inspector, self._file.run, question),
             config_checks.TOPIC: lambda question: config_checks.answer_check(self._inspector, question),
+            PATHS_TOPIC: lambda question: {"paths": archives.describe(question["paths"])},
             "log": self._log,
             "history": self._history,
         }

@@ -28,13 +28,28 @@ def test_files_follow_a_resource(cluster: Cluster) -> None:
     cluster.command("res", "Conf", "/priv", "CommandLine=sleep 1000")
     cluster.command("res", "Conf", "/online", "/wait:60")
     cluster.command("res", "Conf", f"/addcheckpoints:{conf}")
+    assert first.run("ln", "-s", str(conf), f"{folder}/link").returncode == 0
+    assert (
+        "is a link"
+        in (refused := second.cluster("res", "Conf", f"/addcheckpoints:{folder}/link")).stdout + refused.stderr
+    )
+    cluster.command("res", "Conf", f"/addcheckpoints:{key}")
+    eventually(lambda: all(each["bytes"] for each in cluster.ask("res", "Conf", "/checkpoints", on=first)), "saved")
+    plain_bytes = cluster.ask("res", "Conf", "/checkpoints", on=first)[1]["bytes"]
     cluster.command("res", "Conf", f"/addcryptocheckpoints:{key}")
+    eventually(
+        lambda: cluster.ask("res", "Conf", "/cryptocheckpoints", on=first)[0]["bytes"] > plain_bytes, "encrypted"
+    )
 
     def saved() -> bool:
         found = (cluster.ask("res", "Conf", option, on=first) for option in ("/checkpoints", "/cryptocheckpoints"))
         return all(each["node"] == first.name for shown in found for each in shown)
 
     eventually(saved, "both are saved")
+    # Without its version, the unchanged file must be saved again.
+    cluster.command("res", "Conf", f"/removecheckpoints:{conf}")
+    cluster.command("res", "Conf", f"/addcheckpoints:{conf}")
+    eventually(saved, "it is saved again")
     write(first, "two")
     cluster.command("group", GROUP, f"/moveto:{second.name}", "/wait:60")
     assert has(second, "two(key)")

@@ -9,6 +9,7 @@ from typing import Any
 from clussvc.admin import dto, instances
 from clussvc.admin.addresses import address_notes, address_refusal
 from clussvc.admin.agent_instances import instance_refusal, with_instance
+from clussvc.admin.checkpoint_paths import path_refusal
 from clussvc.admin.dto import Plain
 from clussvc.admin.followed_resources import deleting, renaming
 from clussvc.admin.held_groups import despite_hold
@@ -29,7 +30,7 @@ from clussvc.model.monitoring import PropertyValue
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.states import ResourceState
 from clussvc.nlb.instance import TYPE_NAME as BALANCING
-from clussvc.resources.checkpoints import checkpoints_of, size_of, unsaved
+from clussvc.resources.checkpoints import checkpoints_of, size_of, tidy_path, unsaved
 
 
 class ResourceServant(Servant):
@@ -196,7 +197,7 @@ class ResourceServant(Servant):
     @change(Role.ADMINISTRATOR)
     def add_checkpoints(self, name: str, paths: list[str], secret: bool = False) -> Update:
         """Have files and folders follow it, or keys."""
-        resource = self.resource(name)
+        resource, paths = self.resource(name), [*map(tidy_path, paths)]
         for path in paths:
             for disk in self.config.resources.values():
                 point = str(disk.private.get("MountPoint", "")) if disk.type == "Physical Disk" else ""
@@ -204,12 +205,16 @@ class ResourceServant(Servant):
                     raise Refused(
                         bad_argument(f"{path} lies on the disk {disk.name!r}, with which it moves anyway; add nothing.")
                     )
+        if refusal := path_refusal(self.access, resource, paths, self.remarks, secret=secret):
+            raise Refused(refusal)
         return updates.SetCheckpoints(resource=resource.id, add=tuple(paths), secret=secret)
 
     @change(Role.ADMINISTRATOR)
     def remove_checkpoints(self, name: str, paths: list[str], secret: bool = False) -> Update:
         """Have them follow it no more; what is on the nodes stays."""
-        return updates.SetCheckpoints(resource=self.resource(name).id, remove=tuple(paths), secret=secret)
+        return updates.SetCheckpoints(
+            resource=self.resource(name).id, remove=tuple(map(tidy_path, paths)), secret=secret
+        )
 
     @change(Role.ADMINISTRATOR)
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:

@@ -51,6 +51,8 @@ class Checkpoints:
         self._seen: dict[str, tuple[object, ...]] = {}
         self._said: dict[str, str] = {}
         """The digest of what was told last, by checkpoint."""
+        self._specs: dict[str, CheckpointSpec] = {}
+        """The description that was compared with the files last, by checkpoint."""
         self._looking = threading.RLock()
 
     def restore(self, slot: Slot) -> None:
@@ -59,11 +61,13 @@ class Checkpoints:
             self._said.pop(each.id, None)
             self._seen.pop(each.id, None)
             restored = self._restored()
-            if not each.content or restored.get(each.id) == each.version:
+            # Versions start again when a path is removed and added. Earlier releases recorded only the version.
+            stamp = f"{each.version} {each.saved}"
+            if not each.content or restored.get(each.id) in (stamp, each.version):
                 continue
             try:
                 self._restore(slot, each)
-                content = json.dumps({**restored, each.id: each.version}).encode()
+                content = json.dumps({**restored, each.id: stamp}).encode()
                 write_whole(self._restored_file, content, mode=0o600)
             except (OSError, ClusterError) as error:
                 raise ClusterError("checkpoint-not-restored", f"{each.path} was not restored: {error}") from error
@@ -79,7 +83,7 @@ class Checkpoints:
             slot.handle.log_information(f"{path} is again what it was on the last node")
         self._displaced.note(checkpoint.id, archives.pack(path))
 
-    def _restored(self) -> dict[str, int]:
+    def _restored(self) -> dict[str, int | str]:
         """The versions that this node has taken over, by checkpoint."""
         try:
             found = json.loads(self._restored_file.read_text())
@@ -145,7 +149,13 @@ class Checkpoints:
     def _save_one(self, slot: Slot, checkpoint: CheckpointSpec) -> None:
         """Report the files if they have changed. Raises OSError, and ClusterError if they cannot be a checkpoint."""
         resource, path = slot.spec.resource, Path(checkpoint.path)
-        marks = (checkpoint.bytes_max, archives.marks_of(path))
+        if self._specs.get(checkpoint.id) is not checkpoint:
+            # The cluster may have dropped what was reported, or may now want it in the other form.
+            self._specs[checkpoint.id] = checkpoint
+            self._seen.pop(checkpoint.id, None)
+            if self._said.get(checkpoint.id, checkpoint.saved) != checkpoint.saved:
+                self._said[checkpoint.id] = ""
+        marks = archives.marks_of(path)
         if marks == self._seen.get(checkpoint.id):
             return
         try:
@@ -189,8 +199,9 @@ class Checkpoints:
         return base64.b64encode(value).decode()
 
     def _opened(self, checkpoint: CheckpointSpec) -> bytes:
+        """The content decides whether it is decrypted: it may have been saved before ``secret`` was changed."""
         value = base64.b64decode(checkpoint.content)
-        if not checkpoint.secret:
+        if archives.is_packed(value):
             return value
         from cryptography.exceptions import InvalidTag
 

@@ -87,5 +87,15 @@ def test_what_cannot_follow(shop: Path, monkeypatch: pytest.MonkeyPatch) -> None
         marks_of(shop)
     monkeypatch.undo()
     os.mkfifo(shop / "pipe")
-    with pytest.raises(ClusterError, match="neither a file"):
-        pack(shop)
+    with pytest.raises(ClusterError, match="is a FIFO"):
+        pack(shop / "pipe")
+
+
+def test_special_files_in_a_directory_are_neither_saved_nor_removed(shop: Path) -> None:
+    value = pack(shop)
+    os.mkfifo(shop / "pipe")
+    assert pack(shop) == value
+
+    (shop / "main.conf").write_text("changed")
+    assert unpack(shop, value)
+    assert (shop / "pipe").is_fifo()

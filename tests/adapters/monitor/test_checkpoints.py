@@ -175,3 +175,33 @@ def test_the_warning_ends_with_more_room_or_with_the_checkpoint(driver: Driver, 
     assert warning(driver)
     driver.send(OpenResource(spec=SLEEP))
     assert warning(driver) == ""
+
+
+def test_unchanged_files_are_saved_again_when_the_cluster_needs_them(driver: Driver, tmp_path: Path) -> None:
+    """After a switch to encryption and back, and after the path was removed and added in one step."""
+    key = tmp_path / "shop.key"
+    key.write_text("secret")
+    assert ResourceState.ONLINE is driver.online(follows(key)).state
+    plain = told(driver)
+
+    driver.send(OpenResource(spec=as_elsewhere(key, plain, 1, secret=True)))
+    assert not archives.is_packed(base64.b64decode(told(driver)))
+    for _ in range(2):
+        driver.send(OpenResource(spec=follows(key)))
+        assert told(driver) == plain
+
+
+def test_a_version_that_was_saved_before_a_switch_is_restored(driver: Driver, tmp_path: Path) -> None:
+    """Both have the same version number, as after the path was removed and added."""
+    key = tmp_path / "shop.key"
+    key.write_text("plain")
+    plain = base64.b64encode(archives.pack(key)).decode()
+    key.write_text("encrypted")
+    assert ResourceState.ONLINE is driver.online(follows(key, secret=True)).state
+    encrypted = told(driver)
+
+    for epoch, (text, content) in enumerate((("plain", plain), ("encrypted", encrypted)), 1):
+        driver.send(TakeOffline(resource=SLEEP.resource, epoch=epoch))
+        driver.wait_state(SLEEP, ResourceState.OFFLINE)
+        report = driver.online(as_elsewhere(key, content, 1, secret=content is plain), epoch=epoch + 1)
+        assert (ResourceState.ONLINE, text) == (report.state, key.read_text()), report.detail

@@ -112,3 +112,9 @@ def test_the_monitor_is_told_the_limit_that_the_log_enforces(config: Config, lev
 
     done(saved(config, CONF, base64.b64encode(bytes(kib << 10)).decode()))
     assert isinstance(saved(config, CONF, base64.b64encode(bytes((kib << 10) + 1)).decode()), Report)
+
+
+def test_from_level_2_a_switch_to_encryption_keeps_the_saved_version(config: Config) -> None:
+    config = done(saved(replace(config, level=2), KEY, "readable"))
+    switched = done(set_checkpoints(config, SetCheckpoints(resource=R, add=(KEY,), secret=True)))
+    assert (True, "readable", 1) in [(each.secret, each.content, each.version) for each in told_to(switched, R, N2)]
