@@ -41,11 +41,6 @@ def folded(name: str) -> str:
     return name.casefold().replace("_", "")
 
 
-def load_functions(path: str) -> Functions:
-    """The entry points that a script defines. Raises what :func:`load_script` raises."""
-    return load_script(path).functions
-
-
 def load_script(path: str) -> Script:
     """Execute a script and find its entry points.
 
