@@ -143,12 +143,20 @@ def _tell_run(run: argparse.ArgumentParser) -> None:
         run.add_argument(f"--{name}", action="store_true", help=does)
     run.add_argument(
         "--forcequorum",
-        default="",
+        type=_node_names,
+        default=(),
         metavar="NODE,NODE,...",
         help="go on with these nodes alone, though they are no majority; start each of them with the same list, and no"
         " other node",
     )
     run.set_defaults(run=_run)
+
+
+def _node_names(text: str) -> tuple[str, ...]:
+    names = tuple(filter(None, (name.strip() for name in text.split(","))))
+    if not names:
+        raise argparse.ArgumentTypeError("the list of nodes is empty; name the nodes that are left")
+    return names
 
 
 def _tell_create(create: argparse.ArgumentParser) -> None:
@@ -225,7 +233,7 @@ def _switches(options: argparse.Namespace) -> Switches:
         fixquorum=options.fixquorum,
         noquorumlogging=options.noquorumlogging,
         resetquorumlog=options.resetquorumlog,
-        forcequorum=tuple(filter(None, (name.strip() for name in options.forcequorum.split(",")))),
+        forcequorum=options.forcequorum,
         nogroupinfoevtlogging=options.nogroupinfoevtlogging,
         norepevtlogging=options.norepevtlogging,
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from clussvc.model.errors import ClusterError
+from clussvc.service.main import main
 from clussvc.service.switches import Switches, spelled_out
 
 
@@ -41,3 +42,11 @@ def test_who_takes_no_part_changes_nothing(quiet: dict[str, bool], loud: dict[st
         Switches(**quiet, **loud).validate()  # type: ignore[arg-type]
     Switches(**quiet).validate()  # type: ignore[arg-type]
     Switches(**loud).validate()  # type: ignore[arg-type]
+
+
+def test_an_empty_list_of_forced_nodes_is_refused(capsys):
+    with pytest.raises(SystemExit) as ended:
+        main(["run", "/forcequorum:"])
+
+    assert ended.value.code == 2
+    assert "the list of nodes is empty" in capsys.readouterr().err
