@@ -243,7 +243,8 @@ class Ownership:
         )
         for resource in sorted({resource for resource, *_ in old ^ new} & now.resources.keys()):
             machine = self._machine_of(resource)
-            if machine is not None and machine.locals[resource].state is ResourceState.ONLINE:
+            running = (ResourceState.ONLINE, ResourceState.ONLINE_PENDING)
+            if machine is not None and machine.locals[resource].state in running:
                 self._moved.append(resource)
                 self._stirred.add(machine.group)
 

@@ -101,3 +101,31 @@ def test_an_oversized_checkpoint_is_reported_and_blocks_nothing(cluster: Cluster
     cluster.command("group", "SHOP", "/offline", "/wait:60")
     cluster.command("res", "Shop", "/delete")
     cluster.command("group", "SHOP", "/delete")
+
+
+def test_a_path_that_is_added_during_the_start_is_saved(cluster: Cluster) -> None:
+    first = cluster.lab.nodes[0]
+    script = cluster.lab.folder / "slow.py"
+    script.write_text(
+        "import os\nrunning = []\n"
+        "def online(resource):\n    resource.wait_until(lambda: os.path.exists('/run/slow.conf'), limit_ms=60_000)\n"
+        "    running.append(1)\n"
+        "def offline(resource):\n    running.clear()\n"
+        "def terminate(resource):\n    running.clear()\n"
+        "def looks_alive(resource):\n    return bool(running)\n"
+        "def is_alive(resource):\n    return bool(running)\n"
+    )
+    cluster.command("group", "SLOW", "/create")
+    cluster.command(
+        "res", "Slow", "/create", "/group:SLOW", "/type:Generic Script", "/priv", f"ScriptFilepath={script}"
+    )
+    first.cluster("group", "SLOW", f"/online:{first.name}", "/wait:0")  # Its status reports the pending start.
+    eventually(lambda: "Online Pending" in cluster.command("res", "Slow"), "it is starting")
+
+    assert first.cluster("res", "Slow", "/addcheckpoints:/run/slow.conf").returncode == 0
+    assert first.run("touch", "/run/slow.conf").returncode == 0
+
+    eventually(lambda: cluster.ask("res", "Slow", "/checkpoints", on=first)[0]["bytes"], "it is saved")
+    cluster.command("group", "SLOW", "/offline", "/wait:60")
+    cluster.command("res", "Slow", "/delete")
+    cluster.command("group", "SLOW", "/delete")
