@@ -6,6 +6,7 @@ before every start and so would keep a resource offline that an earlier release 
 
 from __future__ import annotations
 
+import posixpath
 import shlex
 from collections.abc import Collection, Iterator
 from typing import Final
@@ -29,6 +30,7 @@ def mistakes_of(config: Config, owner: Owner, names: Collection[str] | None = No
         info = find_type(config, owner.type)
         undeclared = [name for name in private if info is not None and info.property_named(name) is None]
         found = [*setting_mistakes(config, owner, undeclared), *_of_resource(owner), *server_mistakes(config, owner)]
+        found += _of_disk(config, owner)
     else:
         found = [*setting_mistakes(config, owner, private), *(_of_group(owner) if isinstance(owner, Group) else ())]
     return (each for each in found if wanted is None or each.name.casefold() in wanted)
@@ -47,6 +49,23 @@ def _of_resource(resource: Resource) -> Iterator[Mistake]:
         if 0 < (value := getattr(resource, attribute)) < SECONDS_MEANT_BELOW_MS:
             why = f"it counts milliseconds; for {value} seconds write {value * 1_000}"
             yield Mistake(name=name, why=why, certain=False)
+
+
+def _of_disk(config: Config, disk: Resource) -> Iterator[Mistake]:
+    """A mount point that another disk has too. That works as long as no node ever has both online."""
+    point = _mount_point(disk)
+    for other in config.resources.values() if point else ():
+        if other.id == disk.id or other.instance_of is not None or _mount_point(other) != point:
+            continue
+        owners = [config.nodes if each.possible_owners is None else each.possible_owners for each in (disk, other)]
+        if set(owners[0]) & set(owners[1]):
+            why = f"disk {other.name!r} has the mount point {point} too, so no node can run both; choose another one"
+            yield Mistake(name="MountPoint", why=why, certain=disk.persistent_state and other.persistent_state)
+
+
+def _mount_point(resource: Resource) -> str:
+    point = resource.private.get("MountPoint") if resource.type == "Physical Disk" else None
+    return posixpath.normpath(str(point)) if point else ""
 
 
 def _of_group(group: Group) -> Iterator[Mistake]:

@@ -8,6 +8,8 @@ import pytest
 
 from clussvc.admin.checkpoint_paths import path_refusal
 from clussvc.admin.client import ClusterClient, CommandRefused
+from clussvc.admin.typing_check import refusal_of_mistakes
+from clussvc.global_update.update import SetResourceProperties
 from clussvc.model.config import Checkpoint
 from clussvc.model.states import ResourceState
 from clussvc.resources.checkpoints import checkpoint_id
@@ -47,3 +49,18 @@ def test_an_offline_resource_does_not_lose_its_saved_version_by_a_switch() -> No
     assert "Bring resource 'R' online first" in refusal.message
     assert path_refusal(Nodes(replace(config, level=2)), resource, ["/etc/k"], remarks, secret=True) is None
     assert "stays unencrypted" in remarks[0]
+
+
+@pytest.mark.parametrize(
+    ("owner", "online", "refused", "warned"), [(1, True, True, False), (1, False, False, True), (2, True, False, False)]
+)
+def test_the_mount_point_of_another_disk(owner: int, online: bool, refused: bool, warned: bool) -> None:
+    mine = replace(samples.resource("A", "G", 1), type="Physical Disk", private={"MountPoint": "/srv/a"})
+    other = replace(samples.resource("B", "G", owner), type="Physical Disk", private={"MountPoint": "/srv/b"})
+    config, remarks = samples.cluster(samples.group("G", 1), mine, replace(other, persistent_state=online)), []
+
+    refusal = refusal_of_mistakes(
+        config, SetResourceProperties(resource="A", private={"MountPoint": "/srv/b/"}), remarks
+    )
+
+    assert (refused, warned) == (refusal is not None, bool(remarks))
