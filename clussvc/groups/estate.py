@@ -11,6 +11,7 @@ from typing import Final
 
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId, NodeId, ResourceId
+from clussvc.model.tags import tagged
 from clussvc.resources.machine import LocalResource
 from clussvc.resources.monitors import KeptMonitors
 
@@ -18,6 +19,7 @@ LEASE_LEFT_MS: Final = 5_300
 """With less no restart begins. Only the profile wan has so much."""
 
 
+@tagged("RestartState")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Estate:
     """Times are those of the machine's boot-time clock, which goes on."""
