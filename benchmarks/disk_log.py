@@ -61,6 +61,10 @@ class _State:
         """See StateMachine."""
         return b""
 
+    def snapshot_for_reset(self) -> bytes:
+        """See StateMachine."""
+        return self.snapshot()
+
     def snapshot(self) -> bytes:
         """See StateMachine."""
         return b"nothing"

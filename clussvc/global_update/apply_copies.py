@@ -22,6 +22,7 @@ from clussvc.global_update.outcome import (
     with_groups,
     with_resources,
 )
+from clussvc.global_update.outdated_copies import with_report, without_waiting
 from clussvc.global_update.update import ForceLeader, ReportStandings, SetCopies
 from clussvc.model.config import Config, Resource
 from clussvc.model.copies import History
@@ -82,7 +83,10 @@ def report_standings(config: Config, update: ReportStandings) -> Result:
         return stale(f"{config.node_name(update.node)} cannot speak for the copies of {teller.name!r}")
     known = {each.node: each for each in (*leader.standings, *update.standings)}
     standings = tuple(known[node.name] for node in config.nodes.values() if node.name in known)
-    history = _advanced(leader, update) if config.level >= 2 and teller is leader else leader.history
+    if teller is leader:
+        history = _advanced(leader, update) if config.level >= 2 else leader.history
+    else:
+        history = with_report(leader.history, config.node_name(update.node), update.position)
     return Done(config=with_resources(config, [replace(leader, standings=standings, history=history)]))
 
 
@@ -93,8 +97,12 @@ def _advanced(leader: Resource, update: ReportStandings) -> History | None:
         return leader.history
     if (old := history.position) is not None and (new.timeline, new.offset) <= (old.timeline, old.offset):
         return leader.history
-    return History(
-        position=new, allotted=max(history.allotted, new.timeline), started=max(history.started, new.timeline)
+    return replace(
+        history,
+        awaited=(),
+        position=new,
+        allotted=max(history.allotted, new.timeline),
+        started=max(history.started, new.timeline),
     )
 
 
@@ -122,6 +130,7 @@ def force_leader(config: Config, update: ForceLeader) -> Result:
     if leader not in (None, node.id):
         because = f"{node.name} was forced to lead"
         config = with_groups(config, [wish_to_move(group, node.id, MoveCause.ADMIN, because)])
+    resource = replace(resource, history=without_waiting(resource.history))
     # An in-sync node that has not had its turn yet loses nothing unless its data went back, so it is still checked.
     if resource.history is not None and (leader is not None or node.id not in resource.in_step):
         resource = replace(resource, history=replace(resource.history, position=None))

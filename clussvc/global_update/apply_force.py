@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from clussvc.global_update.outdated_copies import await_positions, prefer_missing_nodes
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum, QuorumKind
@@ -33,7 +34,7 @@ def forced(config: Config, *, voters: frozenset[NodeId], generation: int) -> Con
     timing = quorum.timing_of(config.timing.profile)
     version = config.voters_version + 1
     return replace(
-        config,
+        await_positions(config) if config.level >= 2 else prefer_missing_nodes(config, voters),
         quorum=quorum,
         timing=timing,
         voters_version=version,

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from clussvc.global_update.instances import copies_led_by, leader_of
 from clussvc.global_update.update import ReportStandings, SetCopies
 from clussvc.model.config import Config, Resource
-from clussvc.model.copies import History
+from clussvc.model.copies import History, Position
 from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.monitoring import CopiesAnswered, CopiesTold, StandingsTold
 from clussvc.model.reports import Report
@@ -51,11 +51,18 @@ class CopyTalk:
             if teller is None:
                 continue
             update = ReportStandings(resource=resource, node=self._node, standings=report.standings)
-            if config.level >= 2 and report.position not in (None, (teller.history or History()).position):
+            if config.level >= 2 and report.position is not None and self._is_wanted(config, teller, report.position):
                 found.append(replace(update, position=report.position, term=report.term))
             elif not set(report.standings) <= set((leader_of(config, teller) or teller).standings):
                 found.append(update)
         return found
+
+    def _is_wanted(self, config: Config, teller: Resource, position: Position) -> bool:
+        """Whether to record a position: a primary's when it has changed, a replica's only after a forced start."""
+        if teller.instance_of is None:
+            return position != (teller.history or History()).position
+        history = (leader_of(config, teller) or teller).history
+        return history is not None and config.node_name(self._node) in history.awaited
 
     @property
     def requests(self) -> list[RequestId]:

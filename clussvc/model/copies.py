@@ -53,3 +53,7 @@ class History:
     """The highest timeline that was reserved for a promotion."""
     started: int = 0
     """The highest timeline on which a primary reported a position."""
+    awaited: tuple[str, ...] = ()
+    """After a forced start: the nodes, by name, that must report the end of their WAL before the next promotion."""
+    forced_start: int = 0
+    """Identifies the last forced start, unless an administrator has chosen the primary since; then 0."""

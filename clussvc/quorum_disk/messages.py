@@ -280,5 +280,8 @@ class StateMachine(Protocol):
     def snapshot(self) -> bytes:
         """The whole state after the newest applied command."""
 
+    def snapshot_for_reset(self) -> bytes:
+        """Like ``snapshot``, for a log that is made anew from this state although later commands may be lost."""
+
     def restore(self, index: int, image: bytes) -> None:
         """Become the state that ``snapshot`` returned after command number ``index``."""

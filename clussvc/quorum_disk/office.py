@@ -326,7 +326,7 @@ class Office:
 
         The index leaps, so that every other node takes the image, whatever it has applied.
         """
-        image = self._history.state.snapshot()
+        image = self._history.state.snapshot_for_reset()
         if not image:
             raise ClusterError(
                 "quorum-damaged",

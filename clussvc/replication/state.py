@@ -11,6 +11,7 @@ from collections.abc import Callable
 from clussvc import codec
 from clussvc.events import Committed, ConfigInstalled
 from clussvc.global_update.apply import apply, founded
+from clussvc.global_update.outdated_copies import await_positions
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
@@ -101,6 +102,10 @@ class ReplicatedState:
     def snapshot(self) -> bytes:
         """An image of the configuration."""
         return codec.encode_config(self._config) if self._config is not None else b""
+
+    def snapshot_for_reset(self) -> bytes:
+        """See StateMachine."""
+        return codec.encode_config(await_positions(self._config)) if self._config is not None else b""
 
     def restore(self, index: int, image: bytes) -> None:
         """Take the configuration from an image."""

@@ -172,7 +172,7 @@ def _force_leader(session: Session, name: str, node: str, *, sure: bool) -> Scre
             87,
             f"The copy on {node} was not in step: it lacks what was committed since it last was, for good if it leads."
             f"{_loss(one.get('copies', ()), able, node)}"
-            f" Everything is on {', '.join(able)}: bring one of these back if you can. If not, add /yes.",
+            f" Recorded as in step: {', '.join(able)}. Use one of these if it has the right data. If not, add /yes.",
             "may-lose-commits",
         )
     stale = any(each["node"].casefold() == node.casefold() and each["fitness"] < 0 for each in one.get("copies", ()))

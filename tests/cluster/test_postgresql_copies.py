@@ -352,3 +352,30 @@ def test_foreign_data_with_commits_of_their_own_are_kept_until_discarded(databas
     database.lab[1].cluster("group", "SQL Copies", "/online", "/wait:0")
     database.settle()
     answers(database, [node], "select to_regclass('precious') is null", "t")
+
+
+def test_a_stale_replica_is_not_promoted_after_a_forced_quorum(database):
+    """Its old configuration lists it as in step. The group waits, and goes to a current node once all are back."""
+    leader, other, stale = roles(database)
+    database.ask(leader, "drop table if exists rows")
+    stale.crash()
+    database.wait_in_step(*(node for node in database.lab.nodes if node is not stale))
+    insert(database, 1, 100)
+    for node in (other, leader):
+        node.crash()
+
+    stale.boot()
+    database.mount(stale)
+    stale.start_service(f"/forcequorum:{stale.name}")
+    for node in (other, leader):
+        database.command("node", node.name, "/confirmdown")
+    wait_until(
+        lambda: "may have later commits" in typed(stale.socket, ("res", "SQL Leader")).stderr,
+        "the status has the cause",
+    )
+    assert "f" != database.ask(stale, "select pg_is_in_recovery()")
+
+    for node in (other, leader):
+        database.boot(node)
+    database.wait_in_step(*database.lab.nodes)
+    answers(database, database.lab.nodes, "select count(*) from rows", "100")

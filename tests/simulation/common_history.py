@@ -114,6 +114,10 @@ class SimState:
             )
         return _INDEX.pack(index)
 
+    def snapshot_for_reset(self) -> bytes:
+        """See StateMachine."""
+        return self.snapshot()
+
     def snapshot(self) -> bytes:
         """See StateMachine."""
         return codec.encode_config(self._config) if self._config is not None else b""

@@ -33,6 +33,7 @@ from clussvc.resources.types.needs import missing
 from clussvc.resources.types.places import addresses, on_disk
 from clussvc.resources.types.postgresql_checker import check_running_server
 from clussvc.resources.types.postgresql_probe import find_server
+from clussvc.resources.types.postgresql_waiting import wait_for
 from clussvc.resources.types.trial import Trial
 
 ASK_LIMIT_MS: Final = 10_000
@@ -141,7 +142,7 @@ class PostgreSQL(ResourceType):
         self._server = self.resource.start_process(words, user=user, essential=False)
         self._watched = os.pidfd_open(self._server.pid)
         self.resource.watch_fd(self._watched, self._ended)
-        self.resource.wait_until(self.looks_alive, every_ms=10)
+        wait_for(self.resource, self.looks_alive, "the server did not start", every_ms=10)
         if trouble := self._ask_patiently():
             raise ClusterError("query-failed", trouble)
 
@@ -216,7 +217,7 @@ class PostgreSQL(ResourceType):
 
     def _ask_patiently(self) -> str:
         """What is wrong, or nothing. A server that mends itself after the end of one of its processes is waited for."""
-        said = self.resource.wait_until(self._ask, limit_ms=2 * ASK_LIMIT_MS)
+        said = wait_for(self.resource, self._ask, "the server did not answer", limit_ms=2 * ASK_LIMIT_MS)
         return said[0] if said else ""
 
     def _ask(self) -> tuple[str] | None:

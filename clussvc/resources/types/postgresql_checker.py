@@ -20,6 +20,8 @@ PRELOADS: Final = ("shared_preload_libraries", "session_preload_libraries", "loc
 LIBRARY_DIRECTORIES: Final = ("lib", "lib/postgresql", "lib64", "lib64/pgsql", "lib64/postgresql", "lib/pgsql")
 """Where distributions keep the server's modules, relative to the parent of its programs."""
 NEEDS_RESTART: Final = frozenset({"datafolder", "port", "user", "programfolder"})
+CONNECTIONS_MIN: Final = 10
+"""Leaves room for the cluster's own sessions, which check the server, manage the replicas and rewind them."""
 _TRUE: Final = ("on", "true", "yes", "1")
 
 
@@ -59,7 +61,21 @@ def check_settings(settings: Sequence[str], home: Home, programs: Path, trial: T
     done = trial.run(words, user=home.user, environment={"LC_ALL": "C"})
     if done.status:
         problems.append(f"PostgreSQL rejects the settings: {reasons_in(done.output).replace(str(path), 'Settings')}")
-    return [*problems, *harmful_settings(read_settings(path), home.data, programs)]
+    merged = read_settings(path)
+    return [*problems, *_too_few_connections(merged), *harmful_settings(merged, home.data, programs)]
+
+
+def _too_few_connections(settings: Mapping[str, str]) -> Iterator[str]:
+    """``postgres -C`` does not compare max_connections with the reserved connections; only a start does."""
+    defaults = {"max_connections": "100", "superuser_reserved_connections": "3", "reserved_connections": "0"}
+    values = [settings.get(name, default) for name, default in defaults.items()]
+    if all(value.isdecimal() for value in values):
+        allowed, *reserved = map(int, values)
+        if allowed < (least := max(CONNECTIONS_MIN, sum(reserved) + 1)):
+            yield (
+                f"max_connections is {allowed}, too few for the {sum(reserved)} reserved connections and the cluster's"
+                f" own. Use at least {least}"
+            )
 
 
 def reasons_in(output: str) -> str:

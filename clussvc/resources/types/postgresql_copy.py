@@ -41,10 +41,12 @@ from clussvc.resources.types.postgresql_origin import (
     unlogged_tables,
 )
 from clussvc.resources.types.postgresql_probe import find_server
+from clussvc.resources.types.postgresql_replay import Replay
 from clussvc.resources.types.postgresql_settings import PENDING, wrong_settings
 from clussvc.resources.types.postgresql_source import Headway, Source
 from clussvc.resources.types.postgresql_talk import NO_LIMIT_MS, SERVER_FULL, Talk, literal
 from clussvc.resources.types.postgresql_timelines import newest_timeline
+from clussvc.resources.types.postgresql_waiting import wait_for
 from clussvc.resources.types.trial import Trial
 from clussvc.resources.value_rules import check_absolute
 
@@ -175,6 +177,7 @@ class PostgreSQLCopy(ResourceType):
         self._get_data()
         data.check(home.data, home.user)
         data.refuse_second_server(home.data)
+        self._source.refuse_restore()
         self._configuration = Configuration(self.resource, home, self._programs())
         self._settings = self._configuration.settings
         self._over = threading.Event()
@@ -229,7 +232,7 @@ class PostgreSQLCopy(ResourceType):
         """Whether it answers; not while it is rewound or copied anew, which takes its time."""
         if self._mended or not self.looks_alive():
             return bool(self._mended)
-        return bool(self.resource.wait_until(self._home.answers, limit_ms=20_000))
+        return bool(wait_for(self.resource, self._home.answers, "the server did not answer", limit_ms=20_000))
 
     # --- starting -------------------------------------------------------------------------------------------------
 
@@ -251,7 +254,9 @@ class PostgreSQLCopy(ResourceType):
         if not usable():
             self.resource.log_information(f"{home.data} has no usable data: it is filled as soon as there is a leader")
         while not usable():
-            self.resource.wait_until(lambda: usable() or self._source.answers(), limit_ms=NO_LIMIT_MS)
+            self.resource.wait_until(
+                lambda: usable() or (self._source.may_copy and self._source.answers()), limit_ms=NO_LIMIT_MS
+            )
             if not usable():
                 self._source.copy(discard=self._is_discarded("data"))
 
@@ -284,7 +289,9 @@ class PostgreSQLCopy(ResourceType):
     def _start(self) -> None:
         home = self._home
         if self._server is not None:
-            self.resource.wait_until(lambda: not data.processes_in(home.data), every_ms=10)
+            wait_for(
+                self.resource, lambda: not data.processes_in(home.data), "the previous server did not exit", every_ms=10
+            )
         origin = settle_origin(home)
         home.refuse_if_written()
         if origin is Origin.FOREIGN:
@@ -293,6 +300,7 @@ class PostgreSQLCopy(ResourceType):
         self._restart_s: float | None = None
         home.make_copy(self._source.place() if origin.is_own else "", restoring=origin is Origin.RESTORE)
         self._timeline = self._sent = self._receiver = ""
+        self._replay = Replay(home)
         self._known = newest_timeline(home.data)
         self._steady, self._tried_s, self._headway = 0, time.monotonic(), Headway()
         self._changing_until_s = self._tried_s + CHANGE_S
@@ -313,7 +321,7 @@ class PostgreSQLCopy(ResourceType):
 
     def _await_server(self) -> None:
         """Wait until the server answers, and give it its rules for clients."""
-        self.resource.wait_until(self._home.answers, every_ms=10)
+        wait_for(self.resource, self._home.answers, "the server did not accept connections", every_ms=10)
         self._settings.started()
         self._configure()
 
@@ -365,6 +373,7 @@ class PostgreSQLCopy(ResourceType):
                 if time.monotonic() - settings_s > SETTINGS_EVERY_S:
                     settings_s = time.monotonic()
                     self._mind_settings(talk)
+                    self._report_position(talk)
                 if time.monotonic() - self._followed_s > PATIENCE_S and self._source.answers():
                     self._followed_s = time.monotonic()  # Who is refused does not ask again at once.
                     self._mend()
@@ -396,6 +405,13 @@ class PostgreSQLCopy(ResourceType):
             self.resource.log_information(f"the copy restarts to take {pending}")
             self._stop()
 
+    def _report_position(self, talk: Talk) -> None:
+        """Report where the WAL of an idle standby ends. The cluster records it only after a forced start."""
+        if talk.ask("select pg_is_in_recovery()") == [("t",)]:
+            self._replay.poll(talk)
+            if self._replay.ended:
+                self.resource.tell_standings((), position=self._replay.lineage.end)
+
     def _session(self) -> Talk:
         talk = self._home.talk()
         talk.ask(f"prepare follows as {FOLLOWS}")  # Planning it would cost several times what running it does.
@@ -416,6 +432,7 @@ class PostgreSQLCopy(ResourceType):
         if leads == "t" or (self._steady > STEADY and not self._headway.in_vain(timeline, self._source.timeline)):
             self._followed_s, self._mended, self._complaint = now_s, 0, ""
             self.resource.clear_warning("replication")
+            self.resource.clear_warning("base-backup")
         elif timeline and not self._steady and now_s >= self._name_after_s:
             self._timeline = timeline
             talk.ask(f"alter system set primary_conninfo = {literal(self._source.place(int(timeline)))}")
@@ -443,6 +460,9 @@ class PostgreSQLCopy(ResourceType):
         if self._mended == 1 or waited_for:
             self._mended = 1
             return
+        if not self._source.may_copy:
+            return
+        self._source.protect_later_commits()
         self._stop()
         if self._mended > 2 or not self._source.rewind():
             self._source.copy()

@@ -65,6 +65,7 @@ from (values (1)) as one left join pg_stat_replication
   on usename = '{ROLE}' and state <> 'backup'
 """  # noqa: S608
 ROLE_NOW: Final = f"select rolpassword, rolcanlogin, rolreplication from pg_authid where rolname = '{ROLE}'"  # noqa: S608
+FORCED_START: Final = f"select coalesce(shobj_description(to_regrole('{ROLE}'), 'pg_authid'), '')"
 IDENTITY: Final = "select pg_walfile_name(pg_current_wal_insert_lsn()), system_identifier from pg_control_system()"
 QUIET: Final = "set log_statement = none; set log_min_duration_statement = -1; set log_min_error_statement = panic"
 """Keeps the verifier of the password out of the server log."""
@@ -116,6 +117,7 @@ class Keeper:
         self._me = resource.node_name
         self._term = copies.term
         self._agreed: Names = copies.nodes
+        self._forced_start = copies.history.forced_start if copies.history else 0
         self._asked: Names | None = None
         self._followers = Followers(now_ms=_now_ms(), down=copies.down)
         self._refused = refused
@@ -149,11 +151,19 @@ class Keeper:
         ((timeline, self._system),) = self.ask(IDENTITY)
         self._timeline = int(timeline[:8], 16)
         self._skipped = SkippedTimelines(self._home, skipped)
+        self._mark_forced_start()
         self._require(self._agreed - {self._me})
         self._home.write_access(leads=True)
         self.ask("select pg_reload_conf()")
         self._thread.start()
         threading.Thread(target=self._checkpoint, name="checkpoint", daemon=True).start()
+
+    def _mark_forced_start(self) -> None:
+        """Store the forced start in the database, where replicas compare it with their own before a rewind."""
+        mark = f"forced start {self._forced_start}" if self._forced_start else ""
+        if self.ask(FORCED_START) != [(mark,)]:
+            self._keep_password()  # It creates the role.
+            self.ask(f"comment on role {ROLE} is {literal(mark)}")
 
     @property
     def has_heirs(self) -> bool:

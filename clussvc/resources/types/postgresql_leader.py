@@ -29,6 +29,7 @@ from clussvc.resources.types.postgresql_keeper import Keeper, make_slot
 from clussvc.resources.types.postgresql_origin import Origin, origin_of, record_origin
 from clussvc.resources.types.postgresql_talk import NO_LIMIT_MS, SERVER_FULL, Talk
 from clussvc.resources.types.postgresql_timelines import fill_gaps, newest_timeline
+from clussvc.resources.types.postgresql_waiting import wait_for
 
 COPY: Final = "PostgreSQL Copy"
 ROOM_BYTES_MIN: Final = 16 << 20
@@ -98,8 +99,12 @@ class PostgreSQLLeader(ResourceType):
         self._watched = os.pidfd_open(server)
         self.resource.watch_fd(self._watched, self._ended)
         self._keeper = keeper = Keeper(self.resource, home, copies, self._refused)
-        self.resource.wait_until(
-            lambda: self._with_room(home, lambda: keeper.ask("select 1")), limit_ms=ASK_LIMIT_MS, every_ms=20
+        wait_for(
+            self.resource,
+            lambda: self._with_room(home, lambda: keeper.ask("select 1")),
+            "the server did not answer",
+            limit_ms=ASK_LIMIT_MS,
+            every_ms=20,
         )
         for node in copies.nodes - {me}:
             keeper.ask(make_slot(node))  # They connect while this one is being promoted.
@@ -109,8 +114,16 @@ class PostgreSQLLeader(ResourceType):
     def _check_data(self, home: Home, copies: Copies) -> Copies:
         """Wait for the local standby, and refuse to promote it unless it has what the cluster recorded."""
         me = self.resource.node_name
+        if me in copies.nodes:
+            copies = promotion.await_positions(self.resource, copies)
         if copies.nodes and me not in copies.nodes:
             raise ClusterError("not-in-step", f"the data on {me} may lack commits. Move the group to a node in step")
+        if copies.nodes == {me} and not data.version_of(home.data):
+            raise ClusterError(
+                "no-data",
+                f"{home.data} on {me} has no PG_VERSION, so there is no database to promote. Put the data there, or"
+                " take the group offline and use /forceleader for a node that has them",
+            )
         restoring = home.has_data and origin_of(home) is Origin.RESTORE
         while restoring and promotion.recorded_position(copies):
             copies = promotion.await_confirmation(self.resource, copies)
@@ -120,7 +133,8 @@ class PostgreSQLLeader(ResourceType):
         def standby_session() -> Talk | None:
             return self._with_room(home, lambda: self._standby_session(home))
 
-        talk = self.resource.wait_until(standby_session, limit_ms=limit_ms, every_ms=20)
+        problem = f"the copy on {me} must be online, but its server did not accept connections"
+        talk = wait_for(self.resource, standby_session, problem, limit_ms=limit_ms, every_ms=20)
         assert talk is not None
         with talk:
             if restoring:
@@ -138,7 +152,7 @@ class PostgreSQLLeader(ResourceType):
         def promotion_finished() -> bool:
             return keeper.ask("select pg_is_in_recovery()") == [("f",)]
 
-        self.resource.wait_until(promotion_finished, every_ms=5)
+        wait_for(self.resource, promotion_finished, "the promotion did not finish", every_ms=5)
         if not origin.is_own:
             record_origin(home, Origin.ADOPTED)
         promotion.clear_recovery_targets(home, keeper.ask)
@@ -164,8 +178,12 @@ class PostgreSQLLeader(ResourceType):
                 home.say_stopped(server)
                 os.kill(server, signal.SIGINT)
                 limit_ms = self.resource.pending_timeout_ms * 3 // 4
-                self.resource.wait_until(
-                    lambda: started_at(server) != self._record["started"], limit_ms=limit_ms, every_ms=5
+                wait_for(
+                    self.resource,
+                    lambda: started_at(server) != self._record["started"],
+                    "the primary did not stop",
+                    limit_ms=limit_ms,
+                    every_ms=5,
                 )
         self.terminate()
 
@@ -195,7 +213,10 @@ class PostgreSQLLeader(ResourceType):
 
     def is_alive(self) -> bool:
         """Whether it leads and answers. A server that mends itself after the end of a session is waited for."""
-        return self.looks_alive() and bool(self.resource.wait_until(self.answers_as_primary, limit_ms=ASK_LIMIT_MS))
+        problem = "the server did not answer as a primary"
+        return self.looks_alive() and bool(
+            wait_for(self.resource, self.answers_as_primary, problem, limit_ms=ASK_LIMIT_MS)
+        )
 
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:

@@ -48,6 +48,30 @@ def await_confirmation(resource: Resource, copies: Copies) -> Copies:
     return resource.tell_copies(None)
 
 
+def await_positions(resource: Resource, copies: Copies) -> Copies:
+    """After a forced start, wait until all nodes have reported their WAL or an administrator uses /forceleader."""
+
+    def decided() -> bool:
+        try:
+            history = resource.tell_copies(copies.nodes, term=copies.term).history
+        except ClusterError as error:
+            return error.code == "copies-refused"
+        if history is None or not history.awaited:
+            return True
+        resource.raise_warning(
+            "forced-start",
+            f"the quorum was forced, and {', '.join(history.awaited)} may have later commits. Start the copies there,"
+            f' or discard those commits: cluster res "{resource.name}" /forceleader:{resource.node_name} /yes',
+        )
+        return False
+
+    if copies.history is None or not copies.history.awaited:
+        return copies
+    resource.wait_until(decided, limit_ms=NO_LIMIT_MS, every_ms=CONFIRM_EVERY_MS)
+    resource.clear_warning("forced-start")
+    return resource.tell_copies(None)
+
+
 def finish_restore(resource: Resource, home: Home, talk: Talk) -> None:
     """Wait until a restore has reached its target or, without one, the end of the archive."""
     replay = Replay(home).wait(resource, talk)

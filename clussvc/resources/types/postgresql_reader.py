@@ -13,6 +13,7 @@ from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import ResourceType
 from clussvc.resources.types.postgresql_home import Home
 from clussvc.resources.types.postgresql_talk import SERVER_FULL
+from clussvc.resources.types.postgresql_waiting import wait_for
 
 PATIENCE_MS: Final = 5_000
 """Longer than a change of the leader, during which readers are served all the same."""
@@ -56,4 +57,6 @@ class PostgreSQLReader(ResourceType):
 
     def is_alive(self) -> bool:
         """The same, with patience."""
-        return self.resource.wait_until(self.looks_alive, limit_ms=PATIENCE_MS)
+        return wait_for(
+            self.resource, self.looks_alive, "the server on this node was not ready for readers", limit_ms=PATIENCE_MS
+        )

@@ -45,7 +45,7 @@ class Replay:
 
         def outcome() -> bool | ClusterError:
             try:
-                self._poll(talk)
+                self.poll(talk)
             except ClusterError as error:
                 return error
             return self.ended or (until is not None and self.lineage.contains(until))
@@ -55,7 +55,8 @@ class Replay:
             raise result
         return self
 
-    def _poll(self, talk: Talk) -> None:
+    def poll(self, talk: Talk) -> None:
+        """Update the attributes once. Raises ClusterError if the server does not answer or is not in recovery."""
         ((system, offset, segment_bytes, paused, waits),) = talk.ask(REPLAY)
         self.lineage = lineage_at(self._home.data, system, int(offset), int(segment_bytes))
         if offset != self._seen[0]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import socket
 import time
@@ -14,7 +15,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.resources.types import postgresql_data as data
 from clussvc.resources.types.base import Resource, text_property
 from clussvc.resources.types.postgresql_home import ROLE, Home, slot_of
-from clussvc.resources.types.postgresql_keeper import known_as, make_slot
+from clussvc.resources.types.postgresql_keeper import FORCED_START, known_as, make_slot
 from clussvc.resources.types.postgresql_origin import Origin, discard_code, may_replace, origin_of, record_origin
 from clussvc.resources.types.postgresql_replay import Replay
 from clussvc.resources.types.postgresql_talk import NO_LIMIT_MS, literal
@@ -22,6 +23,9 @@ from clussvc.resources.types.postgresql_timelines import Lineage, history_name, 
 
 CHECKPOINT_LIMIT_MS: Final = 600_000
 QUESTION_LIMIT_MS: Final = 5_000
+RETRY_S: Final = 1.0
+RETRY_MAX_S: Final = 120.0
+"""The pause after a failed base backup doubles up to this limit: each attempt costs the primary a WAL segment."""
 SESSION: Final = {"PGOPTIONS": "-c statement_timeout=0"}
 LINEAGE: Final = """
 select system_identifier, pg_current_wal_flush_lsn() - '0/0'::pg_lsn, encode(pg_read_binary_file({}), 'hex')
@@ -65,6 +69,13 @@ class Source:
         self._home = home
         self._programs = programs
         self._complaint = ""
+        self._pause_s = RETRY_S
+        self._retry_at_s = 0.0
+
+    @property
+    def may_copy(self) -> bool:
+        """Whether the pause after a failed base backup is over."""
+        return time.monotonic() >= self._retry_at_s
 
     def take_place(self) -> str:
         """Have a place at the leader; for whom its commits wait, by its setting."""
@@ -83,18 +94,42 @@ class Source:
         if (version, theirs) != (own, identifier):
             raise self.kept(
                 f"are another database (PostgreSQL {own}, system {identifier}) than the leader's"
-                f" (PostgreSQL {version}, system {theirs})"
+                f" (PostgreSQL {version}, system {theirs})",
+                may_lead=True,
             )
 
     def kept(self, problem: str, *, may_lead: bool = False) -> ClusterError:
         """The error for data that cannot become a replica unless an administrator gives them up."""
         code = discard_code(self._home)
-        promote = "use /forceleader, or " if may_lead else ""
+        promote = "promote them with /forceleader, or " if may_lead else ""
         discard = f'replace them: cluster res "{self._resource.base_name}" /priv Discard={code}'
         remedy = promote + (discard if code else "move them away")
         message = f"the data in {self._home.data} {problem}. They are kept; {remedy}"
         self._resource.log_error(message)  # The text of a failure is cut off if the names are long.
         return ClusterError("data-unusable", message)
+
+    def protect_later_commits(self) -> None:
+        """Before a rewind: raise ClusterError(``data-unusable``) if it could discard acknowledged commits.
+
+        That is so for data from before a forced start, unless an administrator has chosen the primary.
+        """
+        with self._home.talk() as talk:
+            ((mark,),) = talk.ask(FORCED_START)
+            if self._ask(FORCED_START, limit_ms=QUESTION_LIMIT_MS) in ("", mark):
+                return
+            ours = Replay(self._home).wait(self._resource, talk).lineage
+        if not self.lineage().continues(ours):
+            raise self.kept("have changes from before a forced quorum that the primary lacks", may_lead=True)
+
+    def refuse_restore(self) -> None:
+        """Raise ClusterError(``data-unusable``) before a restored backup starts while a primary runs elsewhere."""
+        if origin_of(self._home) is not Origin.RESTORE or not self.answers():
+            return
+        try:
+            self.timeline()
+        except ClusterError:
+            return  # Only a standby listens there.
+        raise self.kept("are a restored backup, and another node is the primary", may_lead=True)
 
     def adopt(self, identifier: str) -> bool:
         """Take over data of that system which the cluster did not create, if they are an earlier state of the primary.
@@ -142,7 +177,10 @@ class Source:
         origin = origin_of(self._home)
         if not origin.is_own:
             raise self.kept("were not created by the cluster and cannot follow the primary")
-        self._resource.log_information("it has what the leader never had, and is rewound")
+        self._resource.report_event(
+            f"the data in {self._home.data} cannot follow the primary and are rewound, which discards any changes that"
+            " the primary lacks"
+        )
         source = f"--source-server={self.place()} dbname=postgres"
         self._home.cease_to_follow()
         self._home.write("rewinding", "", durable=True)
@@ -162,6 +200,7 @@ class Source:
         home, new = self._home, self._home.folder / "new"
         if not discard:
             self._refuse_to_replace()
+        replaced = not data.is_empty(home.data)
         shutil.rmtree(new, ignore_errors=True)
         try:
             self.take_place()
@@ -172,14 +211,28 @@ class Source:
         except ClusterError as error:
             if error.code == "not-permitted":
                 raise
-            if error.message == self._complaint:  # A leader that has just begun knows no copies for a moment.
-                self._resource.log_warning(f"copying has failed and is tried again: {error.message}")
-            self._complaint = error.message
-            time.sleep(1)
+            self._copy_failed(error)
             return
+        self._pause_s, self._complaint = RETRY_S, ""
+        self._resource.clear_warning("base-backup")
         if not discard:
             self._refuse_to_replace()  # Somebody may have put data there meanwhile.
         home.install(new, lambda made: record_origin(home, Origin.MADE, made))
+        if replaced:
+            self._resource.report_event(f"the data in {home.data} were replaced by a base backup of the primary")
+
+    def _copy_failed(self, error: ClusterError) -> None:
+        """Report the cause, and set the time of the next attempt."""
+        started = error.code == "not-copied"
+        if started or error.message == self._complaint:  # A new primary refuses replicas for a moment.
+            cause = error.message
+            if found := re.search(r'directory "(.*)" exists but is not empty', cause):
+                cause = f"the tablespace directory {found[1]} is not empty. Move its contents away on this node"
+            self._resource.raise_warning("base-backup", f"the base backup failed and will be retried: {cause}")
+        self._complaint = error.message
+        self._retry_at_s = time.monotonic() + (self._pause_s if started else RETRY_S)
+        if started:
+            self._pause_s = min(2 * self._pause_s, RETRY_MAX_S)
 
     def _refuse_to_replace(self) -> None:
         if not may_replace(self._home):

@@ -70,6 +70,7 @@ class Node(Pair):
     def down(self) -> None:
         self.stop(self.leader, self.copy)
         reports = [each for each in self.driver.seen if isinstance(each, StandingsTold) and each.position]
+        reports = [each for each in reports if each.resource == self.leader.resource]
         self.history = replace(self.history, position=reports[-1].position)
 
     def logs(self, words: str) -> None:
@@ -128,6 +129,26 @@ def test_only_data_that_contain_the_recorded_position_are_promoted(node: Node) -
     node.history = replace(node.history, position=recorded)
     assert ONLINE is node.promote().state
     assert "00000003" == node.ask(TIMELINE), "failed attempts use up no timeline"
+
+
+def test_after_a_forced_start_the_promotion_waits_for_other_nodes_or_an_administrator(node: Node) -> None:
+    node.in_step, node.history = ("NODE1",), History(awaited=("NODE2",))
+    node.start_copy()
+    node.driver.wait(StandingsTold, lambda each: each.resource == node.copy.resource and each.position)
+    node.start(node.leader, node.epoch)
+    for _ in range(3):
+        node.answer(node.driver.wait(CopiesTold))
+    assert "NODE2 may have later commits" in node.told() and is_copy(node)
+
+    node.term, node.history = node.term + 1, History()
+    assert ONLINE is node.answer_until(node.leader, ONLINE, FAILED).state, node.told()
+
+
+def test_a_forced_node_without_a_database_fails_with_the_cause(home: Home, driver: Driver) -> None:
+    node = Node(driver, home)
+    node.in_step = ("NODE1",)
+    report = node.promote()
+    assert FAILED is report.state and "has no PG_VERSION" in report.detail
 
 
 def test_a_restore_in_place_waits_for_confirmation_and_ends_at_its_target(node: Node) -> None:
@@ -305,6 +326,8 @@ CHECKS = [
     ({"Settings": ("work_mem=lots",)}, 'invalid value for parameter "work_mem"'),
     ({"Settings": ("allow_alter_system=off",)}, "the cluster sets itself"),
     ({"Settings": ("recovery_target_name=x",)}, "the cluster sets itself"),
+    ({"Settings": ("max_connections=3",)}, "max_connections is 3, too few"),
+    ({"Settings": ("max_connections=20", "superuser_reserved_connections=20")}, "Use at least 21"),
     ({"Settings": ("wal_level=minimal",)}, "rules out replicas"),
 ]
 

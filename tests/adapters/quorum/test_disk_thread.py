@@ -66,6 +66,10 @@ class Entries:
             raise RuntimeError("a broken invariant")
         return b""
 
+    def snapshot_for_reset(self) -> bytes:
+        """See StateMachine."""
+        return self.snapshot()
+
     def snapshot(self) -> bytes:
         """See StateMachine."""
         return b"all"

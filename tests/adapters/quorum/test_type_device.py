@@ -517,6 +517,10 @@ class Member:
         self.applied.append(command)
         return b""
 
+    def snapshot_for_reset(self) -> bytes:
+        """See StateMachine."""
+        return self.snapshot()
+
     def snapshot(self) -> bytes:
         """See StateMachine."""
         return b" ".join(self.applied)

@@ -126,6 +126,10 @@ class State:
         self.commands.append(command)
         return b""
 
+    def snapshot_for_reset(self) -> bytes:
+        """See StateMachine."""
+        return self.snapshot()
+
     def snapshot(self) -> bytes:
         return b"\n".join(self.commands)
 
