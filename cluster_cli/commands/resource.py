@@ -167,6 +167,14 @@ def _force_leader(session: Session, name: str, node: str, *, sure: bool) -> Scre
     """Say before what it may cost."""
     (one,) = session.call("Resource", "status", name)
     able = one.get("in_step", [])
+    awaited = [each for each in one.get("awaited", ()) if each.casefold() != node.casefold()]
+    if awaited and not sure:
+        raise Failed(
+            87,
+            f"The quorum was forced, and {', '.join(awaited)} may have commits that {node} lacks. They are discarded if"
+            f" {node} is promoted. Start the copies on those nodes if you can. If not, add /yes.",
+            "may-lose-commits",
+        )
     if able and node.casefold() not in (each.casefold() for each in able) and not sure:
         raise Failed(
             87,

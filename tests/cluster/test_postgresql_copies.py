@@ -374,6 +374,7 @@ def test_a_stale_replica_is_not_promoted_after_a_forced_quorum(database):
         "the status has the cause",
     )
     assert "f" != database.ask(stale, "select pg_is_in_recovery()")
+    assert "The quorum was forced" in stale.cluster("res", "SQL Leader", f"/forceleader:{stale.name}").stderr
 
     for node in (other, leader):
         database.boot(node)
