@@ -6,7 +6,6 @@ before every start and so would keep a resource offline that an earlier release 
 
 from __future__ import annotations
 
-import posixpath
 import shlex
 from collections.abc import Collection, Iterator
 from typing import Final
@@ -65,7 +64,7 @@ def _of_disk(config: Config, disk: Resource) -> Iterator[Mistake]:
 
 def _mount_point(resource: Resource) -> str:
     point = resource.private.get("MountPoint") if resource.type == "Physical Disk" else None
-    return posixpath.normpath(str(point)) if point else ""
+    return "/" + "/".join(part for part in str(point).split("/") if part not in ("", ".")) if point else ""
 
 
 def _of_group(group: Group) -> Iterator[Mistake]:

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from laboratory.formation import GROUP, WEB_SERVER, WORKER, Cluster
-from laboratory.lab import PREFIX, VIP, Node, eventually
+from laboratory.lab import VIP, Node, eventually
 
 
 @pytest.mark.parametrize("program", [WEB_SERVER, WORKER])
@@ -28,16 +28,15 @@ def test_a_process_that_dies_is_restarted_in_place(cluster: Cluster, program: Pa
     assert "Online" in cluster.command("res", on=cluster.lab[2])
 
 
-def test_an_address_that_somebody_removes_comes_back(cluster: Cluster) -> None:
+def test_an_address_that_fails_restarts_what_depends_on_it(cluster: Cluster) -> None:
     """What stands on it is stopped first, all the way up, and started again after it."""
     first = cluster.lab[1]
     server, worker = cluster.process(first, WEB_SERVER), cluster.process(first, WORKER)
-    done = first.run("ip", "address", "delete", f"{VIP}/{PREFIX}", "dev", "eth0")
-    assert done.returncode == 0, done.stderr
+    cluster.command("res", "WEB IP", "/fail")
 
-    eventually(lambda: VIP in first.addresses(), "the address is there again")
     eventually(lambda: cluster.process(first, WORKER) not in (None, worker), "the application runs again")
     assert cluster.process(first, WEB_SERVER) != server
+    assert VIP in first.addresses()
     cluster.wait_group(first.name, on=cluster.lab[2])
 
 

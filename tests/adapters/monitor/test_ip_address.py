@@ -282,7 +282,7 @@ def test_a_removed_address_is_added_again(cable: Cable) -> None:
     assert {cable.card("eth0")} == cable.who_answers()
 
     ip("-n", cable.here, "address", "flush", "dev", "eth0")
-    assert not cable.who_answers()
+    assert not ip("-n", cable.here, "address", "show", "to", VIP)
     ip("-n", cable.here, "address", "add", "10.77.0.1/24", "dev", "eth0")
     wait_restored(cable)
     assert "secondary" in ip("-n", cable.here, "address", "show", "to", VIP)

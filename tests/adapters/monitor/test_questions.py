@@ -62,7 +62,8 @@ def test_the_script_that_teaches_answers() -> None:
 def test_a_helper_of_a_script_is_not_taken_for_a_question(tmp_path) -> None:
     """Its parameters have other names. It would have been called without the resource that it wants."""
     values = script(
-        tmp_path, "def check(resource):\n    return False\ndef ready(resource, port=1):\n    return False\n"
+        tmp_path,
+        "def check(resource):\n    return False\ndef ready(resource, port=1):\n    return False\nused = check, ready\n",
     )
     assert () == ask_check(SCRIPT, values)
     assert () == ask_ready(SCRIPT, values).problems
