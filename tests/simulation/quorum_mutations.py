@@ -10,6 +10,7 @@ Some weaknesses cannot be seen as a broken rule, since something else holds as w
 
 from __future__ import annotations
 
+from collections.abc import Generator
 from dataclasses import replace
 from typing import Any
 
@@ -20,8 +21,10 @@ from clussvc.membership.mandate import Mandate
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from tests.simulation.common_history import SimState
+from tests.simulation.faults import UNDRAWN, Step, Trouble
 from tests.simulation.mutation import Mutation, broken_by
-from tests.simulation.temptations import Draw, tempting
+from tests.simulation.quorum_changes import RESERVATIONS, prepared
+from tests.simulation.temptations import Draw, Scene, again_and_again, tempting
 
 CHANGE = "change of the quorum"
 _NETWORK = {"isolation": 3.0, "partition": 3.0, "cut links": 2.0, "one-way cut": 2.0, "administration": 2.0}
@@ -33,6 +36,24 @@ _LOST = frozenset({"one log", "acknowledged", "equal state", "applied once"})
 def _changing(*, log: str, nodes: int, kinds: dict[str, float], rate_per_s: float = 3.0) -> Draw:
     """Stories in which the quorum changes again and again, in bad weather."""
     return tempting({CHANGE: 6.0} | kinds, log=log, nodes=nodes, rate_per_s=rate_per_s, for_ms=(300, 4_000))
+
+
+def _cut_off_from_the_new_owner(trouble: Trouble, step: Step) -> None:
+    """The leader chooses a quorum disk, and loses its link to a node with resources as soon as that is committed."""
+    scene = Scene(trouble, step)
+    owner, *others = scene.roles
+    victim = max(others, key=lambda machine: len(machine.running))
+    link = (owner, victim), (victim, owner)
+
+    def script() -> Generator[Any, Any, None]:
+        yield prepared(scene.world, RESERVATIONS, owner.id)
+        scene.cut(*link)
+        scene.at(step.for_ms, lambda: scene.mend(*link))
+
+    trouble.administrator.run(script())
+
+
+UNDRAWN["cut off from the new owner"] = _cut_off_from_the_new_owner
 
 
 def _by_the_owner_alone(config: Config, table: HeartbeatTable, member: Node, jury: Jury, now_ms: int) -> int:
@@ -67,8 +88,8 @@ QUORUM_MUTATIONS: tuple[Mutation, ...] = (
         what="The owner of the new disk declares a node down that may act by the former majority.",
         caught_as=_RUNS,
         broken=broken_by((regroup, "proven_silence_ms", _by_the_owner_alone)),
-        plot=_changing(log="raft", nodes=5, kinds=_NETWORK),
-        seeds_max=60,
+        plot=again_and_again("cut off from the new owner", every_ms=60_000, for_ms=(4_000, 6_000), log="raft", nodes=5),
+        seeds_max=20,
     ),
     Mutation(
         name="entries after a cut",
