@@ -43,7 +43,7 @@ DUPLICATE_PAUSE_S: Final = 0.1
 DUPLICATE_PATIENCE_S: Final = LIFETIME_S + 2.0
 """How long a duplicate is asked for again: the last owner's kernel removes it soon after its lifetime."""
 RESTORES_MAX: Final = 20
-RESTORES_PERIOD_S: Final = 10.0
+RESTORES_PERIOD_S: Final = 60.0
 """An address that is removed more often within this period fails, so that its group can move."""
 SUBNET_PATIENCE_S: Final = 2.0
 SUBNET_POLL_S: Final = 0.02
@@ -167,14 +167,21 @@ class AddressType(ResourceType):
 
     def looks_alive(self) -> bool:
         """Whether the address is there and the link works."""
-        return self._trouble() is None
+        return self._polled() is None
 
     def is_alive(self) -> bool:
         """Whether the address is there and the link works; says why not."""
-        trouble = self._trouble()
+        trouble = self._polled()
         if trouble is not None:
             self.resource.log_error(trouble)
         return trouble is None
+
+    def _polled(self) -> str | None:
+        """What a poll finds wrong. It may come before the kernel's event, so it reports the reason as that would."""
+        trouble = self._trouble()
+        if trouble is not None and self._changes is not None and not self._quiet.is_set():
+            self.resource.failed(trouble)
+        return trouble
 
     def network_healed(self) -> None:
         """Announce the address again, several times, to hosts that could not hear it before."""

@@ -305,7 +305,7 @@ def test_an_address_that_is_removed_all_the_time_is_a_failure(cable: Cable) -> N
     for _ in range(21):
         wait_until(cable.has_address, "it is added again")
         ip("-n", cable.here, "address", "delete", f"{VIP}/24", "dev", "eth0")
-    assert "more than 20 times in 10 s" in cable.driver.wait_state(ADDRESS, ResourceState.FAILED).detail
+    assert "more than 20 times in 60 s" in cable.driver.wait_state(ADDRESS, ResourceState.FAILED).detail
 
 
 def test_a_prefix_that_covers_another_node_is_refused(cable: Cable) -> None:
