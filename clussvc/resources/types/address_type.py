@@ -177,9 +177,13 @@ class AddressType(ResourceType):
         return trouble is None
 
     def _polled(self) -> str | None:
-        """What a poll finds wrong. It may come before the kernel's event, so it reports the reason as that would."""
+        """Return the fault that a poll finds, and report it as the failure's reason.
+
+        The handler of kernel events may have found the same fault without having reported it yet. The monitor keeps
+        the first report of a run, so a poll must always give the reason itself.
+        """
         trouble = self._trouble()
-        if trouble is not None and self._changes is not None and not self._quiet.is_set():
+        if trouble is not None and not self._quiet.is_set():
             self.resource.failed(trouble)
         return trouble
 
