@@ -1,4 +1,5 @@
-"""``script/lab``: machines on this computer that you can type at, crash and disconnect. See docs/tasks/lab.md."""
+"""``script/lab``: machines on this computer that you can type at, crash and disconnect. See
+docs/getting-started/lab.md."""
 
 from __future__ import annotations
 

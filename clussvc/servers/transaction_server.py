@@ -1,6 +1,6 @@
 """The process of a Distributed Transaction Coordinator: :mod:`clussvc.servers.transactions` over HTTP.
 
-It finds the properties of its resource in CLUSSVC_SETTINGS. The requests: docs/tasks/transactions.md.
+It finds the properties of its resource in CLUSSVC_SETTINGS. The requests: docs/how-to/distributed-transactions.md.
 """
 
 from __future__ import annotations

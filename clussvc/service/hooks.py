@@ -1,4 +1,4 @@
-"""Tells others of events, as the private properties of the cluster say (docs/tasks/monitoring.md).
+"""Tells others of events, as the private properties of the cluster say (docs/operations/monitoring.md).
 
 Each hook has a bounded queue, and a thread while there is something in it; each attempt is a process with a time limit.
 So one that hangs holds up nothing but itself.

@@ -1,6 +1,6 @@
 # Alerts for clussvc. "page": somebody should look now, also at night. "ticket": mend it this week.
 #
-# Load it with rule_files in prometheus.yml; docs/tasks/monitoring.md says what each metric means.
+# Load it with rule_files in prometheus.yml; docs/operations/monitoring.md says what each metric means.
 groups:
   - name: clussvc
     rules:

@@ -1,4 +1,5 @@
-"""The questions of docs/tasks/explain-and-simulate.md, each asked of real nodes after what it is about has happened."""
+"""The questions of docs/operations/explain-and-simulate.md, each asked of real nodes after what it is about
+has happened."""
 
 from __future__ import annotations
 

@@ -1,4 +1,5 @@
-"""Writes the methods at the end of ``docs/programs.md`` from those served: ``python -m tests.docs.object_tables``."""
+"""Writes the methods at the end of ``docs/reference/api.md`` from those served: ``python -m
+tests.docs.object_tables``."""
 
 from __future__ import annotations
 
@@ -8,7 +9,7 @@ from pathlib import Path
 
 from clussvc.admin.objects import SERVANTS
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "programs.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs/reference/api.md"
 HEAD = "## All methods\n"
 
 

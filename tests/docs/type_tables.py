@@ -1,4 +1,4 @@
-"""Writes ``docs/resource-types.md`` from what the types declare: ``python -m tests.docs.type_tables``."""
+"""Writes ``docs/reference/resource-types.md`` from what the types declare: ``python -m tests.docs.type_tables``."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 from clussvc.model.resource_type import stands_for
 from clussvc.resources.types.catalogue import built_in_declarations
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "resource-types.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs/reference/resource-types.md"
 HEAD = """\
 # Resource types
 

@@ -14,7 +14,7 @@ from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.resources.types.questions import ask_check, ask_ready
 from tests.adapters.monitor.conftest import Driver, spec
 
-PAGE = Path(__file__).parents[3] / "docs" / "writing-resources.md"
+PAGE = Path(__file__).parents[3] / "docs/reference/writing-resources.md"
 
 
 def block(label: str) -> str:
