@@ -19,8 +19,8 @@ from collections import Counter
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.resources.types.ocf_program import Agent
-from clussvc.service import trial
+from clussvc.resources.types.ocf.program import Agent
+from clussvc.service.resource_types import resource_tester
 
 FOLDER: Final = Path("/usr/lib/ocf/resource.d/heartbeat")
 KNOWN: Final = tomllib.loads(Path(__file__).with_suffix(".toml").read_text())
@@ -43,7 +43,7 @@ def judge(agent: str) -> tuple[str, str]:
     if agent in KNOWN["never"]["agents"]:
         return "not tried", "it belongs to a cloud"
     known = Agent(provider="heartbeat", type=agent)
-    if refused := known.refusal({}) or ("it needs a Leadership" if known.needs_leader else ""):
+    if refused := known.refusal({}) or ("it needs a Leadership" if known.needs_promotion else ""):
         return "refused", refused.split(": ", 1)[-1]
     if agent in KNOWN["tried"]:
         needs = KNOWN["tried"][agent].get("needs", "sh")
@@ -85,9 +85,9 @@ def live(agent: str) -> tuple[str, str]:
         (folder / name).write_text(filled(text, folder))
     if before := given.pop("before", ""):
         subprocess.run(["sh", "-c", filled(before, folder)], cwd=folder, check=True)
-    trial.POLLS_S = 1.5
+    resource_tester.POLLS_S = 1.5
     values = {name: filled(text, folder) for name, text in given.items()}
-    outcome = trial.try_out("OCF Agent", agent, values)
+    outcome = resource_tester.run_resource_test("OCF Agent", agent, values)
     # What comes after its processes were killed is more than Pacemaker asks of an agent.
     steps = [step for step in outcome.steps if step.name not in ("terminate at last", "end of the monitor")]
     troubles = [f"{step.name}: {step.trouble}" for step in steps if step.trouble]

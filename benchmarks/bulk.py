@@ -36,8 +36,8 @@ from benchmarks.usage import file_sizes, thread_times, usage_of
 from clussvc.admin.client import ClusterClient, connect
 from clussvc.admin.wire import CHANGES_MAX
 from clussvc.model.settings import PROFILES
-from laboratory.formation import Cluster
-from laboratory.lab import Lab, Node
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import Lab, Node
 
 RESULTS: Final = Path(__file__).with_name("results")
 SCRIPT: Final = Path(__file__).with_name("dummy.py")

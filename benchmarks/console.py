@@ -16,15 +16,15 @@ from unittest.mock import patch
 
 from benchmarks import planning
 from benchmarks.usage import usage_of
-from clussvc.admin.objects import make_servants
+from clussvc.admin.handlers.registry import make_handlers
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
 from clussvc.configdb.store import SqliteConfigStore
 from clussvc.model.records import HistoryEntry, Record
-from laboratory.browser import browser_of
-from laboratory.formation import Cluster
-from laboratory.lab import Lab, Node
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import Lab, Node
 from tests.cli.fake_access import FakeAccess
+from tests.lab.browser import browser_of
 
 IDLE_S = 15
 NOTE_CHANGES = """() => new MutationObserver(() => {
@@ -108,7 +108,7 @@ def long_history(folder: Path, access: FakeAccess) -> SqliteConfigStore:
 def main() -> None:
     on_real_nodes()
     access = large()
-    objects = make_servants(access, Caller(who="ann", role=Role.OPERATOR))
+    objects = make_handlers(access, Caller(who="ann", role=Role.OPERATOR))
     with tempfile.TemporaryDirectory() as name:
         store = long_history(Path(name), access)
         for what, ask in {

@@ -15,22 +15,23 @@ import time
 from collections import deque
 from dataclasses import replace
 
-from clussvc.actions import CommandMonitor, Propose, StartMonitor
-from clussvc.events import (
+from clussvc.core.actions import CommandMonitor, Propose, StartMonitor
+from clussvc.core.events import (
     CommandArrived,
     Committed,
     ConfigInstalled,
     Event,
     LeadershipChanged,
-    MonitorSaid,
+    MonitorReported,
     Tick,
-    gathered,
+    coalesce_reports,
 )
-from clussvc.global_update.apply import apply
-from clussvc.global_update.update import Batch, CreateGroup, FoundCluster, OnlineGroup, Update
+from clussvc.core.node import NodeCore
+from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.updates import Batch, CreateCluster, CreateGroup, OnlineGroup, Update
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
-from clussvc.model.monitoring import (
+from clussvc.model.monitor_messages import (
     BringOnline,
     EverythingTerminated,
     MonitorStarted,
@@ -39,7 +40,6 @@ from clussvc.model.monitoring import (
 )
 from clussvc.model.settings import LAN
 from clussvc.model.states import ResourceState
-from clussvc.node import NodeCore
 from clussvc.service.runtime import EVENTS_PER_TURN_MAX
 
 WALL_MS = 1_767_225_600_000
@@ -50,7 +50,7 @@ class Bench:
     """The core and what stands for all around it."""
 
     def __init__(self) -> None:
-        found = FoundCluster(
+        found = CreateCluster(
             name="BENCH",
             timing_profile="lan",
             node_name="NODE1",
@@ -81,7 +81,7 @@ class Bench:
         """Handle events until nothing follows from them any more."""
         while self.events or self.core.deadline_ms <= self.now_ms:
             waiting = [self.events.popleft() for _ in range(min(len(self.events), EVENTS_PER_TURN_MAX))]
-            for event in gathered(waiting or [Tick()]):
+            for event in coalesce_reports(waiting or [Tick()]):
                 self.turn(event)
 
     def turn(self, event: Event) -> None:
@@ -109,16 +109,16 @@ class Bench:
                 )
             )
         elif isinstance(action, StartMonitor):
-            self.events.append(MonitorSaid(monitor=action.monitor, report=MonitorStarted(pid=1)))
+            self.events.append(MonitorReported(monitor=action.monitor, report=MonitorStarted(pid=1)))
         elif isinstance(action, CommandMonitor):
             command = action.command
             if isinstance(command, TerminateEverything):
                 report = EverythingTerminated(ticket=command.ticket, left=())
-                self.events.append(MonitorSaid(monitor=action.monitor, report=report))
+                self.events.append(MonitorReported(monitor=action.monitor, report=report))
             elif isinstance(command, BringOnline):
                 for state in (ResourceState.ONLINE_PENDING, ResourceState.ONLINE):
                     said = ResourceReported(resource=command.resource, epoch=command.epoch, state=state)
-                    self.events.append(MonitorSaid(monitor=action.monitor, report=said))
+                    self.events.append(MonitorReported(monitor=action.monitor, report=said))
 
     def tick(self, count: int = 1) -> None:
         """Time passes."""

@@ -20,16 +20,16 @@ import time
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.global_update.disk.disk_thread import DiskLogThread
+from clussvc.consensus.disk.thread import DiskLogThread
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import LAN, disk_timing
 from clussvc.ports import Outcome, OutcomeKind, QuorumDevice
 from clussvc.quorum.devices import open_device
-from clussvc.quorum_disk.layout import SECTOR_BYTES
-from clussvc.quorum_disk.messages import Held
-from clussvc.setup.node_file import NodeFile
-from clussvc.setup.quorum_choice import Wanted, initiator_name, prepare
+from clussvc.quorum.disk.layout import SECTOR_BYTES
+from clussvc.quorum.disk.messages import DiskLeaseRenewed
+from clussvc.setup.node_config import NodeConfig
+from clussvc.setup.quorum_choice import QuorumRequest, initiator_name, prepare
 
 COMMAND: Final = bytes(300)
 TURN: Final = 100
@@ -80,8 +80,8 @@ def spread(taken_ms: list[float]) -> dict[str, float]:
     return {name: round(value, 3) for name, value in most.items()}
 
 
-def _node_file(folder: Path) -> NodeFile:
-    return NodeFile(
+def _node_file(folder: Path) -> NodeConfig:
+    return NodeConfig(
         cluster="BENCH",
         cluster_id="b" * 32,
         node="NODE1",
@@ -139,7 +139,7 @@ def measure(place: str, entries: int) -> dict[str, Any]:
     """Everything for one disk."""
     with tempfile.TemporaryDirectory() as name:
         file = _node_file(Path(name))
-        quorum: Quorum = prepare(Wanted(force=True), place, file, base_index=0, generation=0)
+        quorum: Quorum = prepare(QuorumRequest(force=True), place, file, base_index=0, generation=0)
         held = threading.Event()
         log = DiskLogThread(
             node_id=NodeId(1),
@@ -151,7 +151,7 @@ def measure(place: str, entries: int) -> dict[str, Any]:
             state_machine=_State(),
             index=0,
             send=lambda node, frame: None,
-            tell=lambda news: held.set() if isinstance(news, Held) else None,
+            tell=lambda news: held.set() if isinstance(news, DiskLeaseRenewed) else None,
             on_leader_changed=lambda leader, leads: None,
             on_fatal=lambda error: print(f"the log failed: {error}"),
         )

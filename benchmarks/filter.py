@@ -37,9 +37,9 @@ from typing import Any, Final
 
 from benchmarks.machine import machine
 from clussvc.model.ids import HostId
-from clussvc.nlb.bucket_map import BUCKETS_COMPATIBLE, BUCKETS_LARGE, counts, empty_map, next_map
+from clussvc.nlb.bucket_map import BUCKETS_COMPATIBLE, BUCKETS_LARGE, bucket_counts, empty_map, next_map
 from clussvc.nlb.filter.binding import XdpFilter, build
-from clussvc.nlb.filter_table import RuleBuckets, Verdict
+from clussvc.nlb.packets.filter_table import FrameVerdict, RuleBuckets
 from tests.packets.frames import ACK, SYN, Packet
 from tests.packets.tables import table
 
@@ -231,7 +231,7 @@ def accepted(found: XdpFilter, packet: Packet) -> bool:
         client_port=packet.source_port,
         server_port=packet.target_port,
     )
-    return decision.verdict is Verdict.ACCEPT
+    return decision.verdict is FrameVerdict.ACCEPT
 
 
 def clients_of(found: XdpFilter) -> tuple[Packet, Packet]:
@@ -405,7 +405,7 @@ def evenness() -> list[dict[str, Any]]:
             owners = next_map(owners, weights)
             if host == 1:
                 continue
-            had = counts(owners)
+            had = bucket_counts(owners)
             row = {"buckets": buckets, "hosts": host, "busiest_over_mean": max(had.values()) * host / buckets}
             if host in (2, 3, 7, 8, 16, 29, 32):
                 row["clients_over_mean"] = clients_over_mean(owners, host)

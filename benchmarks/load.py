@@ -21,8 +21,8 @@ from typing import Final
 from benchmarks.machine import machine
 from benchmarks.peers.clussvc import Clussvc
 from clussvc.model.settings import PROFILES
-from laboratory.lab import Lab, eventually
-from laboratory.probe import longest_gap
+from cluster_cli.lab.lab import Lab, eventually
+from cluster_cli.lab.probe import longest_gap
 
 RESULTS: Final = Path(__file__).with_name("results")
 LOOK_S: Final = 5.0

@@ -37,8 +37,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from benchmarks.machine import machine
-from laboratory.farm import VIP, Farm, open_farm
-from laboratory.lab import Lab, eventually
+from cluster_cli.lab.lab import Lab, eventually
+from tests.lab.nlb_farm import VIP, Farm, open_farm
 
 RESULTS: Final = Path(__file__).with_name("results")
 IMPATIENT, PATIENT = 40, 40

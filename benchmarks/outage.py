@@ -33,9 +33,9 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.model.settings import PROFILES
-from laboratory.formation import GROUP, WEB_SERVER, Cluster
-from laboratory.lab import Lab, Probe
-from laboratory.probe import longest_gap
+from cluster_cli.lab.cluster import GROUP, WEB_SERVER, Cluster
+from cluster_cli.lab.lab import Lab, Probe
+from cluster_cli.lab.probe import longest_gap
 
 RESULTS: Final = Path(__file__).with_name("results")
 RATE_HZ: Final = 200

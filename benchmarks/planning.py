@@ -11,9 +11,9 @@ import statistics
 import time
 from dataclasses import replace
 
-from clussvc.global_update.apply import apply
-from clussvc.global_update.update import NodeDown, Proposal
-from clussvc.groups.planner import plan
+from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.updates import NodeDown, Proposal
+from clussvc.groups.planning.planner import plan
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.states import ResourceState

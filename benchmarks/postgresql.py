@@ -32,9 +32,9 @@ from typing import Any, Final
 from benchmarks.machine import machine
 from benchmarks.peers.contender import NETMASK_BITS
 from benchmarks.peers.pacemaker import Pacemaker
-from laboratory.commits import PROGRAMS, Commits, Load, ask, let_in
-from laboratory.formation import Cluster
-from laboratory.lab import VIP, Lab, Node, eventually
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import VIP, Lab, Node, eventually
+from tests.lab.commit_client import PROGRAMS, Commits, Load, ask, let_in
 
 RESULTS: Final = Path(__file__).with_name("results")
 MOUNT: Final = "/run/SQL"

@@ -2,8 +2,8 @@
 
 ``python -m benchmarks.postgresql_copies [--contenders lan,fast,patroni,patroni-tuned] [--faults crash,move]`` runs
 three copies on machines made of namespaces, under pgbench and a client that commits a hundred numbers a second. The
-outage is the longest time between two acknowledgements. Before each fault (``laboratory.database.FAULTS``) all copies
-are in step, and a random delay passes; after each, every acknowledged number is looked for.
+outage is the longest time between two acknowledgements. Before each fault (``tests.lab.replicated_database.FAULTS``)
+all copies are in step, and a random delay passes; after each, every acknowledged number is looked for.
 
 ``--cost --rounds 60`` runs pgbench as fast as it can, and stops the resource monitors, which keep the copies in step,
 in every other second; what is left then is PostgreSQL's own synchronous replication to the same two copies.
@@ -32,9 +32,9 @@ from typing import Any
 from benchmarks.machine import machine
 from benchmarks.peers.patroni import TUNED, Patroni
 from benchmarks.postgresql import RESULTS, table
-from laboratory.commits import PROGRAMS, Load
-from laboratory.database import FAULTS, Database
-from laboratory.lab import Lab, signal_all
+from cluster_cli.lab.lab import Lab, signal_all
+from tests.lab.commit_client import PROGRAMS, Load
+from tests.lab.replicated_database import FAULTS, Database
 
 PEERS = {"patroni": {}, "patroni-tuned": TUNED}
 RATE_HZ = 200

@@ -28,10 +28,10 @@ from typing import Any, Final
 from benchmarks.machine import machine
 from benchmarks.outage import SETTLED_ANSWERS, one_round
 from benchmarks.updates import measure as measure_updates
-from clussvc.quorum_disk.layout import DISK_BYTES_MIN, LAST_WORDS_MS
-from laboratory.formation import GROUP, Cluster
-from laboratory.lab import REPOSITORY, Lab, Node, environment
-from laboratory.storage import Storage, can_serve
+from clussvc.quorum.disk.layout import DISK_BYTES_MIN, PREVIOUS_BOOT_WRITE_MS
+from cluster_cli.lab.cluster import GROUP, Cluster
+from cluster_cli.lab.lab import REPOSITORY, Lab, Node, environment
+from tests.lab.iscsi_target import Storage, can_serve
 
 RESULTS: Final = Path(__file__).with_name("results")
 ENTRIES: Final = 1_000
@@ -110,7 +110,7 @@ def _give_disk(cluster: Cluster, owns: bool) -> None:
     unwanted.start_service()
     cluster.wait_all_up()
     # A node that was started a moment ago waits before it writes on the disk; that is not what is measured here.
-    time.sleep(LAST_WORDS_MS / 1000)
+    time.sleep(PREVIOUS_BOOT_WRITE_MS / 1000)
     if cluster.owner(on=first) is not first:
         cluster.command("group", GROUP, f"/moveto:{first.name}", "/wait:60")
 

@@ -15,8 +15,8 @@ import time
 from pathlib import Path
 
 from benchmarks import bulk
-from laboratory.formation import Cluster
-from laboratory.lab import Lab, eventually
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import Lab, eventually
 
 SCRIPT = """
 import pathlib, time

@@ -24,7 +24,7 @@ from benchmarks.peers.clussvc import Clussvc
 from benchmarks.peers.contender import Contender
 from benchmarks.peers.pacemaker import Pacemaker
 from clussvc.admin.client import connect
-from laboratory.lab import Lab, Node, environment, eventually
+from cluster_cli.lab.lab import Lab, Node, environment, eventually
 
 RESULTS: Final = Path(__file__).with_name("results")
 READY_LIMIT_S: Final = 120.0

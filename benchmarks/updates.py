@@ -28,8 +28,8 @@ from typing import Any, Final
 from benchmarks.machine import machine
 from clussvc import __version__
 from clussvc.admin.client import connect
-from laboratory.formation import Cluster
-from laboratory.lab import REPOSITORY, Lab, Node, environment, eventually
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import REPOSITORY, Lab, Node, environment, eventually
 
 RESULTS: Final = Path(__file__).with_name("results")
 GROUP: Final = "Cluster Group"

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from laboratory.lab import Node
+from cluster_cli.lab.lab import Node
 
 SERVICE: Final = "clussvc.service.main"
 MONITOR: Final = "clussvc.service.monitor_main"

@@ -12,7 +12,7 @@ of memory is bounded by a small multiple of their number, which every caller lim
 
 Fields with defaults may be missing, so what an older release wrote is understood after an upgrade. A proposal says the
 lowest version that has all its fields, so that a release that knows only the older ones still understands whatever it
-can; which version brought what is told in :mod:`clussvc.global_update.forms`.
+can; which version brought what is told in :mod:`clussvc.global_update.format_versions`.
 """
 
 from __future__ import annotations
@@ -26,20 +26,20 @@ from typing import Any, Final, TypeVar, Union, get_args, get_origin
 
 import msgspec
 
-from clussvc.global_update.forms import LATER_FIELDS, NEW_FIELDS, form_of_proposal, later_values
-from clussvc.global_update.update import Batch, Proposal, Update
+from clussvc.global_update.format_versions import LATER_FIELDS, NEW_FIELDS, format_of_proposal, later_values
+from clussvc.global_update.updates import Batch, Proposal, Update
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, RequestId
-from clussvc.model.levels import FORM_OF_LEVEL
+from clussvc.model.levels import FORMAT_OF_LEVEL
 from clussvc.model.records import NOBODY, Author, HistoryEntry
 from clussvc.model.reports import Report
 from clussvc.model.tags import find_tag, tag_of
 
-FORM_VERSION: Final = 1
+FORMAT_VERSION: Final = 1
 """The first byte of everything that is encoded here, but for proposals that use a newer field."""
 
-PROPOSAL_VERSION_MAX: Final = FORM_OF_LEVEL[-1]
+PROPOSAL_VERSION_MAX: Final = FORMAT_OF_LEVEL[-1]
 """The newest form of proposals."""
 
 VALUE_BYTES_MAX: Final = 64 * 1024
@@ -86,12 +86,12 @@ def encode_proposal(proposal: Proposal) -> bytes:
     such form (a number beyond 63 bits, a text that is not Unicode).
     """
     tag, body = _update_parts(proposal.update, 0)
-    if not _small(proposal):
+    if not _numbers_fit(proposal):
         raise ClusterError("not-encodable", f"{tag} holds a number of more than 63 bits; give a smaller one")
-    form = [proposal.request, proposal.proposer, proposal.at_ms, tag, body]
+    message = [proposal.request, proposal.proposer, proposal.at_ms, tag, body]
     if proposal.author != NOBODY:
-        form.append(proposal.author)
-    return _encoded(form, "a proposal", PROPOSAL_BYTES_MAX, version=form_of_proposal(proposal))
+        message.append(proposal.author)
+    return _encode(message, "a proposal", PROPOSAL_BYTES_MAX, version=format_of_proposal(proposal))
 
 
 def decode_proposal(data: bytes) -> Proposal:
@@ -99,19 +99,21 @@ def decode_proposal(data: bytes) -> Proposal:
 
     Raises ClusterError(``malformed-proposal``), or ClusterError(``unknown-form``) for another version; both ``remote``.
     """
-    with _Guard("proposal") as guard:
-        body = guard.opened(data, PROPOSAL_BYTES_MAX, newest=PROPOSAL_VERSION_MAX)
+    with _DecodeGuard("proposal") as guard:
+        body = guard.payload(data, PROPOSAL_BYTES_MAX, newest=PROPOSAL_VERSION_MAX)
         author = NOBODY
         if body[:1] == bytes([_AUTHORED_HEAD]):
             request, proposer, at_ms, tag, raw, author = _AUTHORED.decode(body)
         else:
             request, proposer, at_ms, tag, raw = _PROPOSAL.decode(body)
-        proposal = Proposal(request=request, proposer=proposer, at_ms=at_ms, update=_update(tag, raw, 0), author=author)
-        if form_of_proposal(proposal) > data[0]:
+        proposal = Proposal(
+            request=request, proposer=proposer, at_ms=at_ms, update=_decode_update(tag, raw, 0), author=author
+        )
+        if format_of_proposal(proposal) > data[0]:
             # A release that knows only that form would skip the field and apply something else.
-            raise _BadFormError(f"{tag} has a field that form {data[0]} does not have")
-        if not _small(proposal):
-            raise _BadFormError("it holds a number of more than 63 bits")
+            raise _MalformedError(f"{tag} has a field that form {data[0]} does not have")
+        if not _numbers_fit(proposal):
+            raise _MalformedError("it holds a number of more than 63 bits")
     return proposal
 
 
@@ -128,14 +130,14 @@ def _update_parts(update: Update, depth: int) -> tuple[str, object]:
     return tag, {field.name: getattr(update, field.name) for field in fields(update) if field.name not in unused}
 
 
-def _update(tag: str, raw: msgspec.Raw, depth: int) -> Update:
+def _decode_update(tag: str, raw: msgspec.Raw, depth: int) -> Update:
     cls = _UPDATES.get(tag) if tag != "WholeBatch" else Batch
     if cls is None:
-        raise _BadFormError(f"there is no update {tag[:64]!r}")
+        raise _MalformedError(f"there is no update {tag[:64]!r}")
     if cls is Batch:
         if depth >= BATCH_DEPTH_MAX:
-            raise _BadFormError(f"batches are nested deeper than {BATCH_DEPTH_MAX}")
-        inside = tuple(_update(inner, body, depth + 1) for inner, body in _BATCH.decode(raw))
+            raise _MalformedError(f"batches are nested deeper than {BATCH_DEPTH_MAX}")
+        inside = tuple(_decode_update(inner, body, depth + 1) for inner, body in _BATCH.decode(raw))
         return Batch(updates=inside, whole=tag == "WholeBatch")
     update: Update = _decoder(cls).decode(raw)
     return update
@@ -149,7 +151,7 @@ def encode_config(config: Config) -> bytes:
 
     Raises ClusterError(``too-large``, ``not-encodable``) as encode_proposal does.
     """
-    return _encoded(_shaped(config), "the configuration", CONFIG_BYTES_MAX)
+    return _encode(_without_unused_fields(config), "the configuration", CONFIG_BYTES_MAX)
 
 
 def decode_config(data: bytes) -> Config:
@@ -157,8 +159,8 @@ def decode_config(data: bytes) -> Config:
 
     Raises ClusterError(``malformed-configuration``), or ClusterError(``unknown-form``) for another version.
     """
-    with _Guard("configuration") as guard:
-        config = _decoder(Config).decode(guard.opened(data, CONFIG_BYTES_MAX))
+    with _DecodeGuard("configuration") as guard:
+        config = _decoder(Config).decode(guard.payload(data, CONFIG_BYTES_MAX))
         assert isinstance(config, Config)
     return config
 
@@ -173,24 +175,24 @@ def digest_of(*parts: object) -> bytes:
 
     Raises ClusterError(``not-encodable``) as encode_proposal does.
     """
-    shaped = tuple(map(_shaped, parts))
-    return hashlib.sha256(_encoded(shaped, "a part of the configuration", CONFIG_BYTES_MAX)).digest()
+    shaped = tuple(map(_without_unused_fields, parts))
+    return hashlib.sha256(_encode(shaped, "a part of the configuration", CONFIG_BYTES_MAX)).digest()
 
 
-def _shaped(value: object) -> object:
+def _without_unused_fields(value: object) -> object:
     """A part of the configuration without the later fields that say nothing, which an older release does not have."""
     if value is None or isinstance(value, (str, int, tuple)):
         return value
-    if isinstance(value, Mapping) and value and _grows(next(iter(value.values()))):
-        return {key: _shaped(each) for key, each in value.items()}
-    if not _grows(value):
+    if isinstance(value, Mapping) and value and _has_later_fields(next(iter(value.values()))):
+        return {key: _without_unused_fields(each) for key, each in value.items()}
+    if not _has_later_fields(value):
         return value
     unused = {*LATER_FIELDS.get(find_tag(type(value)), ())} - later_values(value).keys()
     named = ((field.name, getattr(value, field.name)) for field in fields(value))  # type: ignore[arg-type]
-    return {name: _shaped(each) for name, each in named if name not in unused}
+    return {name: _without_unused_fields(each) for name, each in named if name not in unused}
 
 
-def _grows(value: object) -> bool:
+def _has_later_fields(value: object) -> bool:
     return type(value) is Config or find_tag(type(value)) in LATER_FIELDS
 
 
@@ -207,7 +209,7 @@ def encode_value(value: object, *, max_bytes: int = VALUE_BYTES_MAX) -> bytes:
     assert is_dataclass(value), f"{value!r} is not a dataclass"
     assert not isinstance(value, (Proposal, Batch)), "proposals have a form of their own: encode_proposal"
     name = tag_of(type(value))
-    return _encoded([name, value], f"a {name}", max_bytes)
+    return _encode([name, value], f"a {name}", max_bytes)
 
 
 def decode_value(cls: type[T], data: bytes, max_bytes: int = VALUE_BYTES_MAX) -> T:
@@ -222,17 +224,17 @@ def decode_value(cls: type[T], data: bytes, max_bytes: int = VALUE_BYTES_MAX) ->
 
 def decode_one_of(union: Any, data: bytes, max_bytes: int = VALUE_BYTES_MAX) -> Any:
     """The inverse of encode_value for a choice of dataclasses, as in ``MonitorCommand``; errors as of decode_value."""
-    classes = _by_name(union)
-    with _Guard("value") as guard:
-        name, raw = _TAGGED.decode(guard.opened(data, max_bytes))
+    classes = _classes_by_tag(union)
+    with _DecodeGuard("value") as guard:
+        name, raw = _TAGGED.decode(guard.payload(data, max_bytes))
         cls = classes.get(name)
         if cls is None:
-            raise _BadFormError(f"{name[:64]!r} is not one of {', '.join(classes)}")
+            raise _MalformedError(f"{name[:64]!r} is not one of {', '.join(classes)}")
         return _decoder(cls).decode(raw)
 
 
 @cache
-def _by_name(union: Any) -> Mapping[str, type[Any]]:
+def _classes_by_tag(union: Any) -> Mapping[str, type[Any]]:
     classes = get_args(union) if get_origin(union) in (Union, UnionType) else (union,)
     return {tag_of(cls): cls for cls in classes}
 
@@ -251,7 +253,7 @@ _DECODERS: Final[dict[type[Any], msgspec.msgpack.Decoder[Any]]] = {}
 
 def to_plain(value: object) -> Any:
     """A value as maps with text keys, lists, texts, numbers, booleans and None: what JSON can say."""
-    return _listed(msgspec.to_builtins(value, str_keys=True, enc_hook=_as_dict))
+    return _tuples_to_lists(msgspec.to_builtins(value, str_keys=True, enc_hook=_as_dict))
 
 
 def from_plain(cls: type[T], plain: object) -> T:
@@ -259,19 +261,19 @@ def from_plain(cls: type[T], plain: object) -> T:
 
     Raises ClusterError(``malformed-value``, remote) when the plain value does not fit.
     """
-    with _Guard("value"):
+    with _DecodeGuard("value"):
         return msgspec.convert(plain, cls, strict=True, str_keys=True)
 
 
 def encode_report(report: Report | None) -> bytes:
     """The outcome of a proposal: None when it was made."""
-    return _encoded(report, "a report", VALUE_BYTES_MAX)
+    return _encode(report, "a report", VALUE_BYTES_MAX)
 
 
 def decode_report(data: bytes) -> Report | None:
     """The inverse of encode_report. Raises ClusterError(``malformed-report``, ``unknown-form``; remote)."""
-    with _Guard("report") as guard:
-        return _OUTCOME.decode(guard.opened(data, VALUE_BYTES_MAX))
+    with _DecodeGuard("report") as guard:
+        return _OUTCOME.decode(guard.payload(data, VALUE_BYTES_MAX))
 
 
 _OUTCOME: Final[msgspec.msgpack.Decoder[Report | None]] = msgspec.msgpack.Decoder(Report | None)
@@ -287,34 +289,34 @@ def decode_history_entry(data: bytes) -> HistoryEntry:
     return decode_value(HistoryEntry, data)
 
 
-def _listed(plain: Any) -> Any:
+def _tuples_to_lists(plain: Any) -> Any:
     if isinstance(plain, dict):
-        return {key: _listed(each) for key, each in plain.items()}
+        return {key: _tuples_to_lists(each) for key, each in plain.items()}
     if isinstance(plain, (list, tuple)):
-        return [_listed(each) for each in plain]
+        return [_tuples_to_lists(each) for each in plain]
     return plain
 
 
 # --- the common part -------------------------------------------------------------------------------------------------
 
 
-class _BadFormError(Exception):
+class _MalformedError(Exception):
     """What the guard turns into a ClusterError that names the kind of value."""
 
 
-class _Guard:
+class _DecodeGuard:
     """Checks the version and the length, and turns every way in which decoding fails into a ClusterError."""
 
     def __init__(self, what: str) -> None:
         self._what = what
 
-    def opened(self, data: bytes, max_bytes: int, *, newest: int = FORM_VERSION) -> memoryview:
+    def payload(self, data: bytes, max_bytes: int, *, newest: int = FORMAT_VERSION) -> memoryview:
         """What stands behind the version byte."""
         if len(data) > max_bytes:
-            raise _BadFormError(f"it is {len(data)} bytes long; at most {max_bytes} are accepted")
+            raise _MalformedError(f"it is {len(data)} bytes long; at most {max_bytes} are accepted")
         if not data:
-            raise _BadFormError("it is empty")
-        if not FORM_VERSION <= data[0] <= newest:
+            raise _MalformedError("it is empty")
+        if not FORMAT_VERSION <= data[0] <= newest:
             raise ClusterError(
                 "unknown-form",
                 f"a {self._what} is written in form {data[0]}, but this release of clussvc reads form {newest};"
@@ -323,12 +325,12 @@ class _Guard:
             )
         return memoryview(data)[1:]
 
-    def __enter__(self) -> _Guard:
+    def __enter__(self) -> _DecodeGuard:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: object) -> None:
         # MessagePack from outside may be wrong in its form, its types or its texts, and nested without end.
-        if isinstance(error, (_BadFormError, msgspec.MsgspecError, ValueError, TypeError, RecursionError)):
+        if isinstance(error, (_MalformedError, msgspec.MsgspecError, ValueError, TypeError, RecursionError)):
             detail = "it is nested too deep" if isinstance(error, RecursionError) else str(error)
             raise ClusterError(
                 f"malformed-{self._what}",
@@ -337,10 +339,10 @@ class _Guard:
             ) from error
 
 
-def _encoded(form: object, what: str, max_bytes: int, *, version: int = FORM_VERSION) -> bytes:
+def _encode(message: object, what: str, max_bytes: int, *, version: int = FORMAT_VERSION) -> bytes:
     buffer = bytearray([version])
     try:
-        _ENCODER.encode_into(form, buffer, 1)
+        _ENCODER.encode_into(message, buffer, 1)
     except (OverflowError, UnicodeError, RecursionError, TypeError) as error:
         raise ClusterError("not-encodable", f"{what} cannot be written: {error}") from error
     if len(buffer) > max_bytes:
@@ -351,16 +353,16 @@ def _encoded(form: object, what: str, max_bytes: int, *, version: int = FORM_VER
     return bytes(buffer)
 
 
-def _small(value: object) -> bool:
+def _numbers_fit(value: object) -> bool:
     """Whether the database can keep all numbers; asked before they are in the log and must be kept by every node."""
     if value is None or isinstance(value, str):
         return True
     if isinstance(value, int):
         return -_INT_MAX <= value <= _INT_MAX
     if isinstance(value, Mapping):
-        return all(map(_small, value.values()))
+        return all(map(_numbers_fit, value.values()))
     if isinstance(value, (tuple, list)):
-        return all(map(_small, value))
+        return all(map(_numbers_fit, value))
     if is_dataclass(value):
-        return all(_small(getattr(value, field.name)) for field in fields(value))
+        return all(_numbers_fit(getattr(value, field.name)) for field in fields(value))
     return True

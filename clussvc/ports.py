@@ -11,24 +11,24 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Protocol
 
-from clussvc.model.config_check import ConfigCheck
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
+from clussvc.model.resources.config_check import ConfigCheck
 
 if TYPE_CHECKING:  # Small processes name a port too, and have no use for the ground floor.
     from clussvc.admin.console_sessions import ConsoleSessions
-    from clussvc.global_update.update import Update
+    from clussvc.global_update.updates import Update
     from clussvc.membership.timing_advice import TimingMeasured
     from clussvc.model.config import Config, FenceDevice
     from clussvc.model.ids import NodeId, RequestId, ResourceId
-    from clussvc.model.monitoring import PropertyValue
+    from clussvc.model.monitor_messages import PropertyValue
     from clussvc.model.quorum import Quorum
-    from clussvc.model.redaction import Redactor
     from clussvc.model.reports import Report
-    from clussvc.model.resource_type import TypeDeclaration
+    from clussvc.model.resources.resource_type import TypeDeclaration
+    from clussvc.model.security.redaction import Redactor
     from clussvc.model.view import LiveView
-    from clussvc.nlb.filter_table import Decision, FilterTable, Flow, Reason
     from clussvc.nlb.mac import Address
-    from clussvc.nlb.rule_counters import Packets
+    from clussvc.nlb.packets.filter_table import FilterTable, Flow, FrameDecision, Reason
+    from clussvc.nlb.packets.rule_counters import Packets
 
 
 class Clock(Protocol):
@@ -204,7 +204,7 @@ class PacketFilter(Protocol):
         client_port: int = 0,
         server_port: int = 0,
         opens: bool = True,
-    ) -> Decision:
+    ) -> FrameDecision:
         """What would become of such a packet, and why; nothing is noted or counted."""
 
 
@@ -306,13 +306,15 @@ class ClusterAccess(Protocol):
         """The objections of the server's own checker on the named node. Raises ClusterError if it cannot judge."""
 
     def inquire(self, question: Mapping[str, Any], nodes: Collection[str] = ()) -> Mapping[str, Mapping[str, Any]]:
-        """What these nodes, or all, say of themselves, by their names; see :mod:`clussvc.service.inquiries`."""
+        """What these nodes, or all, say of themselves, by their names; see
+        :mod:`clussvc.service.queries.node_query`.
+        """
 
     def backup(self) -> bytes:
         """The file of :mod:`clussvc.setup.backup`."""
 
     def audit(self, action: str, message: str, author: Author, *, warning: bool = False) -> None:
-        """Record the event ``audit.ACTION``; see :mod:`clussvc.service.audit`."""
+        """Record the event ``audit.ACTION``; see :mod:`clussvc.service.workers.audit`."""
 
     def clocks_ms(self, max_age_ms: int) -> Sequence[int]:
         """The time of day on each node whose clock is known, from readings that are at most about that old."""

@@ -11,13 +11,13 @@ import ssl
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import held
+from clussvc.linux.files import locked_directory
 
 NO_CHECK_TIME: Final = ssl.VerifyFlags(0x200000)
 """OpenSSL's X509_V_FLAG_NO_CHECK_TIME, for which Python has no name."""
 
 
-def client_side() -> ssl.SSLContext:
+def client_context() -> ssl.SSLContext:
     """For dialling; a certificate is demanded. What it is to be verified by is still to be loaded."""
     context = _new(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
@@ -25,7 +25,7 @@ def client_side() -> ssl.SSLContext:
     return context
 
 
-def server_side(*, require_client: bool) -> ssl.SSLContext:
+def server_context(*, require_client: bool) -> ssl.SSLContext:
     """For listening. Without ``require_client`` a client may stay anonymous."""
     context = _new(ssl.PROTOCOL_TLS_SERVER)
     context.verify_mode = ssl.CERT_REQUIRED if require_client else ssl.CERT_OPTIONAL
@@ -34,7 +34,7 @@ def server_side(*, require_client: bool) -> ssl.SSLContext:
 
 def load_keys(context: ssl.SSLContext, authority: Path, own: Path, key: Path | None, *, for_people: bool) -> None:
     """With the authorities that lie beside that one (:mod:`clussvc.comms.key_ring`). Raises OSError."""
-    with held(authority.parent):
+    with locked_directory(authority.parent):
         context.load_verify_locations(authority)
         for name in ("other.pem", "former.pem") if for_people else ("other.pem",):
             if authority.with_name(name).exists():

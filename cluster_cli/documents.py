@@ -15,7 +15,7 @@ from typing import Any, Final
 
 import yaml
 
-from clussvc.model.text import read_text
+from clussvc.model.user_input.text import read_text
 from cluster_cli.session import Failed
 
 BYTES_MAX: Final = 512 * 1024 * 1024
@@ -29,7 +29,7 @@ _NUMBER: Final = re.compile(r"-?(?:0|[1-9][0-9]{0,18})")
 _QUOTED: Final = ("'", '"', "|", ">")
 _TAGS: Final = ("map", "seq", "str", "int", "float", "bool", "null", "timestamp", "merge", "value")
 """Kinds that the library finds by itself, or that somebody may say; they make no difference."""
-_NOTHING: Final = ("", "~", "null", "Null", "NULL")
+_NULL_TEXTS: Final = ("", "~", "null", "Null", "NULL")
 _LOADER: Final = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 
@@ -44,7 +44,7 @@ def _represent_text(dumper: Any, text: str) -> Any:
 _Dumper.add_representer(str, _represent_text)
 
 
-def written(document: Any) -> str:
+def to_yaml(document: Any) -> str:
     """The document as YAML."""
     text = yaml.dump(document, Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=120, default_flow_style=False)
     return str(text)
@@ -56,7 +56,7 @@ def read(name: str) -> dict[str, Any]:
         data = sys.stdin.buffer.read(BYTES_MAX + 1) if name == "-" else _content(Path(name))
         if len(data) > BYTES_MAX:
             raise ValueError(f"it is larger than {BYTES_MAX // 1024 // 1024} MiB")
-        return understood(read_text(data))
+        return parse_yaml(read_text(data))
     except OSError as problem:
         raise Failed(2, f"{name} cannot be read: {problem.strerror or problem}.", "no-file") from problem
     except ValueError as problem:
@@ -82,14 +82,14 @@ def write(name: str, text: str) -> None:
         raise Failed(5, f"{name} cannot be written: {problem.strerror or problem}.", "no-file") from problem
 
 
-def understood(text: str) -> dict[str, Any]:
+def parse_yaml(text: str) -> dict[str, Any]:
     """The mapping that stands in a text. Raises ValueError."""
     if fenced := _FENCED.fullmatch(text):  # Pasted from Markdown; the numbers of the lines are kept.
         text = "\n" * text.count("\n", 0, fenced.start("yaml")) + fenced["yaml"]
     try:
         node = yaml.compose(text, Loader=_LOADER)
     except yaml.MarkedYAMLError as problem:
-        raise ValueError(_explained(problem, text.splitlines())) from None
+        raise ValueError(_describe_error(problem, text.splitlines())) from None
     except (yaml.YAMLError, RecursionError) as problem:
         raise ValueError(" ".join(str(problem).split())[:200] or "it is nested too deep") from None
     if not isinstance(node, yaml.MappingNode):
@@ -105,7 +105,7 @@ def understood(text: str) -> dict[str, Any]:
     return found
 
 
-def _explained(problem: yaml.MarkedYAMLError, lines: list[str]) -> str:
+def _describe_error(problem: yaml.MarkedYAMLError, lines: list[str]) -> str:
     """The line and the likely cause of a syntax error."""
     mark = problem.problem_mark or problem.context_mark
     line = mark.line if mark is not None else 0
@@ -163,7 +163,7 @@ class _Reader:
         # Such a value is really a key and its value. The export writes values that look so in quotes.
         if odd := _odd_space([text], line - 1):
             raise ValueError(odd)
-        return None if text in _NOTHING else int(text) if _NUMBER.fullmatch(text) else text
+        return None if text in _NULL_TEXTS else int(text) if _NUMBER.fullmatch(text) else text
 
     def _mapping(self, node: yaml.MappingNode) -> dict[str, Any]:
         found: dict[str, Any] = {}

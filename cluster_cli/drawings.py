@@ -12,11 +12,11 @@ from dataclasses import dataclass
 from html import escape
 from typing import Any, Final
 
-from clussvc.model.text import harmless
+from clussvc.model.user_input.text import sanitize
 
-WIDTH, HEIGHT, APART = 200, 48, 28
+WIDTH, HEIGHT, GAP = 200, 48, 28
 ROW_MAX: Final = 5
-LETTERS_MAX: Final = 24
+CHARACTERS_MAX: Final = 24
 TONES: Final = {"Online": "good", "Up": "good", "Failed": "bad", "Down": "bad", "Offline": "idle", "": "idle"}
 
 Rows = Sequence[Mapping[str, Any]]
@@ -27,14 +27,14 @@ class Box:
     """It is drawn above those on which it stands, with a line to each."""
 
     name: str
-    remark: str
+    caption: str
     state: str
-    upon: Sequence[object] = ()
+    depends_on: Sequence[object] = ()
 
 
 def dependencies(resources: Rows) -> str:
     """Of the lines of ``Insight.dependencies``."""
-    return drawn({each["name"]: Box(each["name"], each["type"], each["state"], each["needs"]) for each in resources})
+    return to_svg({each["name"]: Box(each["name"], each["type"], each["state"], each["needs"]) for each in resources})
 
 
 def networks(interfaces: Rows) -> str:
@@ -42,7 +42,7 @@ def networks(interfaces: Rows) -> str:
     boxes: dict[object, Box] = {each["network"]: Box(each["network"], "network", "") for each in interfaces}
     for number, each in enumerate(sorted(interfaces, key=lambda each: str(each["network"]))):
         boxes[number] = Box(each["node"], each["address"], each["state"], [each["network"]])
-    return drawn(boxes)
+    return to_svg(boxes)
 
 
 def disks(resources: Rows) -> str:
@@ -51,22 +51,22 @@ def disks(resources: Rows) -> str:
     for number, each in enumerate(one for one in resources if one["disks"]):
         boxes |= {disk: Box(disk.rpartition("/")[2], "disk", "") for disk in each["disks"]}
         boxes[number] = Box(each["name"], f"on {each['node']}", each["state"], each["disks"])
-    return drawn(boxes)
+    return to_svg(boxes)
 
 
-def drawn(boxes: Mapping[Any, Box]) -> str:
+def to_svg(boxes: Mapping[Any, Box]) -> str:
     """Empty if there are none."""
     if not boxes:
         return ""
-    places = _places(boxes)
+    places = _positions(boxes)
     shapes, words = list[str](), []
     for key, box in boxes.items():
         x, y = places[key]
-        for other_x, other_y in (places[each] for each in box.upon):
-            start, end, middle = x + WIDTH // 2, other_x + WIDTH // 2, other_y - APART // 2
+        for other_x, other_y in (places[each] for each in box.depends_on):
+            start, end, middle = x + WIDTH // 2, other_x + WIDTH // 2, other_y - GAP // 2
             shapes.insert(0, f'<path d="M{start} {y + HEIGHT}C{start} {middle} {end} {middle} {end} {other_y}"/>')
-        remark = ", ".join(filter(None, (box.state, box.remark)))
-        below = " and ".join(boxes[each].name for each in box.upon)
+        remark = ", ".join(filter(None, (box.state, box.caption)))
+        below = " and ".join(boxes[each].name for each in box.depends_on)
         words.append(f"{box.name} ({remark})" + (f" needs {below}" if below else ""))
         shapes.append(
             f'<g class="{TONES.get(box.state, "busy")}" transform="translate({x} {y})"><title>{text(words[-1])}</title>'
@@ -80,25 +80,25 @@ def drawn(boxes: Mapping[Any, Box]) -> str:
     )
 
 
-def _places(boxes: Mapping[Any, Box]) -> dict[Any, tuple[int, int]]:
-    floors: dict[Any, int] = {}
-    for key in graphlib.TopologicalSorter({key: box.upon for key, box in boxes.items()}).static_order():
-        floors[key] = 1 + max((floors[each] for each in boxes[key].upon), default=0)
-    widest, rows = min(max(Counter(floors.values()).values()), ROW_MAX), []
-    for floor in sorted(set(floors.values()), reverse=True):
-        there = [key for key in boxes if floors[key] == floor]
+def _positions(boxes: Mapping[Any, Box]) -> dict[Any, tuple[int, int]]:
+    layers: dict[Any, int] = {}
+    for key in graphlib.TopologicalSorter({key: box.depends_on for key, box in boxes.items()}).static_order():
+        layers[key] = 1 + max((layers[each] for each in boxes[key].depends_on), default=0)
+    widest, rows = min(max(Counter(layers.values()).values()), ROW_MAX), []
+    for layer in sorted(set(layers.values()), reverse=True):
+        there = [key for key in boxes if layers[key] == layer]
         rows += [there[at : at + ROW_MAX] for at in range(0, len(there), ROW_MAX)]
     return {
-        key: ((2 * column + widest - len(row)) * (WIDTH + APART) // 2, line * (HEIGHT + APART))
+        key: ((2 * column + widest - len(row)) * (WIDTH + GAP) // 2, line * (HEIGHT + GAP))
         for line, row in enumerate(rows)
         for column, key in enumerate(row)
     }
 
 
 def _short(words: str, more: int) -> str:
-    return text(words if len(words) <= LETTERS_MAX + more else f"{words[: LETTERS_MAX + more - 1]}…")
+    return text(words if len(words) <= CHARACTERS_MAX + more else f"{words[: CHARACTERS_MAX + more - 1]}…")
 
 
 def text(words: str) -> str:
     """Whatever somebody has written, within markup."""
-    return escape(harmless(words))
+    return escape(sanitize(words))

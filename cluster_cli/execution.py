@@ -1,5 +1,5 @@
-"""One command of ``cluster``: its words go to :mod:`cluster_cli.syntax`, and the result to the module of its object in
-:mod:`cluster_cli.commands`.
+"""One command of ``cluster``: its words go to :mod:`cluster_cli.grammar.syntax`, and the result to the module of its
+object in :mod:`cluster_cli.commands`.
 
 The exit code is the Win32 status that cluster.exe would return, as far as an exit code can be: its low eight bits, or 1
 where they are zero. 0 is success; 229 (997) says that the operation goes on after the wait ended. The full status
@@ -17,12 +17,12 @@ from typing import Final, Protocol, cast
 from clussvc.admin.client import CommandRefused, certificate_folder
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
-from clussvc.model.secrets import masked_text
+from clussvc.model.security.secrets import masked_text
 from cluster_cli import render, secret_options, streams
-from cluster_cli.objects import OBJECT_WORDS
-from cluster_cli.session import Enough, Failed, Session, report_of_error
-from cluster_cli.syntax import Invocation, SyntaxProblem, nearest, parse, split_list, usage
-from cluster_cli.windows import without_windows
+from cluster_cli.grammar.objects import OBJECT_WORDS
+from cluster_cli.grammar.syntax import Invocation, SyntaxProblem, parse, split_list, suggestion, usage
+from cluster_cli.grammar.windows import without_windows_options
+from cluster_cli.session import Failed, Session, WhatIfStop, report_of_error
 
 _MODULES: Final = {
     "cluster": "cluster",
@@ -49,7 +49,7 @@ _MODULES: Final = {
 
 BAD_SYNTAX = 87
 
-_AT_ONCE: Final = {
+_WITHOUT_WHAT_IF: Final = {
     ("cluster", "create"),
     ("cluster", "join"),
     ("cluster", "addnodes"),
@@ -63,7 +63,7 @@ _AT_ONCE: Final = {
 }
 """What does its work on this machine, or gives something away, and not by a change of the cluster."""
 
-_OF_ONE: Final = (
+_SINGLE_CLUSTER_OPTIONS: Final = (
     "ipaddress",
     "nodes",
     "recover",
@@ -84,28 +84,32 @@ class _Commands(Protocol):
 
 def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = None, yaml: bool = False) -> int:
     """Run one command, print its screen, and give the exit code. ``json``: as data; with ``yaml`` in that form."""
-    written = _as_yaml if yaml else render.as_json if json else None
+    formatter = _as_yaml if yaml else render.as_json if json else None
     try:
         invocation = parse(words)
     except SyntaxProblem as problem:
         where = "" if problem.object == "cluster" else f" {problem.object}"
         hint = f"'cluster{where} /?' shows the syntax."
         return _show(
-            Report(code="bad-syntax", status=BAD_SYNTAX, message=f"{masked_text(problem.message)}\n{hint}"), written
+            Report(code="bad-syntax", status=BAD_SYNTAX, message=f"{masked_text(problem.message)}\n{hint}"), formatter
         )
     for warning in invocation.warnings:
-        streams.complain(f"Warning: {warning}")
+        streams.print_error(f"Warning: {warning}")
     sessions = [Session(target=each, socket_path=socket_path, json=json) for each in _clusters(invocation)]
     try:
         if invocation.wants_help:
             only = [each.name for each in invocation.options]
             general = invocation.object == "cluster" and not only
-            streams.say(usage(None) if not words else _general_usage() if general else usage(invocation.object, only))
+            streams.print_progress(
+                usage(None) if not words else _general_usage() if general else usage(invocation.object, only)
+            )
             return 0
         invocation = secret_options.with_files_read(invocation)
-        return _show(_of_several(invocation, sessions) if sessions[1:] else _outcome(invocation, *sessions), written)
+        return _show(
+            _run_on_several(invocation, sessions) if sessions[1:] else _outcome(invocation, *sessions), formatter
+        )
     except Failed as failed:
-        return _show(failed.report, written)
+        return _show(failed.report, formatter)
     except BrokenPipeError:
         # The reader (head, less) has seen enough; that is no failure, and nothing more can be written.
         sys.stdout = None
@@ -115,7 +119,7 @@ def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = Non
     finally:
         for session in sessions:
             for note in session.notes:
-                streams.complain(f"Note on {session.target}: {note}" if sessions[1:] else f"Note: {note}")
+                streams.print_error(f"Note on {session.target}: {note}" if sessions[1:] else f"Note: {note}")
             session.close()
 
 
@@ -136,22 +140,22 @@ def _outcome(invocation: Invocation, session: Session) -> render.Screen | Report
     session.reason = invocation.argument("reason") or ""
     session.whatif = invocation.has("whatif")
     try:
-        left = without_windows(invocation, session.remark)
-        return screen_of(left, session) if left else render.Screen(text="", data={"changed": False})
+        left = without_windows_options(invocation, session.note)
+        return run_command(left, session) if left else render.Screen(text="", data={"changed": False})
     except (CommandRefused, Failed) as refused:
         report = refused.report
     except ClusterError as error:
         report = report_of_error(error)
     if session.request and report.code in ("outcome-unknown", "connection-lost"):
         return replace(report, message=f"{report.message}\nAny node can tell: cluster /outcome:{session.request}")
-    if report.code == "unknown-cluster" and (near := nearest(session.target or "", OBJECT_WORDS)):
+    if report.code == "unknown-cluster" and (near := suggestion(session.target or "", OBJECT_WORDS)):
         return replace(report, message=f"{report.message}\nOr {near}")
     return report
 
 
-def _of_several(invocation: Invocation, sessions: Sequence[Session]) -> render.Screen | Report:
+def _run_on_several(invocation: Invocation, sessions: Sequence[Session]) -> render.Screen | Report:
     """One after the other, whatever becomes of each; the status is that of the first that fails."""
-    if invocation.object == "monitor" or any(map(invocation.has, _OF_ONE)):
+    if invocation.object == "monitor" or any(map(invocation.has, _SINGLE_CLUSTER_OPTIONS)):
         return Report(code="bad-syntax", status=BAD_SYNTAX, message="Give this command to one cluster at a time.")
     data, status = {}, 0
     for session in sessions:
@@ -164,22 +168,22 @@ def _of_several(invocation: Invocation, sessions: Sequence[Session]) -> render.S
     return render.Screen(text="", data=data, status=status)
 
 
-def screen_of(invocation: Invocation, session: Session) -> render.Screen:
+def run_command(invocation: Invocation, session: Session) -> render.Screen:
     """Let the module of the object do what the command says, or with /whatif tell what that would mean."""
-    if session.whatif and (invocation.object, invocation.action.name) in _AT_ONCE:
+    if session.whatif and (invocation.object, invocation.action.name) in _WITHOUT_WHAT_IF:
         message = f"/{invocation.action.name} does not support /whatif; nothing was done."
         raise Failed(BAD_SYNTAX, message, "cannot-suppose")
     commands = cast(_Commands, importlib.import_module(f"cluster_cli.commands.{_MODULES[invocation.object]}"))
     try:
         screen = commands.run(secret_options.with_marks(invocation, session), session)
-    except Enough:
+    except WhatIfStop:
         pass
     else:
-        if not session.supposed:
+        if not session.collected:
             return screen
     from cluster_cli.commands import configuration
 
-    return configuration.supposed(session)
+    return configuration.what_if(session)
 
 
 def exit_code(status: int) -> int:
@@ -191,11 +195,11 @@ def _general_usage() -> str:
     return usage(None) + "\n\n" + usage("cluster")
 
 
-def _show(found: render.Screen | Report, written: Callable[[object], str] | None) -> int:
-    if written:
-        print(written(_data(found)), flush=True)
+def _show(found: render.Screen | Report, formatter: Callable[[object], str] | None) -> int:
+    if formatter:
+        print(formatter(_data(found)), flush=True)
     elif isinstance(found, Report):
-        streams.complain(render.failure(found.status, found.message))
+        streams.print_error(render.failure(found.status, found.message))
     elif found.text:  # A change that went well says nothing.
         print(render.printable(found.text), flush=True)
     return exit_code(found.status)

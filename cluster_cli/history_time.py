@@ -17,7 +17,7 @@ SKEW_MS: Final = 5_000
 Event = Mapping[str, Any]
 
 
-class Moment(NamedTuple):
+class HistoryPosition(NamedTuple):
     """Where a time lies in the history."""
 
     event: Event | None
@@ -26,14 +26,14 @@ class Moment(NamedTuple):
     """The events directly after it whose real time is unknown; they may have happened before or after that time."""
 
 
-def locate(events: Sequence[Event], at_ms: int) -> Moment:
+def locate(events: Sequence[Event], at_ms: int) -> HistoryPosition:
     """``events`` are consecutive events of the history, oldest first."""
-    found = Moment(None, [])
+    found = HistoryPosition(None, [])
     for event, trusted in zip(events, _trusted(_smoothed(events)), strict=True):
         if not trusted:
             found.doubtful.append(event)
         elif event["at_ms"] <= at_ms:
-            found = Moment(event, [])
+            found = HistoryPosition(event, [])
         else:
             break
     return found

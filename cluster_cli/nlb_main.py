@@ -1,6 +1,6 @@
 """The command ``nlb``: speaks the language of nlb.exe to the load-balanced clusters of a failover cluster.
 
-As with ``cluster``, click takes what is usual on this system and the rest goes to :mod:`cluster_cli.nlb_syntax`. The
+As with ``cluster``, click takes what is usual on this system and the rest goes to :mod:`cluster_cli.nlb.syntax`. The
 exit code is 0 for success, also when a host was in the wanted state already; else the low eight bits of the status that
 stands in ``--output json`` (1003 to 1013 are the states of the original: 1004, not found, is 236).
 """
@@ -16,9 +16,9 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from cluster_cli import render, streams
 from cluster_cli.execution import BAD_SYNTAX, exit_code
-from cluster_cli.nlb_syntax import parse, usage
+from cluster_cli.grammar.syntax import SyntaxProblem
+from cluster_cli.nlb.syntax import parse, usage
 from cluster_cli.session import Failed, Session, report_of_error
-from cluster_cli.syntax import SyntaxProblem
 
 BANNER = "NLB Cluster Control Utility of clussvc"
 
@@ -49,11 +49,11 @@ def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = Non
         return 0
     session = Session(target=invocation.target, socket_path=socket_path, json=json)
     for note in invocation.notes:
-        session.remark(note)
+        session.note(note)
     try:
-        from cluster_cli.commands import nlb
+        from cluster_cli.nlb import commands
 
-        screen = nlb.run(invocation, session)
+        screen = commands.run(invocation, session)
         print(
             render.as_json(screen.data) if json else render.printable("\n".join(filter(None, [BANNER, screen.text]))),
             flush=True,
@@ -73,7 +73,7 @@ def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = Non
         return 130
     finally:
         for note in session.notes:
-            streams.complain(f"Note: {note}")
+            streams.print_error(f"Note: {note}")
         session.close()
 
 
@@ -82,7 +82,7 @@ def _fail(report: Report, *, json: bool) -> int:
         error = {"code": report.code, "status": report.status, "message": report.message}
         print(render.as_json({"error": error}))
     else:
-        streams.complain(report.message)
+        streams.print_error(report.message)
     return exit_code(report.status)
 
 

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
-from clussvc.model.text import acts, harmless, width
+from clussvc.model.user_input.text import is_control, sanitize, width
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,13 +46,13 @@ class Table(NamedTuple):
 
     def _line(self, cells: Sequence[str], *, header: bool = False) -> str:
         padded = [
-            _filled(cell, column.width, right=column.right and not header)
+            _padded(cell, column.width, right=column.right and not header)
             for cell, column in zip(cells, self.columns, strict=True)
         ]
         return " ".join(padded).rstrip()
 
 
-def _filled(text: str, columns: int, *, right: bool = False) -> str:
+def _padded(text: str, columns: int, *, right: bool = False) -> str:
     blanks = " " * (columns - width(text))
     return blanks + text if right else text + blanks
 
@@ -77,7 +77,7 @@ SESSIONS: Final = _table(
     ("Session", 12), ("Name", 16), ("Role", 13), ("Node", 10), ("From", 15), ("By", 11), ("Since", 20)
 )
 RELEASES: Final = _table(("Node", 15), ("Runs", 15), ("Installed", 15))
-TRIAL: Final = _table(("Step", 22), ("Took", 10), ("Result", 40))
+RESOURCE_TEST: Final = _table(("Step", 22), ("Took", 10), ("Result", 40))
 RESOURCE_TYPES: Final = _table(("Resource Type", 20), ("Class", 10), ("Description", 40))
 NETWORKS: Final = _table(("Network", 20), ("Status", 11))
 INTERFACES: Final = _table(("Node", 14), ("Network", 20), ("Address", 15), ("Status", 11))
@@ -94,7 +94,7 @@ KIND_HEADERS: Final[Mapping[str, str]] = {
 }
 """The header of the second column of property listings."""
 
-KIND_WORDS: Final[Mapping[str, str]] = {
+KIND_NAMES: Final[Mapping[str, str]] = {
     "cluster": "cluster",
     "node": "node",
     "group": "resource group",
@@ -176,12 +176,12 @@ def as_json(data: object) -> str:
     if text.isascii() and text.replace("\n", "").isprintable():
         return text
     # Programs read the same, and a terminal is not commanded by what somebody wrote into a description.
-    return "".join(f"\\u{ord(char):04x}" if char != "\n" and acts(char) else char for char in text)
+    return "".join(f"\\u{ord(char):04x}" if char != "\n" and is_control(char) else char for char in text)
 
 
 def printable(text: str) -> str:
     """Without control characters, which a resource's own words could carry to an administrator's terminal."""
-    return harmless(text)
+    return sanitize(text)
 
 
 def failure(status: int, message: str) -> str:

@@ -8,10 +8,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.model.secrets import MARKS, looks_secret
+from clussvc.model.security.secrets import SECRET_PROPERTIES, looks_secret
 from clussvc.model.settings import PROPERTY_BYTES_MAX
+from cluster_cli.grammar.syntax import Assignment, Invocation, Option, split_list
 from cluster_cli.session import Failed, Session
-from cluster_cli.syntax import Assignment, Invocation, Option, split_list
 
 MARKS_LEVEL: Final = 2
 _PRIVATE: Final = "privproperties"
@@ -91,7 +91,7 @@ def with_marks(invocation: Invocation, session: Session) -> Invocation:
     if not invocation.has("create"):
         return _with_option(invocation, private)
     common = invocation.find("properties") or Option(name="properties")
-    typed = [each for each in common.assignments if each.name.casefold() == MARKS.casefold()]
+    typed = [each for each in common.assignments if each.name.casefold() == SECRET_PROPERTIES.casefold()]
     marks = marks_assignment([*(name for each in typed for name in each.parts), *names])
     others = (each for each in common.assignments if each not in typed)
     return _with_option(invocation, replace(common, assignments=(*others, marks)))
@@ -124,7 +124,7 @@ def _require_recognised(invocation: Invocation, session: Session, names: Sequenc
 def marks_assignment(names: Iterable[str]) -> Assignment:
     """The common property that marks these names, each once."""
     parts = tuple({name.casefold(): name for name in names}.values())
-    return Assignment(name=MARKS, text=",".join(parts), parts=parts)
+    return Assignment(name=SECRET_PROPERTIES, text=",".join(parts), parts=parts)
 
 
 def marked_by_value(changes: Sequence[Sequence[Any]], values: Sequence[str]) -> list[Sequence[Any]]:
@@ -134,7 +134,7 @@ def marked_by_value(changes: Sequence[Sequence[Any]], values: Sequence[str]) -> 
         given = change[-1] if tuple(change[:2]) == ("Resource", "create") else ()
         holding = (each for each in given if any(value in each["text"] for value in values))
         names = [each["name"] for each in holding if not looks_secret(each["name"], each["text"])]
-        marks = {"name": MARKS, "text": ",".join(names), "parts": names, "format": None}
+        marks = {"name": SECRET_PROPERTIES, "text": ",".join(names), "parts": names, "format": None}
         marked.append((*change[:-2], [*change[-2], marks], given) if names else change)
     return marked
 

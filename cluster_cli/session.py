@@ -20,7 +20,7 @@ STATUS_RESOURCE_FAILED = 5038
 
 CHANGES_AT_ONCE = 500
 """As many as the service takes in one request."""
-PORTION = 100
+BATCH_SIZE = 100
 """Of more than that, which are several steps anyway; the log does nothing else while it applies one."""
 
 POLL_INTERVAL_S = 0.1
@@ -28,7 +28,7 @@ FAILURE_CONFIRMED_S = 1.5
 """How long a failure must stand before a wait believes it: a restart, or a failover, may be about to follow."""
 
 
-class Enough(Exception):
+class WhatIfStop(Exception):
     """With /whatif a command ends where it would look at what it has changed."""
 
 
@@ -41,7 +41,7 @@ class Failed(Exception):
 
 
 @unique
-class Progress(Enum):
+class WaitState(Enum):
     """How far an operation is."""
 
     PENDING = "pending"
@@ -62,18 +62,18 @@ class Session:
     """The id of the last change, by which its outcome can be asked for."""
     whatif: bool = False
     """Changes are only gathered, and none is made."""
-    supposed: list[Sequence[Any]] = field(default_factory=list)
+    collected: list[Sequence[Any]] = field(default_factory=list)
     """What was gathered, as ``Configuration.suppose`` takes it."""
-    say: Callable[[str], None] = streams.say
+    say: Callable[[str], None] = streams.print_progress
     """Shows a progress line; nothing is said when the output is for programs."""
     _client: ClusterClient | None = field(default=None)
-    _remarks: list[str] = field(default_factory=list)
+    _notes: list[str] = field(default_factory=list)
 
     @property
     def client(self) -> ClusterClient:
         """The connection."""
-        if self.supposed:
-            raise Enough
+        if self.collected:
+            raise WhatIfStop
         if self._client is None:
             self._client = connect(self.target, socket_path=self.socket_path, plain=True)
         return self._client
@@ -95,7 +95,7 @@ class Session:
     def change(self, object_: str, method: str, *args: Any, **kwargs: Any) -> None:
         """Change the cluster."""
         if self.whatif:
-            self.supposed.append((object_, method, *args, kwargs))
+            self.collected.append((object_, method, *args, kwargs))
             return
         self._require(object_)
         self._with_reason(self.client.change, object_, method, *args, **kwargs)
@@ -103,15 +103,15 @@ class Session:
     def change_many(self, changes: Sequence[Sequence[Any]]) -> None:
         """Change the cluster, in one step if these fit into one."""
         if self.whatif:
-            self.supposed += [(*each, {}) for each in changes]
+            self.collected += [(*each, {}) for each in changes]
             return
-        size = CHANGES_AT_ONCE if len(changes) <= CHANGES_AT_ONCE else PORTION
+        size = CHANGES_AT_ONCE if len(changes) <= CHANGES_AT_ONCE else BATCH_SIZE
         for start in range(0, len(changes), size):
             self._with_reason(self.client.change_many, changes[start : start + size])
 
-    def suppose(self) -> Any:
+    def preview(self) -> Any:
         """What the gathered changes would change, and what would follow."""
-        gathered, self.supposed = self.supposed, []
+        gathered, self.collected = self.collected, []
         return self.call("Configuration", "suppose", [[one[0], one[1], [*one[2:-1]], one[-1]] for one in gathered])
 
     def _with_reason(self, change: Callable[..., None], *args: Any, **kwargs: Any) -> None:
@@ -122,7 +122,7 @@ class Session:
         except CommandRefused as refused:
             if not self.reason or "unexpected keyword argument 'reason'" not in refused.report.message:
                 raise
-            self.remark("The node that was asked has an earlier release, which keeps no reason.")
+            self.note("The node that was asked has an earlier release, which keeps no reason.")
             self.reason = ""
             change(*args, **kwargs)
 
@@ -131,15 +131,15 @@ class Session:
         if not self.json and not self.whatif:
             self.say(line)
 
-    def remark(self, sentence: str) -> None:
+    def note(self, sentence: str) -> None:
         """Add what a table has no column for; programs find it in the data."""
         if not self.json:
-            self._remarks.append(sentence)
+            self._notes.append(sentence)
 
     @property
     def notes(self) -> list[str]:
         """Remarks: those that came with the answers, and those of the command. They go beside the screen."""
-        return [*(self._client.notes if self._client else ()), *self._remarks]
+        return [*(self._client.notes if self._client else ()), *self._notes]
 
     def close(self) -> None:
         """End the connection."""
@@ -147,23 +147,23 @@ class Session:
             self._client.close()
             self._client = None
 
-    def wait(self, look: Callable[[], Progress], limit_s: float | None) -> Progress:
+    def wait(self, poll: Callable[[], WaitState], limit_s: float | None) -> WaitState:
         """Look until it is done, has failed for good, or the time is over (PENDING); None: as long as it takes."""
         start = time.monotonic()
         failed_since: float | None = None
         while True:
-            progress = look()
+            progress = poll()
             now = time.monotonic()
-            if progress is Progress.DONE:
+            if progress is WaitState.DONE:
                 return progress
-            if progress is Progress.FAILED:
+            if progress is WaitState.FAILED:
                 failed_since = now if failed_since is None else failed_since
                 if now - failed_since >= FAILURE_CONFIRMED_S:
                     return progress
             else:
                 failed_since = None
             if limit_s is not None and now - start >= limit_s:
-                return Progress.FAILED if progress is Progress.FAILED else Progress.PENDING
+                return WaitState.FAILED if progress is WaitState.FAILED else WaitState.PENDING
             time.sleep(POLL_INTERVAL_S)
 
 

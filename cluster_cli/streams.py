@@ -15,12 +15,12 @@ def prepare() -> None:
             stream.reconfigure(errors="replace")
 
 
-def say(line: str) -> None:
+def print_progress(line: str) -> None:
     """A line about what is going on, at once also in a pipe."""
     print(printable(line), flush=True)
 
 
-def complain(text: str) -> None:
+def print_error(text: str) -> None:
     """Write beside the screen, behind what it showed before."""
     if sys.stdout is not None:
         sys.stdout.flush()

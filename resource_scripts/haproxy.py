@@ -62,8 +62,8 @@ def open(resource: Any) -> None:
 
 def online(resource: Any) -> None:
     """Start it; by -dR it does not share its ports with one that runs already."""
-    words = ["haproxy", "-db", "-dR", "-f", resource.path_on_disk(resource.ConfigFile)]
-    masters.append(resource.start_process(words, environment={"CLUSSVC_ADDRESS": resource.address_of_group()}))
+    argv = ["haproxy", "-db", "-dR", "-f", resource.path_on_disk(resource.ConfigFile)]
+    masters.append(resource.start_process(argv, environment={"CLUSSVC_ADDRESS": resource.address_of_group()}))
     resource.wait_until(lambda: is_alive(resource), every_ms=20)
 
 

@@ -49,8 +49,8 @@ def check_config(values: Any, trial: Any) -> str:
         return ""
     user = str(values.get("User", DEFAULTS["User"]))
     trial.give_to(user)
-    words = ["mariadbd", f"--defaults-file={path}", f"--datadir={trial.folder}", "--help", "--verbose"]
-    done = trial.run(["sh", "-c", '"$@" >/dev/null', "sh", *words], user=user)
+    argv = ["mariadbd", f"--defaults-file={path}", f"--datadir={trial.folder}", "--help", "--verbose"]
+    done = trial.run(["sh", "-c", '"$@" >/dev/null', "sh", *argv], user=user)
     # Which plugins are installed is stored in the database, which this check must not open.
     plugins = [os.path.basename(each)[:-3].removeprefix("ha_") for each in glob.glob("/usr/lib*/m*/plugin/*.so")]
     unknown = re.search(r"unknown (?:variable|option) '-*([\w-]+)", done.output)

@@ -85,9 +85,9 @@ def offline(resource: Any) -> None:
 
 def is_alive(resource: Any) -> bool:
     """Whether it answers a client that connects, with yes or no."""
-    with socket.create_connection((resource.address_of_group(), int(resource.Port)), 10) as asking:
-        asking.sendall(b"\x10\x0c\x00\x04MQTT\x04\x02\x00\x0a\x00\x00")
-        return asking.recv(4).startswith(b"\x20")
+    with socket.create_connection((resource.address_of_group(), int(resource.Port)), 10) as connection:
+        connection.sendall(b"\x10\x0c\x00\x04MQTT\x04\x02\x00\x0a\x00\x00")
+        return connection.recv(4).startswith(b"\x20")
 
 
 looks_alive = is_alive

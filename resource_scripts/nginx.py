@@ -96,9 +96,9 @@ def is_alive(resource: Any) -> bool:
 
 
 def _status_line(resource: Any, request: str, limit_s: int) -> str:
-    with socket.create_connection((resource.address_of_group(), int(resource.Port)), limit_s) as asking:
-        asking.sendall(f"{request}\r\n\r\n".encode())
-        return asking.recv(4_096).decode(errors="replace").partition("\r")[0]
+    with socket.create_connection((resource.address_of_group(), int(resource.Port)), limit_s) as connection:
+        connection.sendall(f"{request}\r\n\r\n".encode())
+        return connection.recv(4_096).decode(errors="replace").partition("\r")[0]
 
 
 looks_alive = is_alive

@@ -101,8 +101,8 @@ def _protect_snapshot(resource: Any, folder: Path) -> None:
         if snapshot.exists():
             # A snapshot is a valid AOF, of which it is the preamble.
             copy = 'cp --reflink=auto "$1" "$2.new" && sync "$2.new" && mv "$2.new" "$2" && sync .'
-            words = ["sh", "-c", copy, "sh", snapshot, aof]
-            done = resource.run(words, user=resource.User, folder=folder, limit_ms=resource.pending_timeout_ms)
+            argv = ["sh", "-c", copy, "sh", snapshot, aof]
+            done = resource.run(argv, user=resource.User, folder=folder, limit_ms=resource.pending_timeout_ms)
             if done.status:
                 raise RuntimeError(f"{snapshot} cannot be converted to an append-only file: {done.output}")
             resource.report_event(f"the snapshot {snapshot} was converted to an append-only file")
@@ -146,9 +146,9 @@ def _read_names(path: Path, depth: int = 0) -> dict[str, str]:
 
 def is_alive(resource: Any) -> bool:
     """Whether it answers; to ask for a password is an answer."""
-    with socket.create_connection((resource.address_of_group(), int(resource.Port)), 10) as asking:
-        asking.sendall(b"PING\r\n")
-        answer = asking.recv(300).decode(errors="replace")
+    with socket.create_connection((resource.address_of_group(), int(resource.Port)), 10) as connection:
+        connection.sendall(b"PING\r\n")
+        answer = connection.recv(300).decode(errors="replace")
     if answer.startswith(("-MISCONF", "-ERR max number of clients")):  # A restart would not help.
         resource.raise_warning("refuses", f"it answers {answer.strip()!r}")
     elif answer.startswith(("+PONG", "-NOAUTH", "-NOPERM", "-DENIED")):

@@ -18,7 +18,7 @@ from typing import Any
 DEFAULTS = {"Folder": "sessions", "Port": 3390}
 KNOWN_PROPERTIES = tuple(DEFAULTS)
 NAME_BYTES_MAX = 256
-AT_ONCE = 16
+WORKER_THREADS = 16
 
 
 def check(values: Any) -> str:
@@ -50,9 +50,9 @@ def online(resource: Any) -> None:
 def is_alive(resource: Any) -> bool:
     """Whether it looks into its data for somebody who has no session."""
     token = (resource.path_on_disk(resource.Folder) / "token").read_text().strip()
-    with socket.create_connection((resource.address_of_group(), int(resource.Port)), 10) as asking:
-        asking.sendall(f"GET /sessions/%00 HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n".encode())
-        return asking.recv(4_096).startswith(b"HTTP/1.0 404")
+    with socket.create_connection((resource.address_of_group(), int(resource.Port)), 10) as connection:
+        connection.sendall(f"GET /sessions/%00 HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n".encode())
+        return connection.recv(4_096).startswith(b"HTTP/1.0 404")
 
 
 looks_alive = is_alive
@@ -130,7 +130,7 @@ def serve(address: str, port: int) -> None:
                     os._exit(1)
 
     listener = socket.create_server((address, port), family=socket.AF_INET6 if ":" in address else socket.AF_INET)
-    for _ in range(AT_ONCE):
+    for _ in range(WORKER_THREADS):
         threading.Thread(target=attend, args=(listener,)).start()
 
 

@@ -49,15 +49,15 @@ def online(resource: Any) -> None:
     """Begin the rounds."""
     if not (resource.Folder and resource.Nodes):
         raise RuntimeError("set Folder and Nodes")
-    _must_have_it(resource)
-    keepers.append(threading.Thread(target=_keep, args=(resource,), daemon=True))
+    _require_marker(resource)
+    keepers.append(threading.Thread(target=_sync_loop, args=(resource,), daemon=True))
     keepers[0].start()
 
 
 def offline(resource: Any) -> None:
     """A last round: what depends on the folder has stopped."""
     over.set()
-    _round(resource)
+    _sync_once(resource)
 
 
 def terminate(resource: Any) -> None:
@@ -65,18 +65,18 @@ def terminate(resource: Any) -> None:
     over.set()
 
 
-def _must_have_it(resource: Any) -> None:
+def _require_marker(resource: Any) -> None:
     if not os.path.exists(mark := f"{resource.Folder}/{MARK}"):
         raise RuntimeError(f"this node has not got the folder; if what it has is right, say so with 'touch {mark}'")
 
 
-def _keep(resource: Any) -> None:
+def _sync_loop(resource: Any) -> None:
     while not over.is_set():
-        _round(resource)
+        _sync_once(resource)
         over.wait(int(resource.Interval))
 
 
-def _round(resource: Any) -> None:
+def _sync_once(resource: Any) -> None:
     rsync = ["rsync", "--archive", "--fsync", "--timeout=20", "--modify-window=-1"]
     rsync += ["--delete-after", "--backup", "--backup-dir=.replaced", "--exclude=/.replaced"]
     ssh = {"RSYNC_RSH": "ssh -oBatchMode=yes -oConnectTimeout=5"}
@@ -84,7 +84,7 @@ def _round(resource: Any) -> None:
         for node in re.findall(r"\w[\w.-]*", str(resource.Nodes)):
             if node.casefold() == resource.node_name.casefold():
                 continue
-            _must_have_it(resource)
+            _require_marker(resource)
             target = resource.Target.replace("{node}", node).replace("{folder}", resource.Folder)
             for words in ([f"--exclude=/{MARK}", f"{resource.Folder}/"], [f"{resource.Folder}/{MARK}"]):
                 done = resource.run([*rsync, *words, f"{target}/"], environment=ssh, limit_ms=86_400_000)
@@ -99,7 +99,7 @@ def _round(resource: Any) -> None:
 
 def is_alive(resource: Any) -> bool:
     """Whether the rounds go on."""
-    _must_have_it(resource)
+    _require_marker(resource)
     return not over.is_set() and any(keeper.is_alive() for keeper in keepers)
 
 

@@ -20,8 +20,8 @@ import time
 from typing import Any
 
 KNOWN_PROPERTIES = ("Port", "DocumentRoot", "Address")
-ASK_LIMIT_S = 5.0
-FIRST_ANSWER_LIMIT_S = 30.0
+REQUEST_TIMEOUT_S = 5.0
+START_TIMEOUT_S = 30.0
 LINE_BYTES_MAX = 8_192
 HEADERS_MAX = 30
 
@@ -42,8 +42,8 @@ def online(resource: Any) -> None:
     process = resource.start_process(
         [sys.executable, "-I", "-S", __file__, str(resource.Address), str(int(resource.Port)), root, resource.name]
     )
-    give_up = time.monotonic() + FIRST_ANSWER_LIMIT_S
-    while not _answers(resource):
+    give_up = time.monotonic() + START_TIMEOUT_S
+    while not _responds(resource):
         if process.ended is not None:
             raise RuntimeError(f"the web server did not start: {process.describe_end()}; see the log of the resource")
         if time.monotonic() > give_up:
@@ -74,7 +74,7 @@ def offline(resource: Any) -> None:
 def looks_alive(resource: Any) -> bool:
     """Whether the port takes connections."""
     try:
-        with socket.create_connection(_where(resource), timeout=ASK_LIMIT_S):
+        with socket.create_connection(_where(resource), timeout=REQUEST_TIMEOUT_S):
             return True
     except OSError:
         return False
@@ -82,19 +82,19 @@ def looks_alive(resource: Any) -> bool:
 
 def is_alive(resource: Any) -> bool:
     """Whether this very resource answers a request."""
-    return _answers(resource)
+    return _responds(resource)
 
 
 def _where(resource: Any) -> tuple[str, int]:
     return str(resource.Address) or "127.0.0.1", int(resource.Port)
 
 
-def _answers(resource: Any) -> bool:
+def _responds(resource: Any) -> bool:
     # Not http.client: importing it takes longer than a failover should wait.
     try:
-        with socket.create_connection(_where(resource), timeout=ASK_LIMIT_S) as asking:
-            asking.sendall(b"GET /whoami HTTP/1.0\r\n\r\n")
-            with asking.makefile("rb") as answer:
+        with socket.create_connection(_where(resource), timeout=REQUEST_TIMEOUT_S) as connection:
+            connection.sendall(b"GET /whoami HTTP/1.0\r\n\r\n")
+            with connection.makefile("rb") as answer:
                 status = answer.readline(LINE_BYTES_MAX).split()
                 lines = [answer.readline(LINE_BYTES_MAX).partition(b":") for _ in range(HEADERS_MAX)]
     except OSError:

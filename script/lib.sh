@@ -155,7 +155,7 @@ is_set_up() {
 set_up() { # Make .venv and the extension, or bring them up to date.
     make_venv
     # As an installation does. Where Python may not keep what it compiles, every process would take twice as long to start.
-    (cd "$root" && "$venv/bin/python" -m compileall -qq clussvc cluster_cli laboratory) || true
+    (cd "$root" && "$venv/bin/python" -m compileall -qq clussvc cluster_cli) || true
 }
 
 make_venv() {

@@ -9,9 +9,9 @@ from collections.abc import Iterator
 import pytest
 from hypothesis import HealthCheck, settings
 
-from clussvc.linux.cgroups import ControlGroup, own_group
+from clussvc.linux.process.cgroups import ControlGroup, own_group
 from clussvc.model.errors import ClusterError
-from laboratory.lab import Node
+from cluster_cli.lab.lab import Node
 from tests import preloaded
 
 Node.starter = preloaded.Started

@@ -84,7 +84,7 @@ def run(*words, timeout):
 
 @functools.cache
 def _loader():
-    from laboratory.lab import environment
+    from cluster_cli.lab.lab import environment
 
     ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
     with theirs:
@@ -100,8 +100,8 @@ def _loader():
 def _load():
     gc.disable()
     sys.modules["rich"] = None  # As the program does.
-    import clussvc.service.assembly
-    import clussvc.setup.lifecycle  # noqa: F401
+    import clussvc.service.daemon
+    import clussvc.setup.bootstrap  # noqa: F401
     from clussvc.resources.types.catalogue import built_in_declarations
 
     built_in_declarations()

@@ -23,7 +23,7 @@ VALUE_MODULES = {
 """What floor 0 may import from the standard library: values, no clock, thread, socket or file."""
 
 DOMAINS = ("model", "membership", "quorum", "quorum_disk", "resources", "groups", "global_update", "nlb", "insight")
-ROOF = {"clussvc", "clussvc.node", "clussvc.events", "clussvc.actions"}
+ROOF = {"clussvc", "clussvc.core.node", "clussvc.core.events", "clussvc.core.actions"}
 SHARED = {"clussvc.ports", "clussvc.codec", "clussvc.tls"}
 """Floor 1, but for all of it: the ports, the one form of values in bytes, and the one kind of TLS. So is
 ``clussvc.linux``, which asks the system in one place what several adapters need."""
@@ -61,8 +61,16 @@ ASSEMBLY: dict[str, tuple[str, ...]] = {
 knows none: a resource monitor starts it, and the service only tells it facts. A forced start reads and begins logs."""
 
 WITHOUT_A_SERVICE = {
-    "cluster_cli.commands.founding": ("clussvc.insight", "clussvc.global_update.names", "clussvc.setup.node_file"),
-    "cluster_cli.commands.configuration": ("clussvc.setup.backup", "clussvc.admin.document", "clussvc.admin.restoring"),
+    "cluster_cli.commands.founding": (
+        "clussvc.insight",
+        "clussvc.global_update.checks.names",
+        "clussvc.setup.node_config",
+    ),
+    "cluster_cli.commands.configuration": (
+        "clussvc.setup.backup",
+        "clussvc.admin.document",
+        "clussvc.admin.restore.restoring",
+    ),
 }
 """Machines that are no nodes yet, and a backup, are judged where the command is typed."""
 
@@ -76,7 +84,7 @@ PEOPLE_MAY_IMPORT = (
     "clussvc.tls",
     "clussvc.version",
     "clussvc.nlb.mac",
-    "clussvc.nlb.port_rule",
+    "clussvc.nlb.config.port_rule",
 )
 """The words of port rules, and link addresses, which ``nlb ip2mac`` tells without a service; and for the console
 who a visitor is."""
@@ -156,10 +164,10 @@ PEOPLE = [(name, path) for name, path in MODULES if floor(name) == "people"]
 ADAPTERS_THAT_MEET = {
     ("clussvc.resources.monitor", "clussvc.resources.types"): "the far end of a monitor drives resource types",
     ("clussvc.resources.types", "clussvc.resources.monitor"): "types use the monitor's helpers for processes",
-    ("clussvc.resources.types", "clussvc.resources.dns"): "a virtual server is published under its name",
+    ("clussvc.resources.types", "clussvc.resources.types.network.dns"): "a virtual server is published under its name",
     ("clussvc.comms", "clussvc.native"): "checksums and authentication in C",
     ("clussvc.resources.types", "clussvc.nlb.card"): "the type prepares the adapter that its host process uses",
-    ("clussvc.global_update.raft", "clussvc.native"): "checksums in C",
+    ("clussvc.consensus.raft", "clussvc.native"): "checksums in C",
     ("clussvc.configdb", "clussvc.native"): "checksums in C",
     ("clussvc.nlb.filter", "clussvc.native"): "the packet filter in C",
 }

@@ -28,7 +28,7 @@ def test_a_function_fits_one_screen() -> None:
     """But for three that are lists: of tables, of parameters and of columns."""
     long = {
         each.name
-        for room in ("clussvc", "cluster_cli", "laboratory", "resource_scripts")
+        for room in ("clussvc", "cluster_cli", "resource_scripts")
         for path in (ROOT / room).rglob("*.py")
         for each in ast.walk(ast.parse(path.read_bytes()))
         if isinstance(each, ast.FunctionDef | ast.AsyncFunctionDef) and each.end_lineno - each.lineno >= 60

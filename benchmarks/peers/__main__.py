@@ -42,8 +42,8 @@ from benchmarks.peers.clussvc import Clussvc
 from benchmarks.peers.contender import Contender, server_of
 from benchmarks.peers.keepalived import Keepalived
 from benchmarks.peers.pacemaker import Pacemaker
-from laboratory.lab import Lab, Node, Probe, eventually
-from laboratory.probe import longest_gap
+from cluster_cli.lab.lab import Lab, Node, Probe, eventually
+from cluster_cli.lab.probe import longest_gap
 
 RESULTS: Final = Path(__file__).parent.parent / "results"
 RATE_HZ: Final = 200

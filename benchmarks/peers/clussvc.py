@@ -6,10 +6,10 @@ import subprocess
 
 from benchmarks.peers.contender import NETMASK_BITS, WEB_SERVER, server_of, server_words
 from clussvc import __version__
-from clussvc.quorum_disk.layout import DISK_BYTES_MIN
-from laboratory.formation import Cluster
-from laboratory.lab import VIP, Lab, Node, environment
-from laboratory.storage import Storage
+from clussvc.quorum.disk.layout import DISK_BYTES_MIN
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import VIP, Lab, Node, environment
+from tests.lab.iscsi_target import Storage
 
 GROUP = "WEB"
 

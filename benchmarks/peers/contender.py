@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 from typing import Final, Protocol
 
-from laboratory.lab import REPOSITORY, VIP, Lab, Node
+from cluster_cli.lab.lab import REPOSITORY, VIP, Lab, Node
 
 WEB_SERVER: Final = REPOSITORY / "resource_scripts" / "web_server.py"
 NETMASK_BITS: Final = 24

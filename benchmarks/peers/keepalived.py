@@ -15,7 +15,7 @@ from benchmarks.peers.contender import (
     server_of,
     server_words,
 )
-from laboratory.lab import VIP, Lab, Node, environment
+from cluster_cli.lab.lab import VIP, Lab, Node, environment
 
 CONFIGURATION = """global_defs {{
     router_id {name}

@@ -14,7 +14,7 @@ from benchmarks.peers.contender import (
     own_folders,
     server_words,
 )
-from laboratory.lab import NETWORK, START_LIMIT_S, VIP, Lab, Node, environment, eventually
+from cluster_cli.lab.lab import NETWORK, START_LIMIT_S, VIP, Lab, Node, environment, eventually
 
 FOLDERS: Final = (
     "/var/lib/corosync",

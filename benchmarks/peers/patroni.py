@@ -8,9 +8,9 @@ from __future__ import annotations
 import json
 import subprocess
 
-from laboratory.commits import PROGRAMS, RULE
-from laboratory.database import FOLDER, SETTLE_LIMIT_S, Database
-from laboratory.lab import NETWORK, PREFIX, Lab, Node, environment, eventually
+from cluster_cli.lab.lab import NETWORK, PREFIX, Lab, Node, environment, eventually
+from tests.lab.commit_client import PROGRAMS, RULE
+from tests.lab.replicated_database import FOLDER, SETTLE_LIMIT_S, Database
 
 TUNED = {"ttl": 5, "loop_wait": 1, "retry_timeout": 2, "synchronous_mode": True, "primary_start_timeout": 0}
 """Quicker than later releases allow, whose least ttl is 20."""

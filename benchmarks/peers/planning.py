@@ -22,7 +22,7 @@ from typing import Any, Final
 
 from benchmarks.machine import machine
 from benchmarks.planning import NODES, NOW_MS, RESOURCES, cluster, without_node
-from clussvc.groups.planner import plan
+from clussvc.groups.planning.planner import plan
 from clussvc.model.config import Config
 
 RESULTS: Final = Path(__file__).parent.parent / "results"

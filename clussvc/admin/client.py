@@ -27,12 +27,12 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, cast
 
-from clussvc.admin import pieces
-from clussvc.admin.lines import Line, Lost, NotUnderstood, PlainLine, ProxyLine, TooLarge
+from clussvc.admin import chunking
+from clussvc.admin.transport import CallRejected, ChannelLost, MessageTooLarge, PlainChannel, ProxyChannel, RpcChannel
 from clussvc.admin.wire import DEFAULT_PORT, DEFAULT_SOCKET, MESSAGE_BYTES_MAX, OBJECT_NAMES
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report, Severity, outcome_unknown
-from clussvc.model.text import read_text
+from clussvc.model.user_input.text import read_text
 
 CONNECT_TIMEOUT_S = 5.0
 CALL_TIMEOUT_S = 60.0
@@ -81,10 +81,10 @@ def certificate_folder(cluster: str) -> Path:
 
 def certificate_end(folder: Path) -> str:
     """The day on which the certificate in a folder ends; empty if there is none."""
-    from clussvc.admin.own_certificate import end_of
+    from clussvc.admin.own_certificate import expiry_of
 
     with contextlib.suppress(OSError, ValueError):
-        return f"{end_of(folder):%Y-%m-%d}"
+        return f"{expiry_of(folder):%Y-%m-%d}"
     return ""
 
 
@@ -99,30 +99,30 @@ def connect(
 
     A call without an answer for ``call_timeout_s`` counts as a lost connection; less than the usual 60 s is for those
     who would rather ask another node. ``plain`` spares a short program the loading of Pyro5 where the node is this
-    machine (:mod:`clussvc.admin.lines`).
+    machine (:mod:`clussvc.admin.transport`).
 
     Raises ClusterError: ``service-not-running``, ``access-denied``, ``unknown-cluster``, ``no-certificate``,
     ``cannot-connect``.
     """
-    local = _Unix(socket_path or default_socket(), PlainLine if plain else ProxyLine)
+    local = _UnixEndpoint(socket_path or default_socket(), PlainChannel if plain else ProxyChannel)
     if target in (None, "", "."):
         return ClusterClient([local], call_timeout_s)
     assert target is not None
     host, colon, port = target.rpartition(":")
     if colon and port.isdecimal():
-        return ClusterClient([_Tls(host.strip("[]"), int(port), _only_folder())], call_timeout_s)
-    folder = certificate_folder(target)
-    addresses = folder / CERTIFICATE_FILES["addresses"]
+        return ClusterClient([_TlsEndpoint(host.strip("[]"), int(port), _only_certificate_directory())], call_timeout_s)
+    directory = certificate_folder(target)
+    addresses = directory / CERTIFICATE_FILES["addresses"]
     if addresses.is_file():
-        client = ClusterClient([_Tls(*each, folder) for each in _listed(addresses)], call_timeout_s)
+        client = ClusterClient([_TlsEndpoint(*each, directory) for each in _read_endpoints(addresses)], call_timeout_s)
         if os.environ.get("CLUSSVC_CERTS"):
             # A folder that is found by the name of the cluster cannot be that of another one.
-            _require_name(client, target, folder)
+            _require_name(client, target, directory)
         return client
-    return _local_by_name(target, local, folder, call_timeout_s)
+    return _local_by_name(target, local, directory, call_timeout_s)
 
 
-def _listed(path: Path) -> list[tuple[str, int]]:
+def _read_endpoints(path: Path) -> list[tuple[str, int]]:
     """The endpoints in a file of them. Raises ClusterError(``no-certificate``) when it cannot be read."""
     try:
         targets = [listed_target(line) for line in read_text(path.read_bytes()).splitlines()]
@@ -144,17 +144,17 @@ def listed_target(line: str) -> str:
     return f"{host.rstrip(':')}:{DEFAULT_PORT}" if host else ""
 
 
-def _require_name(client: ClusterClient, name: str, folder: Path) -> None:
+def _require_name(client: ClusterClient, name: str, directory: Path) -> None:
     known = str(client.call("Cluster", "version")["cluster"])
     if known.casefold() != name.casefold():
         client.close()
         raise ClusterError(
             "unknown-cluster",
-            f"{folder}, which CLUSSVC_CERTS names, is for cluster {known!r}, not for {name!r}; nothing was done.",
+            f"{directory}, which CLUSSVC_CERTS names, is for cluster {known!r}, not for {name!r}; nothing was done.",
         )
 
 
-def _local_by_name(name: str, here: _Unix, folder: Path, call_timeout_s: float) -> ClusterClient:
+def _local_by_name(name: str, here: _UnixEndpoint, directory: Path, call_timeout_s: float) -> ClusterClient:
     local = "no cluster service answers on this machine"
     try:
         client = ClusterClient([here], call_timeout_s)
@@ -169,12 +169,12 @@ def _local_by_name(name: str, here: _Unix, folder: Path, call_timeout_s: float) 
         local = f"the cluster of this machine is {known!r}"
     raise ClusterError(
         "unknown-cluster",
-        f"Cluster {name!r} is not known here: {local}, and there is no certificate folder {folder}"
+        f"Cluster {name!r} is not known here: {local}, and there is no certificate folder {directory}"
         f" ('cluster admincert' on a member makes one).",
     )
 
 
-def _only_folder() -> Path:
+def _only_certificate_directory() -> Path:
     """The certificate folder for a bare HOST:PORT."""
     if os.environ.get("CLUSSVC_CERTS"):
         return certificate_folder("")
@@ -190,10 +190,10 @@ def _only_folder() -> Path:
     )
 
 
-class _Unix:
+class _UnixEndpoint:
     """The service of this machine."""
 
-    def __init__(self, path: str, line: Callable[[str, socket.socket], Line] = ProxyLine) -> None:
+    def __init__(self, path: str, line: Callable[[str, socket.socket], RpcChannel] = ProxyChannel) -> None:
         self.path = path
         self.line = line
 
@@ -221,15 +221,15 @@ class _Unix:
         return connected
 
 
-class _Tls:
+class _TlsEndpoint:
     """A node's port for remote administration."""
 
-    def __init__(self, host: str, port: int, folder: Path) -> None:
+    def __init__(self, host: str, port: int, directory: Path) -> None:
         self.host = host
         self.port = port
-        self.folder = folder
-        self.line = ProxyLine
-        self.shown = b""
+        self.directory = directory
+        self.line = ProxyChannel
+        self.peer_certificate = b""
         """The node's certificate (DER)."""
 
     def open(self) -> socket.socket:
@@ -237,18 +237,18 @@ class _Tls:
         import ssl
 
         from clussvc.admin.roles import subject_uris
-        from clussvc.tls import client_side
+        from clussvc.tls import client_context
 
-        context = client_side()
+        context = client_context()
         try:
-            context.load_verify_locations(cafile=self.folder / CERTIFICATE_FILES["ca"])
+            context.load_verify_locations(cafile=self.directory / CERTIFICATE_FILES["ca"])
             context.load_cert_chain(
-                self.folder / CERTIFICATE_FILES["certificate"], self.folder / CERTIFICATE_FILES["key"]
+                self.directory / CERTIFICATE_FILES["certificate"], self.directory / CERTIFICATE_FILES["key"]
             )
         except (OSError, ssl.SSLError) as problem:
             raise ClusterError(
                 "no-certificate",
-                f"The certificate in {self.folder} cannot be used ({problem});"
+                f"The certificate in {self.directory} cannot be used ({problem});"
                 " 'cluster admincert' on a member makes one.",
             ) from problem
         where = f"{self.host}:{self.port}"
@@ -268,26 +268,28 @@ class _Tls:
             wrapped.close()
             message = f"{where} shows a certificate that is not a node's ({', '.join(uris) or 'no name'})."
             raise ClusterError("cannot-connect", message, remote=True)
-        self.shown = wrapped.getpeercert(binary_form=True) or b""
+        self.peer_certificate = wrapped.getpeercert(binary_form=True) or b""
         return wrapped
 
 
 class ClusterClient:
     """Calls the objects of one cluster, through the first of its endpoints that answers. For one thread."""
 
-    def __init__(self, endpoints: list[_Unix] | list[_Tls], call_timeout_s: float = CALL_TIMEOUT_S) -> None:
+    def __init__(
+        self, endpoints: list[_UnixEndpoint] | list[_TlsEndpoint], call_timeout_s: float = CALL_TIMEOUT_S
+    ) -> None:
         self._endpoints = endpoints
         self._call_timeout_s = call_timeout_s
-        self._open: dict[str, Line] = {}
+        self._open: dict[str, RpcChannel] = {}
         self.notes: list[str] = []
         """Remarks that came with the answers so far, each once: whether they may be old."""
         self.always: dict[str, Any] = {}
         """Keywords that go with every call."""
-        self._line("Cluster")
-        if isinstance(self._endpoints[0], _Tls):
+        self._channel("Cluster")
+        if isinstance(self._endpoints[0], _TlsEndpoint):
             self._renew_certificate(self._endpoints[0])
 
-    def _renew_certificate(self, node: _Tls) -> None:
+    def _renew_certificate(self, node: _TlsEndpoint) -> None:
         """See :mod:`clussvc.admin.own_certificate`; whatever becomes of it, the connection is good."""
         from clussvc.admin.own_certificate import renew
 
@@ -299,7 +301,7 @@ class ClusterClient:
                 raise ValueError(str(problem)) from problem
 
         with contextlib.suppress(OSError, ValueError):
-            note = renew(node.folder, ask, node.shown)
+            note = renew(node.directory, ask, node.peer_certificate)
             self.notes += [note] if note else []
 
     def call(self, object_: str, method: str, *args: Any, **kwargs: Any) -> Any:
@@ -364,7 +366,7 @@ class ClusterClient:
         A later one may name what an earlier one creates. At most CHANGES_MAX, and 512 KiB together. A mapping at the
         end of a change holds arguments by name. Raises as :meth:`change`; the refusal says which of them cannot be.
         """
-        self.change("Cluster", "change_many", [_as_sent(one) for one in changes], request=request, **kwargs)
+        self.change("Cluster", "change_many", [_wire_change(one) for one in changes], request=request, **kwargs)
 
     def wait_for(self, operation: str, *names: str, limit_s: float | None = None) -> Mapping[str, Any]:
         """Wait until an operation is done with all of these, or will not happen, at most for ``limit_s``::
@@ -438,30 +440,30 @@ class ClusterClient:
         try:
             answer = invoke(args, kwargs)
         except ClusterError as problem:
-            answer = pieces.upload(invoke, args, kwargs) if problem.code == "too-large" else None
+            answer = chunking.upload(invoke, args, kwargs) if problem.code == "too-large" else None
             if answer is None:
                 raise
-        return pieces.completed(invoke, answer)
+        return chunking.completed(invoke, answer)
 
     def _invoke_once(self, object_: str, method: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-        line = self._line(object_)
+        line = self._channel(object_)
         try:
             return line.invoke(method, args, kwargs)
-        except Lost as problem:
+        except ChannelLost as problem:
             self._drop(object_)
-            if isinstance(problem, TooLarge):
+            if isinstance(problem, MessageTooLarge):
                 message = f"The command is too large ({problem}); at most {MESSAGE_BYTES_MAX} bytes can be sent."
                 raise ClusterError("too-large", message) from problem
             message = f"The connection to the cluster service was lost during {object_}.{method} ({problem})."
             raise ClusterError("connection-lost", message, retryable=True) from problem
-        except NotUnderstood as problem:
+        except CallRejected as problem:
             message = f"The cluster service does not understand {object_}.{method}: {problem}; is it another version?"
             raise ClusterError("bad-request", message, remote=True) from problem
         except KeyboardInterrupt:
             self._drop(object_)
             raise
 
-    def _line(self, object_: str) -> Line:
+    def _channel(self, object_: str) -> RpcChannel:
         """The line to an object, connected now if it is not yet; an unreachable endpoint goes to the end."""
         assert object_ in OBJECT_NAMES, object_
         if object_ in self._open:
@@ -482,11 +484,11 @@ class ClusterClient:
         message = "No node of the cluster answers: " + " ".join(problem.message for problem in problems)
         raise ClusterError("cannot-connect", message, retryable=True)
 
-    def _wrap(self, object_: str, connected: socket.socket) -> Line:
+    def _wrap(self, object_: str, connected: socket.socket) -> RpcChannel:
         connected.settimeout(self._call_timeout_s)
         try:
             self._open[object_] = self._endpoints[0].line(object_, connected)
-        except (Lost, NotUnderstood) as problem:
+        except (ChannelLost, CallRejected) as problem:
             connected.close()
             raise ClusterError(
                 "cannot-connect",
@@ -505,7 +507,7 @@ class ClusterClient:
             line.close()
 
 
-def _as_sent(change: Sequence[Any]) -> list[Any]:
+def _wire_change(change: Sequence[Any]) -> list[Any]:
     """One of many changes, in the form in which it travels."""
     object_, method, *arguments = change
     named = dict(arguments.pop()) if arguments and isinstance(arguments[-1], Mapping) else {}

@@ -18,11 +18,11 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.admin.roles import LINK_S, SESSION_S, Caller, caller_by_uid
-from clussvc.global_update.update import RevokeCertificate
+from clussvc.global_update.updates import RevokeCertificate
 from clussvc.model.config import Config
 
 SESSIONS_MAX: Final = 1_000
-OF_ONE_MAX: Final = 100
+PER_USER_MAX: Final = 100
 """Sessions and links of one name; a further one ends the oldest of that name, and nobody else's."""
 SHADOW: Final = Path("/etc/shadow")
 LINK: Final = "unused link"
@@ -38,12 +38,12 @@ class ConsoleSession:
     """``link``, ``password``, ``certificate``, or LINK."""
     began_ms: int
     """Time of day, for listings."""
-    ends_s: float
+    expires_s: float
     """Time since boot."""
     account: object
     """The state of the local account at the beginning; see :func:`account_state`."""
 
-    def listed(self) -> dict[str, Any]:
+    def as_row(self) -> dict[str, Any]:
         """The session as a listing shows it."""
         role = self.caller.role.word if self.caller.role else ""
         shown = {"id": self.id, "who": self.caller.who, "role": role, "address": self.caller.address}
@@ -65,13 +65,13 @@ class ConsoleSessions:
             caller=replace(caller, local=False, certificate=""),
             method=method,
             began_ms=time.time_ns() // 1_000_000,
-            ends_s=_now_s() + (LINK_S if method == LINK else SESSION_S),
+            expires_s=_now_s() + (LINK_S if method == LINK else SESSION_S),
             account=None if caller.key else account_state(caller.who),
         )
         with self._lock:
-            self._known = {key: each for key, each in self._known.items() if _now_s() < each.ends_s}
+            self._known = {key: each for key, each in self._known.items() if _now_s() < each.expires_s}
             own = [key for key, each in self._known.items() if each.caller.who == caller.who]
-            if len(own) >= OF_ONE_MAX or len(self._known) >= SESSIONS_MAX:
+            if len(own) >= PER_USER_MAX or len(self._known) >= SESSIONS_MAX:
                 del self._known[next(iter(own or self._known))]
             self._known[session.id] = session
         return session
@@ -81,7 +81,9 @@ class ConsoleSessions:
         session = self._known.get(session_id)
         if session is None:
             return None
-        if _now_s() < session.ends_s and (session.caller.key or account_state(session.caller.who) == session.account):
+        if _now_s() < session.expires_s and (
+            session.caller.key or account_state(session.caller.who) == session.account
+        ):
             return session
         self.end(session_id)
         return None
@@ -110,9 +112,9 @@ class ConsoleSessions:
         found = self.all()
         if wanted := str(question.get("end", "")).casefold():
             found = [each for each in found if wanted in (each.id, each.caller.who.casefold()) and self.end(each.id)]
-        return {"sessions": [each.listed() for each in found]}
+        return {"sessions": [each.as_row() for each in found]}
 
-    def follow(self, config: Config, update: object = None) -> None:
+    def on_config(self, config: Config, update: object = None) -> None:
         """End what a key rotation or a revocation ends. ``update`` is the accepted update that led to ``config``.
 
         Sessions that rest on a certificate are judged by that certificate for each request.

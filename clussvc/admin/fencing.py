@@ -7,24 +7,24 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
-from clussvc.admin.dto import Plain
-from clussvc.global_update.update import Batch, NodeFenced, NoteFencing, Update
+from clussvc.admin.views.dto import Plain
+from clussvc.global_update.updates import Batch, NodeFenced, RecordFencing, Update
 from clussvc.membership.fencing import fence_levels, level_name
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.errors import ClusterError
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.records import Author
 from clussvc.model.reports import Report, bad_property
 from clussvc.ports import AgentParameters, ClusterAccess
 
-HAND_TIMEOUT_MS: Final = 40_000
+MANUAL_TIMEOUT_MS: Final = 40_000
 """How long one device may take while somebody waits for the answer; the connection would be given up after 60 s."""
-VALIDATION_MS: Final = 10_000
+VALIDATION_TIMEOUT_MS: Final = 10_000
 """How long an agent may look at its parameters."""
-LOOK_S: Final = 0.05
+POLL_INTERVAL_S: Final = 0.05
 RESERVED: Final = ("action",)
 """Parameters that the cluster gives; ``apply`` refuses them with the reason."""
-NO_AGENTS: Final = ("fence_heuristics_ping",)
+NOT_FENCE_AGENTS: Final = ("fence_heuristics_ping",)
 """Programs of the collection that say themselves that they are no fence agents."""
 
 
@@ -43,14 +43,14 @@ def device_of(config: Config, device: FenceDevice) -> Plain:
     }
 
 
-def spell_parameters(
+def canonical_parameters(
     known: AgentParameters, owner: str, agent: str, node: str, given: Mapping[str, PropertyValue | None]
 ) -> dict[str, PropertyValue | None] | Report:
     """The parameters as the agent writes them, or the first that it does not have."""
     spelled: dict[str, PropertyValue | None] = {}
-    names = {_plain(name): name for name in sorted(known.parameters)}
+    names = {_normalized(name): name for name in sorted(known.parameters)}
     for typed, value in given.items():
-        name = typed if typed in known.parameters else names.get(_plain(typed), typed)
+        name = typed if typed in known.parameters else names.get(_normalized(typed), typed)
         if name not in known.parameters and name not in RESERVED:
             return bad_property(owner, typed[:255], _why_unknown(known, agent, node, typed, value))
         if isinstance(value, tuple) or any(mark in str(value) for mark in "\n\r\0"):
@@ -63,7 +63,7 @@ def spell_parameters(
     return spelled
 
 
-def _plain(name: str) -> str:
+def _normalized(name: str) -> str:
     """Agents take a hyphen for an underscore, and no two of their names differ in case alone."""
     return name.casefold().replace("-", "_")
 
@@ -103,7 +103,7 @@ def check_parameters(
     if "validate-all" not in known.actions:
         return None
     try:
-        access.use_fence_device(replace(device, private=parameters), "validate-all", VALIDATION_MS)
+        access.use_fence_device(replace(device, private=parameters), "validate-all", VALIDATION_TIMEOUT_MS)
     except ClusterError as error:
         if error.code != "fence-parameters":
             raise
@@ -118,14 +118,16 @@ def check_parameters(
 def check_verification(known: AgentParameters, device: FenceDevice, verify: bool) -> Report | None:
     """Whether the agent can say afterwards that the machine is off, if that is wished."""
     owner = f"fence device {device.name!r}"
-    if device.agent.rpartition("/")[2] in NO_AGENTS:
+    if device.agent.rpartition("/")[2] in NOT_FENCE_AGENTS:
         return bad_property(
             owner, "Agent", f"{device.agent} switches nothing off; Pacemaker asks it before another agent"
         )
     if not verify or not known.actions or {"off", "status"} <= known.actions:
         return None
-    lacks = "cannot switch off, only reset" if "off" not in known.actions else "cannot tell whether a machine is off"
-    return bad_property(owner, "Verify", f"{device.agent} {lacks}; with /prop Verify=0 its word is believed")
+    limitation = (
+        "cannot switch off, only reset" if "off" not in known.actions else "cannot tell whether a machine is off"
+    )
+    return bad_property(owner, "Verify", f"{device.agent} {limitation}; with /prop Verify=0 its word is believed")
 
 
 def level_notes(config: Config, device: FenceDevice) -> list[str]:
@@ -158,14 +160,14 @@ class Fenced:
         )
 
 
-def fence_by_hand(access: ClusterAccess, config: Config, node: Node, author: Author) -> Report | Fenced:
+def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Author) -> Report | Fenced:
     """Switch a node off with the first level that succeeds; or why none did."""
     why = f"{author.who} asked for it"
     failures: list[str] = []
     for level in fence_levels(config, node.id):
         name = level_name(level)
         # Only a commit proves quorum: a node that was just cut off still holds its lease for a moment.
-        intent = NoteFencing(node=node.id, device=name, step="requested", because=why)
+        intent = RecordFencing(node=node.id, device=name, step="requested", because=why)
         refusal = access.execute(intent if config.level >= 2 else Batch(updates=()), author=author)
         if refusal is not None and not failures:
             return _not_started(node, refusal)
@@ -173,11 +175,13 @@ def fence_by_hand(access: ClusterAccess, config: Config, node: Node, author: Aut
             failures.append(f"{name}: not tried, because this node could not confirm its quorum")
             break
         try:
-            access.fence_level([replace(each, timeout_ms=min(each.timeout_ms, HAND_TIMEOUT_MS)) for each in level], why)
+            access.fence_level(
+                [replace(each, timeout_ms=min(each.timeout_ms, MANUAL_TIMEOUT_MS)) for each in level], why
+            )
         except ClusterError as error:
             failures.append(f"{name}: {error.message}")
             continue
-        if node.up and not _falls_silent(access, config, node):
+        if node.up and not _becomes_unreachable(access, config, node):
             failures.append(f"{name}: it said that {node.name} is off, but {node.name} is still heard")
             continue
         because = f"fence device {name} switched it off, as an administrator asked"
@@ -198,18 +202,18 @@ def _not_started(node: Node, refusal: Report) -> Report:
     return Report(code="no-quorum", status=5050, message=f"{message} Ask a node of the majority. Nothing was changed.")
 
 
-def _falls_silent(access: ClusterAccess, config: Config, node: Node) -> bool:
+def _becomes_unreachable(access: ClusterAccess, config: Config, node: Node) -> bool:
     """Whether the node is not heard any more for a whole lease."""
     end_s = time.monotonic() + 4 * config.timing.lease_ms / 1000
     while time.monotonic() < end_s:
         peer = access.view().peers.get(node.id)
         if peer is None or peer.silent_ms is None or peer.silent_ms >= config.timing.lease_ms:
             return True
-        time.sleep(LOOK_S)
+        time.sleep(POLL_INTERVAL_S)
     return False
 
 
-def notes_on(config: Config, node: Node, wall_ms: int) -> list[str]:
+def node_notes(config: Config, node: Node, wall_ms: int) -> list[str]:
     """What the reader of a list of nodes should know of this one, in sentences without the full stop."""
     notes: list[str] = []
     if node.quarantined_until_ms > wall_ms:

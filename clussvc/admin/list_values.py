@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
-from clussvc.model.resource_type import TypeDeclaration
+from clussvc.model.resources.resource_type import TypeDeclaration
 
 if TYPE_CHECKING:
     from clussvc.admin.values import Assigned
@@ -46,14 +46,14 @@ def items_of(type_name: str, name: str, text: str, parts: tuple[str, ...]) -> tu
         return parts  # Whoever used quotation marks or a list in a file has said where the items end.
     items = pieces[:1]
     for piece in pieces[1:]:
-        if re.match(start, piece.strip()) or not piece.strip() or not _may_go_on(name, items[-1]):
+        if re.match(start, piece.strip()) or not piece.strip() or not _may_contain_comma(name, items[-1]):
             items.append(piece)
         else:
             items[-1] += f",{piece}"
     return tuple(each.strip() for each in items)
 
 
-def _may_go_on(name: str, item: str) -> bool:
+def _may_contain_comma(name: str, item: str) -> bool:
     """Whether a comma can be part of this item. Otherwise the next piece is a bad item, and is refused as one."""
     if name == "Volumes":
         return item.count(":") >= 2

@@ -14,11 +14,11 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, Final, cast
 
-from clussvc.admin.dto import Plain
+from clussvc.admin.views.dto import Plain
 from clussvc.admin.wire import CHANGES_MAX
 from clussvc.codec import encode_proposal
-from clussvc.global_update.apply import apply
-from clussvc.global_update.update import Batch, Proposal, Update
+from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.updates import Batch, Proposal, Update
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
@@ -30,7 +30,7 @@ Change = tuple[str, str, list[Any], dict[str, Any]]
 """Object, method, arguments, arguments by name; the request id, which comes first otherwise, is left out."""
 
 
-_READING: Final = (
+_READ_ONLY_METHODS: Final = (
     "redactor",
     "view",
     "node_id",
@@ -43,7 +43,7 @@ _READING: Final = (
 )
 
 
-class Ahead:
+class DryRun:
     """A way into the cluster on which changes are only thought: each sees what those before it would have done."""
 
     def __init__(self, access: ClusterAccess, *, restoring: bool = False) -> None:
@@ -82,7 +82,7 @@ class Ahead:
         return getattr(self._access, name)
 
 
-class Supposed(Ahead):
+class WhatIfRun(DryRun):
     """The same for changes that nobody wants yet: what would do something before it is proposed is refused."""
 
     def use_fence_device(self, device: FenceDevice, action: str, timeout_ms: int) -> None:
@@ -92,7 +92,7 @@ class Supposed(Ahead):
         self._access.use_fence_device(device, action, timeout_ms)
 
     def __getattr__(self, name: str) -> Any:
-        if name not in _READING:
+        if name not in _READ_ONLY_METHODS:
             raise self._refused()
         return getattr(self._access, name)
 
@@ -105,7 +105,7 @@ def prepare(
     changes: list[Change],
     identifier: str,
     find: Callable[[ClusterAccess, str, str], Any],
-    ahead: Ahead | None = None,
+    dry_run: DryRun | None = None,
 ) -> Batch | Report:
     """The batch for these changes, or why one of them cannot be made.
 
@@ -115,22 +115,22 @@ def prepare(
     """
     if not 1 <= len(changes) <= CHANGES_MAX:
         return bad_argument(f"Give 1 to {CHANGES_MAX} changes at once, not {len(changes)}.")
-    ahead = ahead or Ahead(access)
+    dry_run = dry_run or DryRun(access)
     for position, (object_, method, args, kwargs) in enumerate(changes, start=1):
-        call = find(cast("ClusterAccess", ahead), object_, method)
+        call = find(cast("ClusterAccess", dry_run), object_, method)
         if call is None:
             return bad_argument(f"Change {position}: there is no change {object_[:40]}.{method[:40]}.")
         answer: Plain = call(f"{identifier}/{position}", *args, **kwargs)
         if "report" in answer:
-            return _which(answer["report"], position, f"{object_}.{method}", args)
-        ahead.notes += [note for note in answer["notes"] if note not in ahead.notes]
-    batch = Batch(updates=tuple(ahead.updates), whole=access.config().level >= 1)
+            return _batch_refusal(answer["report"], position, f"{object_}.{method}", args)
+        dry_run.notes += [note for note in answer["notes"] if note not in dry_run.notes]
+    batch = Batch(updates=tuple(dry_run.updates), whole=access.config().level >= 1)
     # What is too long for an entry of the log is said now, and not after the time that a proposal may take.
     encode_proposal(Proposal(request=RequestId(identifier), proposer=access.node_id(), at_ms=0, update=batch))
     return batch
 
 
-def _which(report: Plain, position: int, what: str, args: list[Any]) -> Report:
+def _batch_refusal(report: Plain, position: int, what: str, args: list[Any]) -> Report:
     """The refusal of one change, as that of the list."""
     about = f" {args[0][:60]!r}" if args and isinstance(args[0], str) else ""
     message = f"Change {position} ({what}{about}) would be refused, so none was made: {report['message']}"

@@ -24,9 +24,9 @@ RENEW_BELOW: Final = timedelta(days=3 * 365)
 WARN_BELOW: Final = timedelta(days=90)
 
 
-def end_of(folder: Path) -> datetime:
+def expiry_of(directory: Path) -> datetime:
     """When the certificate in the folder ends. Raises OSError, or ValueError for a file that holds none."""
-    return _end((folder / CERTIFICATE).read_bytes())
+    return _expiry((directory / CERTIFICATE).read_bytes())
 
 
 def key_of(certificate: str) -> str:
@@ -35,38 +35,38 @@ def key_of(certificate: str) -> str:
     return hashlib.sha256(key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)).hexdigest()[:16]
 
 
-def end_ms_of(certificate: str) -> int:
+def expiry_ms_of(certificate: str) -> int:
     """When a certificate (PEM) expires, in milliseconds since 1970. Raises ValueError."""
-    return max(1, int(_end(certificate.encode()).timestamp()) * 1000)
+    return max(1, int(_expiry(certificate.encode()).timestamp()) * 1000)
 
 
-def renew(folder: Path, ask: Callable[[], Mapping[str, str]], node: bytes = b"") -> str:
+def renew(directory: Path, request_renewal: Callable[[], Mapping[str, str]], node: bytes = b"") -> str:
     """Put a later certificate into the folder, if it is time; ``ask`` gets one from the cluster. It is time as
     well when the ``node`` has shown a certificate (DER) of a successor of the authority.
 
     The answer is what its holder has to know: that it ends soon and could not be renewed; else nothing.
     """
-    end = end_of(folder)
+    end = expiry_of(directory)
     left = end - datetime.now(UTC)
-    is_behind = bool(node) and not _alone_signs((folder / AUTHORITY).read_bytes(), node)
+    is_behind = bool(node) and not _issued_by_all((directory / AUTHORITY).read_bytes(), node)
     if left >= RENEW_BELOW and not is_behind:
         return ""
     try:
-        made = ask()
-        if is_behind or _end(made["certificate"].encode()) > end + timedelta(days=1):
+        made = request_renewal()
+        if is_behind or _expiry(made["certificate"].encode()) > end + timedelta(days=1):
             for name, key in ((CERTIFICATE, "certificate"), (AUTHORITY, "ca")):
-                _exchange(folder / name, made[key])
+                _exchange(directory / name, made[key])
         return ""
     except (OSError, ValueError, KeyError) as problem:
         if left >= WARN_BELOW:
             return ""
         return (
-            f"The certificate in {folder} ends on {end:%Y-%m-%d} and could not be renewed ({problem});"
+            f"The certificate in {directory} ends on {end:%Y-%m-%d} and could not be renewed ({problem});"
             " 'cluster admincert' on a member makes a new one."
         )
 
 
-def _alone_signs(authorities: bytes, node: bytes) -> bool:
+def _issued_by_all(authorities: bytes, node: bytes) -> bool:
     try:
         for each in x509.load_pem_x509_certificates(authorities):
             x509.load_der_x509_certificate(node).verify_directly_issued_by(each)
@@ -75,7 +75,7 @@ def _alone_signs(authorities: bytes, node: bytes) -> bool:
     return True
 
 
-def _end(certificate: bytes) -> datetime:
+def _expiry(certificate: bytes) -> datetime:
     return x509.load_pem_x509_certificate(certificate).not_valid_after_utc
 
 

@@ -77,9 +77,9 @@ def caller_by_uid(uid: int, gid: int) -> Caller:
     return Caller(who=name, role=Role.OPERATOR if operators_gid() in groups else None, local=True)
 
 
-def on_behalf(caller: Caller, said: object, of_session: Callable[[str], Caller | None]) -> Caller:
+def on_behalf(caller: Caller, behalf: object, of_session: Callable[[str], Caller | None]) -> Caller:
     """For whom a local administrator asks: a name, role, address and key, or a console session and an address."""
-    match said:
+    match behalf:
         case [str(who), str(role), str(address), str(key)] if caller.local and caller.role is Role.ADMINISTRATOR:
             return Caller(who=who, role=find_role(role), address=address[:100], key=key)
         case [str(session), str(address)] if caller.local and caller.role is Role.ADMINISTRATOR:

@@ -38,16 +38,16 @@ import Pyro5.protocol
 import Pyro5.server
 import Pyro5.socketutil
 
-from clussvc.admin.objects import make_servants
-from clussvc.admin.own_certificate import end_ms_of, key_of
+from clussvc.admin.handlers.base import is_locked_out
+from clussvc.admin.handlers.registry import make_handlers
+from clussvc.admin.own_certificate import expiry_ms_of, key_of
 from clussvc.admin.roles import Caller, caller_by_certificate, caller_by_uid, operators_gid
-from clussvc.admin.servant import is_shut_out
 from clussvc.admin.wire import MESSAGE_BYTES_MAX, SERIALIZER, SERIALIZER_ID
 from clussvc.linux.connection_table import ConnectionTable, shut_down
-from clussvc.linux.sockets import bind_early
+from clussvc.linux.net.freebind import bind_early
 from clussvc.model.errors import ClusterError
 from clussvc.ports import ClusterAccess
-from clussvc.tls import load_keys, server_side
+from clussvc.tls import load_keys, server_context
 
 log = logging.getLogger(__name__)
 
@@ -91,7 +91,7 @@ class TlsSettings:
 
 
 @dataclass(slots=True)
-class Counters:
+class ListenerCounters:
     """What happened at a listener so far."""
 
     accepted: int = 0
@@ -159,12 +159,12 @@ class AdminServer:
     def __exit__(self, kind: type[BaseException] | None, value: BaseException | None, tb: TracebackType | None) -> None:
         self.stop()
 
-    def _serve_unix(self, plain: socket.socket, seat: _Seat) -> None:
+    def _serve_unix(self, plain: socket.socket, slot: _ConnectionSlot) -> None:
         credentials = plain.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i"))
         _, uid, gid = struct.unpack("3i", credentials)
-        self._serve(plain, caller_by_uid(uid, gid), seat)
+        self._serve(plain, caller_by_uid(uid, gid), slot)
 
-    def _serve_tcp(self, plain: socket.socket, seat: _Seat) -> None:
+    def _serve_tcp(self, plain: socket.socket, slot: _ConnectionSlot) -> None:
         assert self._tls is not None
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         plain.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
@@ -176,38 +176,38 @@ class AdminServer:
             context = _named_context(self._tls, names, (self._tls.host, plain.getsockname()[0]))
             wrapped = context.wrap_socket(plain, server_side=True)
         except (OSError, ValueError) as problem:
-            seat.counters.failed_handshakes += 1
+            slot.counters.failed_handshakes += 1
             log.info("admin.handshake-failed: %s", problem)
             return
         with contextlib.closing(wrapped):
             caller = caller_by_certificate(wrapped.getpeercert(), self._access.config().cluster)
             shown = ssl.DER_cert_to_PEM_cert(wrapped.getpeercert(binary_form=True) or b"")
             caller = replace(
-                caller, certificate=shown, key=key_of(shown), ends_ms=end_ms_of(shown), address=seat.address
+                caller, certificate=shown, key=key_of(shown), ends_ms=expiry_ms_of(shown), address=slot.address
             )
-            if is_shut_out(self._access.config(), caller):
+            if is_locked_out(self._access.config(), caller):
                 caller = replace(caller, role=None)
-            self._serve(wrapped, caller, seat)
+            self._serve(wrapped, caller, slot)
 
-    def _serve(self, connected: socket.socket, caller: Caller, seat: _Seat) -> None:
+    def _serve(self, connected: socket.socket, caller: Caller, slot: _ConnectionSlot) -> None:
         """Answer requests until the client goes, sends rubbish, or is idle for too long."""
-        if caller.role is not None and not seat.identify(caller.who):
+        if caller.role is not None and not slot.identify(caller.who):
             return
         daemon = _ConnectionDaemon(caller, connected)
         try:
-            for name, servant in make_servants(self._access, caller).items():
-                daemon.register(servant, name)
+            for name, handler in make_handlers(self._access, caller).items():
+                daemon.register(handler, name)
             connection = _Connection(connected)
             # Who may do nothing is told so, and then the place is for others.
             for _ in itertools.count() if caller.role is not None else range(REFUSALS_MAX):
-                daemon.answer(connection, seat)
+                daemon.answer(connection, slot)
                 if caller.role is not None:
                     connected.settimeout(IDLE_S)
         except Pyro5.errors.ConnectionClosedError:
             return
         except (Pyro5.errors.ProtocolError, UnicodeDecodeError) as problem:
             # The second is the library's way to say that an annotation has a name that is not ASCII.
-            seat.counters.bad_messages += 1
+            slot.counters.bad_messages += 1
             log.warning("admin.bad-message: %s: %s", caller.who, problem)
         except (OSError, Pyro5.errors.PyroError) as problem:
             log.info("admin.connection-lost: %s: %s", caller.who, problem)
@@ -215,7 +215,7 @@ class AdminServer:
             daemon.close()
 
 
-class _Seat:
+class _ConnectionSlot:
     """The place of one connection: first among unknown callers, by address; then among known ones, by name."""
 
     def __init__(
@@ -224,7 +224,7 @@ class _Seat:
         address: str,
         unknown: ConnectionTable,
         known: ConnectionTable,
-        counters: Counters,
+        counters: ListenerCounters,
     ) -> None:
         self.address, self.counters = address, counters
         self._handle = connection.dup()  # TLS takes the descriptor away from the original object.
@@ -246,7 +246,7 @@ class _Seat:
         """End the connection from another thread."""
         shut_down(self._handle)
 
-    def leave(self) -> None:
+    def close(self) -> None:
         """Free the place."""
         self._release()
         self._handle.close()
@@ -263,14 +263,16 @@ class _Seat:
 class _Listener:
     """An accept loop and the connections that came in through it."""
 
-    def __init__(self, name: str, listening: socket.socket, serve: Callable[[socket.socket, _Seat], None]) -> None:
+    def __init__(
+        self, name: str, listening: socket.socket, serve: Callable[[socket.socket, _ConnectionSlot], None]
+    ) -> None:
         self.name = name
         self.socket = listening
-        self.counters = Counters()
+        self.counters = ListenerCounters()
         self._serve = serve
         self._thread = threading.Thread(target=self._accept, name=f"admin-{name}", daemon=True)
         self._lock = threading.Lock()
-        self._open: dict[_Seat, threading.Thread] = {}
+        self._open: dict[_ConnectionSlot, threading.Thread] = {}
         self._unknown, self._known = ConnectionTable(CONNECTIONS_MAX), ConnectionTable(CONNECTIONS_MAX)
         self._stopping = False
 
@@ -287,8 +289,8 @@ class _Listener:
         self.socket.close()
         if self._thread.ident is not None:
             self._thread.join(timeout=5)
-        for seat, _ in connections:
-            seat.disconnect()
+        for slot, _ in connections:
+            slot.disconnect()
         # One that is inside a call (a poll, a change) ends with it; it is a daemon thread and holds nothing.
         until = time.monotonic() + STOP_S
         for _, thread in connections:
@@ -298,7 +300,7 @@ class _Listener:
         while True:
             try:
                 connection, peer = self.socket.accept()
-                seat = _Seat(connection, peer[0] if peer else "", self._unknown, self._known, self.counters)
+                slot = _ConnectionSlot(connection, peer[0] if peer else "", self._unknown, self._known, self.counters)
             except OSError as problem:
                 if self._stopping or self.socket.fileno() < 0:
                     return
@@ -308,27 +310,27 @@ class _Listener:
                 continue
             with self._lock:
                 if self._stopping:
-                    seat.leave()
+                    slot.close()
                     connection.close()
                     continue
                 self.counters.accepted += 1
                 thread = threading.Thread(
-                    target=self._run, args=(connection, seat), name=f"admin-{self.name}", daemon=True
+                    target=self._run, args=(connection, slot), name=f"admin-{self.name}", daemon=True
                 )
-                self._open[seat] = thread
+                self._open[slot] = thread
             thread.start()
 
-    def _run(self, connection: socket.socket, seat: _Seat) -> None:
+    def _run(self, connection: socket.socket, slot: _ConnectionSlot) -> None:
         try:
             connection.settimeout(HANDSHAKE_S)
-            self._serve(connection, seat)
+            self._serve(connection, slot)
         except Exception:
             # A defect in one conversation is logged with its place and must not end the thread silently.
             log.exception("admin.connection-defect")
         finally:
             with self._lock:
-                self._open.pop(seat, None)
-            seat.leave()
+                self._open.pop(slot, None)
+            slot.close()
             connection.close()
 
 
@@ -385,8 +387,8 @@ class DaemonInterface:
 
     def get_metadata(self, objectId: str) -> Any:
         """The methods of an object; proxies ask for it when they connect."""
-        servant = self._daemon.objectsById.get(objectId)
-        if servant is None:
+        handler = self._daemon.objectsById.get(objectId)
+        if handler is None:
             raise Pyro5.errors.DaemonError("unknown object")
         return Pyro5.server.DaemonObject(self._daemon).get_metadata(objectId)
 
@@ -401,14 +403,14 @@ class _ConnectionDaemon(Pyro5.server.Daemon):  # type: ignore[misc]
         self._caller = caller
         super().__init__(connected_socket=connected, interface=DaemonInterface)
 
-    def answer(self, connection: _Connection, seat: _Seat) -> None:
+    def answer(self, connection: _Connection, slot: _ConnectionSlot) -> None:
         """Read one message and answer it."""
         if connection.next_type() == Pyro5.protocol.MSG_CONNECT:
             # Proxies that made the connection themselves begin with this; ours do not.
             if not self._handshake(connection):
                 raise Pyro5.errors.ConnectionClosedError("refused")
         else:
-            with seat.busy():
+            with slot.busy():
                 self.handleRequest(connection)
 
     def validateHandshake(self, conn: object, data: object) -> str:
@@ -435,7 +437,7 @@ class _ConnectionDaemon(Pyro5.server.Daemon):  # type: ignore[misc]
 
 def _server_context(tls: TlsSettings) -> ssl.SSLContext:
     """Mutual TLS 1.3 that trusts the cluster's authority alone."""
-    context = server_side(require_client=True)
+    context = server_context(require_client=True)
     try:
         load_keys(context, tls.authority, tls.certificate, tls.key, for_people=True)
     except (OSError, ssl.SSLError) as problem:
@@ -464,11 +466,11 @@ def _named_context(tls: TlsSettings, names: tuple[str, ...], addresses: tuple[st
             # Our own clients check the identity instead, and must still get in.
             log.warning("admin.certificate-without-names: %s", problem)
 
-    def qualify(connection: ssl.SSLObject | ssl.SSLSocket, asked: str | None, _context: object) -> None:
+    def qualify(connection: ssl.SSLObject | ssl.SSLSocket, requested: str | None, _context: object) -> None:
         short = {name.lower().partition(".")[0] for name in names}
-        if asked and asked.lower() not in own and asked.lower().partition(".")[0] in short:
+        if requested and requested.lower() not in own and requested.lower().partition(".")[0] in short:
             qualified = _server_context(tls)
-            load(qualified, (*own, asked.lower()))
+            load(qualified, (*own, requested.lower()))
             connection.context = qualified
 
     load(context, own)

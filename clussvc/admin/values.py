@@ -13,11 +13,11 @@ from dataclasses import dataclass, replace
 from clussvc.admin.list_values import items_of
 from clussvc.model import reports
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties import as_number, find_property, kind_of
 from clussvc.model.reports import Report
-from clussvc.model.resource_type import DWORD_MAX, TypeDeclaration
-from clussvc.model.secrets import MASK, looks_secret, with_secrets_kept
+from clussvc.model.resources.resource_type import DWORD_MAX, TypeDeclaration
+from clussvc.model.security.secrets import MASK, looks_secret, with_secrets_kept
 
 _KINDS = {
     "dword": "D",
@@ -60,7 +60,7 @@ def common_changes(
 _FLAGS = {"yes": 1, "true": 1, "on": 1, "no": 0, "false": 0, "off": 0}
 """What people write for the numbers of a switch."""
 
-_OTHER_SYSTEMS_PATH = re.compile(r"[A-Za-z]:[\\/]|\\\\")
+_WINDOWS_PATH = re.compile(r"[A-Za-z]:[\\/]|\\\\")
 
 
 def private_changes(
@@ -75,7 +75,7 @@ def private_changes(
 
     A mask that was copied from a listing keeps the present secret. ``marked``: secret properties, in folded case.
     """
-    changes: dict[str, PropertyValue | None] = {_spelling(name, present, info): None for name in reset}
+    changes: dict[str, PropertyValue | None] = {_canonical_name(name, present, info): None for name in reset}
     # Objects without a type may have any private property, so one that is not there has been reset already.
     there = [*dict.fromkeys((*(one.name for one in info.private), *present))] if info else [*changes]
     for name in changes:
@@ -83,7 +83,7 @@ def private_changes(
             why = f"there is no such property to reset; there are: {', '.join(there)}"
             return reports.bad_property(owner, name, why)
     for one in assigned:
-        name = _spelling(one.name, present, info)
+        name = _canonical_name(one.name, present, info)
         if one.format is not None and one.format not in _KINDS:
             known = ", ".join(_KINDS)
             return reports.bad_property(owner, name, f"the format {one.format} is not supported; use one of {known}")
@@ -111,7 +111,7 @@ def private_changes(
         if value is None:
             return reports.bad_property(owner, name, f"{MASK} stands for a secret that is not stored; give the secret")
         quoted = "the value" if secret else repr(one.text)
-        if declared is not None and isinstance(value, str) and _OTHER_SYSTEMS_PATH.match(value):
+        if declared is not None and isinstance(value, str) and _WINDOWS_PATH.match(value):
             why = f"{quoted} is a path of another system; give one of this system, such as /usr/local/lib/x"
             return reports.bad_property(owner, name, why)
         if kind == "D" and not isinstance(value, int):
@@ -133,7 +133,7 @@ def _value(one: Assigned, kind: str) -> PropertyValue:
     return one.text
 
 
-def _spelling(name: str, present: Mapping[str, PropertyValue], info: TypeDeclaration | None) -> str:
+def _canonical_name(name: str, present: Mapping[str, PropertyValue], info: TypeDeclaration | None) -> str:
     declared = info.property_named(name) if info else None
     if declared is not None:
         return declared.name

@@ -35,7 +35,7 @@ from clussvc.model.errors import ClusterError
 VALID_DAYS: Final = 3_652
 """Ten years from the day of issue."""
 
-BEGIN: Final = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
+VALID_FROM: Final = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
 """When certificates begin to be valid. This release does not look (see :mod:`clussvc.tls`); earlier ones and other
 programs do, perhaps with a clock whose battery is empty."""
 
@@ -98,7 +98,7 @@ class Authority:
 
     @classmethod
     def _certified(cls, cluster_id: str, key: ec.EllipticCurvePrivateKey, name: x509.Name) -> Authority:
-        certificate = _of_authority(name, key.public_key(), key)
+        certificate = _authority_certificate(name, key.public_key(), key)
         return cls(cluster_id=cluster_id, pair=KeyPair(certificate=_pem(certificate), key=_key_pem(key)))
 
     def renewed(self) -> Authority:
@@ -112,7 +112,9 @@ class Authority:
     def successor(self) -> tuple[KeyPair, bytes]:
         """One of the same name with a new key, and the link: its certificate (PEM) as this one signs it."""
         key, name = ec.generate_private_key(ec.SECP256R1()), self._certificate.subject
-        return self._certified(self.cluster_id, key, name).pair, _pem(_of_authority(name, key.public_key(), self._key))
+        return self._certified(self.cluster_id, key, name).pair, _pem(
+            _authority_certificate(name, key.public_key(), self._key)
+        )
 
     def renew(
         self,
@@ -242,7 +244,7 @@ def certificates_in(text: bytes) -> list[bytes]:
     return [_pem(each) for each in _parse_all(text)] if text else []
 
 
-def same_name(one: bytes, other: bytes) -> bool:
+def same_subject(one: bytes, other: bytes) -> bool:
     """Whether two certificates (PEM) have it, as all authorities of one cluster do."""
     return _parse_one(one).subject == _parse_one(other).subject
 
@@ -261,7 +263,7 @@ def _parse_one(text: bytes) -> x509.Certificate:
     return parsed[0]
 
 
-def ends(certificate: bytes) -> datetime.datetime:
+def expiry_of(certificate: bytes) -> datetime.datetime:
     """When a certificate (PEM or DER) ends. Raises ClusterError(``bad-certificate``)."""
     if certificate.startswith(b"0"):
         return x509.load_der_x509_certificate(certificate).not_valid_after_utc
@@ -299,7 +301,7 @@ def signed_by(certificate: bytes, authority: bytes) -> bool:
 
 def server_context(*, certificate: str, key: str, authority: str, require_client: bool) -> ssl.SSLContext:
     """TLS 1.3 for listening; paths of PEM files. Without ``require_client`` a client may stay anonymous."""
-    context = tls.server_side(require_client=require_client)
+    context = tls.server_context(require_client=require_client)
     context.load_cert_chain(certificate, key)
     context.load_verify_locations(cafile=authority)
     return context
@@ -307,13 +309,15 @@ def server_context(*, certificate: str, key: str, authority: str, require_client
 
 def client_context(*, certificate: str, key: str, authority: str) -> ssl.SSLContext:
     """TLS 1.3 for dialling a member; the host name is not checked, the identity is (see :func:`identity_of`)."""
-    context = tls.client_side()
+    context = tls.client_context()
     context.load_cert_chain(certificate, key)
     context.load_verify_locations(cafile=authority)
     return context
 
 
-def _of_authority(name: x509.Name, key: ec.EllipticCurvePublicKey, by: ec.EllipticCurvePrivateKey) -> x509.Certificate:
+def _authority_certificate(
+    name: x509.Name, key: ec.EllipticCurvePublicKey, by: ec.EllipticCurvePrivateKey
+) -> x509.Certificate:
     return (
         _builder(name, name, key)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
@@ -333,7 +337,7 @@ def _builder(
         .issuer_name(issuer)
         .public_key(key)
         .serial_number(x509.random_serial_number())
-        .not_valid_before(BEGIN)
+        .not_valid_before(VALID_FROM)
         .not_valid_after((max(now, EARLIEST) if now else today()) + datetime.timedelta(days=VALID_DAYS))
     )
 

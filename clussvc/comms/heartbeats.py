@@ -23,13 +23,13 @@ from typing import TYPE_CHECKING
 
 import structlog
 
-from clussvc.actions import Vouch
-from clussvc.linux import rtnetlink
-from clussvc.linux.sockets import bind_early
-from clussvc.membership.heartbeat import Heard, Hearing, Heartbeat
+from clussvc.linux.net import rtnetlink
+from clussvc.linux.net.freebind import bind_early
+from clussvc.membership.heartbeat import Heartbeat, PeerReport, ReceivedHeartbeat
+from clussvc.membership.heartbeat_sender import SendHeartbeats
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.model.states import Ailment, NodePhase
+from clussvc.model.states import HealthFault, NodePhase
 from clussvc.native import Heartbeats
 
 if TYPE_CHECKING:
@@ -51,19 +51,19 @@ IPV6_MULTICAST_ALL = 29
 
 PHASES = tuple(NodePhase)
 """Their places are their numbers on the network."""
-AILMENTS = tuple(Ailment)
+FAULTS = tuple(HealthFault)
 """The same; there is room for eight."""
 
 log = structlog.get_logger()
 
 
-def marks_of(action: Vouch) -> int:
+def health_bits(action: SendHeartbeats) -> int:
     """The bits that the service adds to its heartbeats: whether it is fit, and what ails it. A release that does not
     know them leaves them empty."""
-    return int(action.fit) | AILMENTS.index(action.ailment) << 1
+    return int(action.healthy) | FAULTS.index(action.fault) << 1
 
 
-def as_heard(entry: HeartbeatTuple) -> Heard:
+def parse_heartbeat(entry: HeartbeatTuple) -> ReceivedHeartbeat:
     """What the extension says of one heartbeat, for the core."""
     (
         received_ms,
@@ -81,7 +81,7 @@ def as_heard(entry: HeartbeatTuple) -> Heard:
         heard,
         marks,
     ) = entry
-    return Heard(
+    return ReceivedHeartbeat(
         heartbeat=Heartbeat(
             sender=NodeId(sender),
             boot=boot,
@@ -92,10 +92,10 @@ def as_heard(entry: HeartbeatTuple) -> Heard:
             index=index,
             voters_version=voters_version,
             grants=grants,
-            fit=bool(marks & 1),
-            ailment=AILMENTS[marks >> 1] if marks >> 1 < len(AILMENTS) else Ailment.OTHER,
+            healthy=bool(marks & 1),
+            fault=FAULTS[marks >> 1] if marks >> 1 < len(FAULTS) else HealthFault.OTHER,
             level=level,
-            heard=tuple(map(Hearing._make, heard)),
+            reports=tuple(map(PeerReport._make, heard)),
         ),
         received_ms=received_ms,
         acknowledged_ms=acknowledged_ms if acknowledged_ms >= 0 else None,
@@ -123,7 +123,7 @@ class HeartbeatNetwork:
         self._joined: set[int] = set()
         """Where the cluster's multicast can arrive."""
         self._peers: tuple[Mapping[NodeId, tuple[tuple[str, int], ...]], Collection[int] | None] = {}, None
-        self._aiming = threading.Lock()
+        self._targets_lock = threading.Lock()
         self._thread = threading.Thread(target=self._run, name="news", daemon=True)
         self.without_realtime = ""
         """Why the native thread has no real-time priority; empty if it has."""
@@ -137,9 +137,9 @@ class HeartbeatNetwork:
         """
         for address, port in self._listen:
             self._sockets.append(_bound(address, port))
-            self._groups.append(_for_multicast(self._cluster_id, address, port))
-        for place in range(len(self._listen)):
-            self._join(place)
+            self._groups.append(_multicast_socket(self._cluster_id, address, port))
+        for position in range(len(self._listen)):
+            self._join(position)
         listeners = [(bound.fileno(), number, False) for number, bound in enumerate(self._sockets)]
         listeners += [(group.fileno(), number, True) for number, group in enumerate(self._groups) if group is not None]
         self.without_realtime = self._native.start(tuple(listeners), realtime)
@@ -172,36 +172,36 @@ class HeartbeatNetwork:
         family that this node does not have are left out.
         """
         self._native.set_peers(tuple(peers), now_ms)
-        with self._aiming:
+        with self._targets_lock:
             self._peers = dict(peers), internal
-            self._aim()
+            self._update_targets()
 
-    def address_came(self, place: int) -> None:
+    def address_added(self, position: int) -> None:
         """This machine has its address on that network from now on, or has it on another card. May be called from any
         thread, and more often than that is so."""
-        with self._aiming:
-            if self._join(place):
-                self._aim()
+        with self._targets_lock:
+            if self._join(position):
+                self._update_targets()
 
-    def _join(self, place: int) -> bool:
+    def _join(self, position: int) -> bool:
         """Take part in the cluster's multicast on that network; whether that is new, and possible."""
-        group, address = self._groups[place], self._listen[place][0]
+        group, address = self._groups[position], self._listen[position][0]
         if group is None:
             return False
         try:
-            _send_multicast_from(self._sockets[place], address)
+            _send_multicast_from(self._sockets[position], address)
             _join_group(group, self._cluster_id, address)
         except OSError as error:
             if error.errno != errno.EADDRINUSE:
                 # Unicast stays in use.
                 log.info("heartbeats.no-multicast", address=address, because=error.strerror, instead="unicast")
-                self._joined.discard(place)
+                self._joined.discard(position)
                 return False
-        new = place not in self._joined
-        self._joined.add(place)
+        new = position not in self._joined
+        self._joined.add(position)
         return new
 
-    def _aim(self) -> None:
+    def _update_targets(self) -> None:
         peers, internal = self._peers
         targets: list[tuple[int, int, int, bool, str, int]] = []
         on_network = [0] * len(self._sockets)
@@ -232,9 +232,9 @@ class HeartbeatNetwork:
         target = _as_number(address)
         return min(found, key=lambda number: (_as_number(self._listen[number][0]) ^ target).bit_length(), default=None)
 
-    def take(self) -> tuple[Heard, ...]:
+    def take(self) -> tuple[ReceivedHeartbeat, ...]:
         """The heartbeats that have arrived since the last call, oldest first."""
-        return tuple([as_heard(entry) for entry in self._native.take()])
+        return tuple([parse_heartbeat(entry) for entry in self._native.take()])
 
     def ages(self, now_ms: int) -> Mapping[int, list[int]]:
         """For each peer, the milliseconds since it was heard at each of this node's addresses; -1: not in this life."""
@@ -285,7 +285,7 @@ def _send_multicast_from(bound: socket.socket, address: str) -> None:
         bound.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_LOOP, 0)
 
 
-def _for_multicast(cluster_id: str, address: str, port: int) -> socket.socket | None:
+def _multicast_socket(cluster_id: str, address: str, port: int) -> socket.socket | None:
     """A socket for the cluster's multicast on the network of that address, which has not joined yet; None where that
     does not work."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET

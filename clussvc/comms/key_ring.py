@@ -26,16 +26,16 @@ from typing import Final
 
 from clussvc import tls
 from clussvc.comms.authority import Authority, KeyPair, certificates_in, new_signing_request
-from clussvc.linux.files import change_together, held
-from clussvc.membership.rotation import STEPS
+from clussvc.linux.files import locked_directory, replace_together
+from clussvc.membership.key_rotation import STEPS
 
 SECRET_BYTES: Final = 16
 FORMER_MAX: Final = 50
 """An administrator's certificate that is not used outlives so many exchanges. OpenSSL follows 100 links."""
 
-HERITAGE: Final = ("former.pem", "links.pem", "former.key")
+HISTORY_FILES: Final = ("former.pem", "links.pem", "former.key")
 """What new nodes and backups get beside the keys in use."""
-NAMES: Final = ("ca.pem", "ca.key", "node.pem", "node.key", "heartbeat.key", "next.json", "other.pem", "other.key")
+KEY_FILES: Final = ("ca.pem", "ca.key", "node.pem", "node.key", "heartbeat.key", "next.json", "other.pem", "other.key")
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,15 +46,15 @@ class KeyRing:
     files: Mapping[str, bytes]
 
     @classmethod
-    def read(cls, folder: Path, cluster_id: str) -> KeyRing:
+    def read(cls, directory: Path, cluster_id: str) -> KeyRing:
         """Raises OSError."""
-        with held(folder):
-            paths = [folder / name for name in (*NAMES, *HERITAGE)]
+        with locked_directory(directory):
+            paths = [directory / name for name in (*KEY_FILES, *HISTORY_FILES)]
             return cls(cluster_id, {each.name: each.read_bytes() if each.exists() else b"" for each in paths})
 
-    def write(self, folder: Path, before: KeyRing) -> None:
+    def write(self, directory: Path, before: KeyRing) -> None:
         """Raises ClusterError."""
-        change_together(folder, {name: new for name, new in self.files.items() if new != before.files[name]})
+        replace_together(directory, {name: new for name, new in self.files.items() if new != before.files[name]})
 
     @property
     def steps(self) -> int:
@@ -113,17 +113,17 @@ class KeyRing:
         return replace(self, files={**self.files, **files})
 
 
-def member_contexts(folder: Path) -> tuple[ssl.SSLContext, ssl.SSLContext]:
+def member_contexts(directory: Path) -> tuple[ssl.SSLContext, ssl.SSLContext]:
     """For who is called by other nodes, and for who calls them. Raises OSError."""
-    contexts = tls.server_side(require_client=False), tls.client_side()
+    contexts = tls.server_context(require_client=False), tls.client_context()
     for each in contexts:
-        tls.load_keys(each, folder / "ca.pem", folder / "node.pem", folder / "node.key", for_people=False)
+        tls.load_keys(each, directory / "ca.pem", directory / "node.pem", directory / "node.key", for_people=False)
     return contexts
 
 
-def secrets_beside(in_use: Path) -> list[bytes]:
+def all_secrets(in_use: Path) -> list[bytes]:
     """The one in that file, and then all others under which something may have been encrypted. Raises OSError."""
-    with held(in_use.parent):
+    with locked_directory(in_use.parent):
         first, files = in_use.read_bytes(), KeyRing.read(in_use.parent, "").files
     others = files["other.key"] + files["former.key"]
     return [first, *(others[at : at + SECRET_BYTES] for at in range(0, len(others), SECRET_BYTES))]

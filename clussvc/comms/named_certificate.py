@@ -13,7 +13,7 @@ import ssl
 from pathlib import Path
 
 from clussvc.comms.authority import Authority, KeyPair, certificates_in
-from clussvc.linux.files import held
+from clussvc.linux.files import locked_directory
 
 
 def load_named_certificate(keys: Path, context: ssl.SSLContext, hosts: tuple[str, ...]) -> None:
@@ -21,7 +21,7 @@ def load_named_certificate(keys: Path, context: ssl.SSLContext, hosts: tuple[str
 
     Raises OSError or ClusterError.
     """
-    with held(keys):
+    with locked_directory(keys):
         own, certificate, key = ((keys / name).read_bytes() for name in ("node.pem", "ca.pem", "ca.key"))
         # The ssl module reads certificates only from files.
         with open(os.memfd_create("certificate"), "wb", buffering=0) as file:

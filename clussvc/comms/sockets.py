@@ -9,7 +9,7 @@ import ssl
 import struct
 from typing import Any
 
-from clussvc.linux.sockets import bind_early
+from clussvc.linux.net.freebind import bind_early
 from clussvc.model.errors import ClusterError
 
 
@@ -41,7 +41,7 @@ def tune(connection: socket.socket) -> None:
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 3_000)
 
 
-def this_task() -> asyncio.Task[Any]:
+def current_task() -> asyncio.Task[Any]:
     """The one that runs now."""
     task = asyncio.current_task()
     assert task is not None
@@ -59,7 +59,7 @@ async def close(writer: asyncio.StreamWriter) -> None:
         await writer.wait_closed()
 
 
-def in_words(address: str, port: int, error: Exception) -> str:
+def describe_error(address: str, port: int, error: Exception) -> str:
     """Why a peer could not be reached, with the way out."""
     where = f"TCP port {port} of {address}"
     match error:

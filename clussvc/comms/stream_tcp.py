@@ -28,23 +28,23 @@ from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from clussvc.comms.asking import HANDSHAKE_TIMEOUT_S, JOIN_TIMEOUT_S
 from clussvc.comms.authority import NodeIdentity, identity_of
-from clussvc.comms.sockets import accept, close, in_words, listen, this_task, tune
+from clussvc.comms.request import HANDSHAKE_TIMEOUT_S, JOIN_TIMEOUT_S
+from clussvc.comms.sockets import accept, close, current_task, describe_error, listen, tune
 from clussvc.comms.wire import (
+    ANONYMOUS_FRAME_BYTES_MAX,
+    ANONYMOUS_KINDS,
     FRAME_BYTES_MAX,
-    STRANGER_FRAME_BYTES_MAX,
-    STRANGERS_MAY_SEND,
     FrameDecoder,
-    Kind,
+    FrameKind,
     encode_frame,
 )
 from clussvc.model.errors import ClusterError
 
-GUESTS_MAX = 64
+UNAUTHENTICATED_MAX = 64
 """Connections whose client has not yet shown who it is; one more, and the oldest of them is closed."""
 
-STRANGER_TIMEOUT_S = 5.0
+ANONYMOUS_TIMEOUT_S = 5.0
 JOINS_MAX = 16
 """Requests to join that are being decided; further ones are closed at once."""
 
@@ -60,7 +60,7 @@ Longer than DIAL_TIMEOUT_S, so that an attempt that only waited does not count."
 SETTLED_S = 0.5
 """A connection that lasts so long was accepted by the other side, which looks at certificates after this one does."""
 
-UNREACHED_S = 1.0
+UNREACHABLE_S = 1.0
 """A connection that is made anew within this time is not missed."""
 
 QUEUE_MESSAGES_MAX = 4_096
@@ -70,7 +70,7 @@ QUEUE_BYTES_MAX = 32 * 1024 * 1024
 STALL_TIMEOUT_S = 5.0
 """How long a peer may accept nothing before its connection is given up."""
 
-EVICTED_WORD = b"E"
+EVICTED_REPLY = b"E"
 """All that a listening side ever says to a member that was: it is none any more, and need not ask again."""
 
 READ_BYTES = 256 * 1024
@@ -93,7 +93,7 @@ class StreamStatistics:
 class StreamCallbacks:
     """What the transport calls, on its own thread; none of these may block."""
 
-    on_message: Callable[[int, Kind, bytes], None]
+    on_message: Callable[[int, FrameKind, bytes], None]
     on_connected: Callable[[int], None]
     on_disconnected: Callable[[int], None]
     on_join: Callable[[bytes], Awaitable[bytes]]
@@ -103,9 +103,9 @@ class StreamCallbacks:
     """A node of the cluster calls that this one does not know, and has not evicted."""
     on_evicted: Callable[[int], None] = lambda node: None
     """That node says that the cluster has evicted this one."""
-    on_whereabouts: Callable[[int, bytes], bytes] = lambda node, said: b""
+    on_addresses: Callable[[int, bytes], bytes] = lambda node, said: b""
     """That node says where it listens; the answer for it."""
-    on_inquiry: Callable[[bytes], bytes] = lambda asked: b""
+    on_query: Callable[[bytes], bytes] = lambda asked: b""
     """The answer. This alone is called in a thread of its own, and may take its time."""
 
 
@@ -129,7 +129,7 @@ class _Peer:
         """Since when it is connected, if it is."""
         self.missed_s = self.changed_s
         """Since when there is no connection that has settled, if there is none."""
-        self.trouble = "not tried yet"
+        self.last_error = "not tried yet"
         self.waiting = False
         """Whether the task sleeps until something is queued."""
         self.wake = asyncio.Event()
@@ -165,10 +165,10 @@ class StreamTransport:
         self._to_wake: list[_Peer] = []
         """Whose tasks have something to write; whoever puts the first one here wakes the thread."""
         self._counts: Counter[str] = Counter()
-        self._guests: dict[asyncio.Task[None], None] = {}
+        self._unauthenticated: dict[asyncio.Task[None], None] = {}
         """Tasks of clients that may be sent away, oldest first."""
         self._joins = 0
-        self._trust = 0
+        self._trust_generation = 0
         """Counts how often certificates have ceased to be trusted."""
         self._failure: BaseException | None = None
         self._tasks: set[asyncio.Task[None]] = set()
@@ -184,7 +184,7 @@ class StreamTransport:
         Raises ClusterError(``address-unavailable``) that names the address.
         """
         for address, port in self._listen:
-            self._listeners.append(listen(address, port, waiting_max=GUESTS_MAX))
+            self._listeners.append(listen(address, port, waiting_max=UNAUTHENTICATED_MAX))
         self._thread.start()
         self._loop.call_soon_threadsafe(self._begin_listening)
 
@@ -214,7 +214,7 @@ class StreamTransport:
         with contextlib.suppress(RuntimeError):
             self._loop.call_soon_threadsafe(self._avoid, dict(where))
 
-    def send(self, node_id: int, kind: Kind, payload: bytes) -> bool:
+    def send(self, node_id: int, kind: FrameKind, payload: bytes) -> bool:
         """Queue a message for a peer; False when it cannot be queued (unknown, not connected, or too much waits)."""
         frame = encode_frame(kind, payload)
         with self._lock:
@@ -241,10 +241,10 @@ class StreamTransport:
         """Use these, as given at the beginning, for every connection that is made from now on."""
         self._server_tls, self._client_tls, self._authority = server_tls, client_tls, authority
 
-    def shake_hands_again(self) -> None:
+    def reconnect_all(self) -> None:
         """Nothing more is taken from, or sent to, who has shown a certificate before now."""
-        self._trust += 1
-        self._loop.call_soon_threadsafe(self._hang_up)
+        self._trust_generation += 1
+        self._loop.call_soon_threadsafe(self._abort_connections)
 
     def certificates(self) -> dict[int, bytes]:
         """What the peers showed when they were reached last, in DER."""
@@ -255,17 +255,18 @@ class StreamTransport:
         """Counters and who is connected."""
         with self._lock:
             connected = tuple(sorted(peer.node_id for peer in self._peers.values() if peer.connected))
-            troubles = {peer.node_id: peer.trouble for peer in self._peers.values() if not peer.connected}
+            troubles = {peer.node_id: peer.last_error for peer in self._peers.values() if not peer.connected}
             return StreamStatistics(counts=dict(self._counts), connected=connected, troubles=troubles)
 
-    def unreached(self) -> Mapping[int, str]:
+    def unreachable(self) -> Mapping[int, str]:
         """The peers that could not be sent anything for a while, each with the reason in words."""
         now_s = time.monotonic()
         with self._lock:
             return {
-                peer.node_id: peer.trouble
+                peer.node_id: peer.last_error
                 for peer in self._peers.values()
-                if not (peer.connected and now_s - peer.changed_s >= SETTLED_S) and now_s - peer.missed_s >= UNREACHED_S
+                if not (peer.connected and now_s - peer.changed_s >= SETTLED_S)
+                and now_s - peer.missed_s >= UNREACHABLE_S
             }
 
     # --- the loop's thread ------------------------------------------------------------------------------------------
@@ -276,7 +277,7 @@ class StreamTransport:
         for peer in peers:
             peer.wake.set()
 
-    def _hang_up(self) -> None:
+    def _abort_connections(self) -> None:
         for peer in self._peers.values():
             if peer.writer is not None:
                 peer.writer.transport.abort()
@@ -306,7 +307,7 @@ class StreamTransport:
 
     def _end(self, task: asyncio.Task[None]) -> None:
         self._tasks.discard(task)
-        self._guests.pop(task, None)
+        self._unauthenticated.pop(task, None)
         if task.cancelled() or (failure := task.exception()) is None:
             return
         if isinstance(failure, AssertionError) or task in self._listening:
@@ -361,7 +362,7 @@ class StreamTransport:
             try:
                 reader, writer = await self._dial(address, port)
             except (OSError, ssl.SSLError, TimeoutError) as error:
-                self._note(peer, "dial.failed", in_words(address, port, error))
+                self._record_failure(peer, "dial.failed", describe_error(address, port, error))
             else:
                 since_s = self._loop.time()
                 await self._use(peer, reader, writer)
@@ -429,19 +430,23 @@ class StreamTransport:
             self._check_identity(writer, peer.node_id)
             peer.certificate = writer.get_extra_info("ssl_object").getpeercert(binary_form=True)
             await self._serve_outgoing(peer, reader, writer)
-            self._note(peer, "connection.closed", f"{address} closed the connection; see the service log there")
+            self._record_failure(
+                peer, "connection.closed", f"{address} closed the connection; see the service log there"
+            )
         except ClusterError as error:
-            self._note(peer, "dial.wrong-identity", error.message)
+            self._record_failure(peer, "dial.wrong-identity", error.message)
         except (OSError, ssl.SSLError, TimeoutError) as error:
-            self._note(peer, "connection.lost", f"the connection was lost: {in_words(address, port, error)}")
+            self._record_failure(
+                peer, "connection.lost", f"the connection was lost: {describe_error(address, port, error)}"
+            )
         finally:
             peer.writer = None
             await close(writer)
 
-    def _note(self, peer: _Peer, what: str, trouble: str) -> None:
+    def _record_failure(self, peer: _Peer, what: str, trouble: str) -> None:
         with self._lock:
             self._counts[what] += 1
-            peer.trouble = trouble
+            peer.last_error = trouble
 
     def _check_identity(self, writer: asyncio.StreamWriter, expected: int | None) -> int:
         tls = writer.get_extra_info("ssl_object")
@@ -467,7 +472,7 @@ class StreamTransport:
         try:
             self._call.on_connected(peer.node_id)
             await self._write_queue(peer, writer, closed)
-            if closed.result() == EVICTED_WORD:
+            if closed.result() == EVICTED_REPLY:
                 self._count("evicted")
                 self._call.on_evicted(peer.node_id)
         finally:
@@ -520,17 +525,17 @@ class StreamTransport:
                 self._count("accept.failed")
                 await asyncio.sleep(0.1)
                 continue
-            if len(self._guests) >= GUESTS_MAX:
-                oldest = next(iter(self._guests))
-                del self._guests[oldest]
+            if len(self._unauthenticated) >= UNAUTHENTICATED_MAX:
+                oldest = next(iter(self._unauthenticated))
+                del self._unauthenticated[oldest]
                 oldest.cancel()
                 self._count("refused.too-many-guests")
-            self._guests[self._begin(self._welcome(connection))] = None
+            self._unauthenticated[self._begin(self._serve_incoming(connection))] = None
             # A crowd may be waiting already; each of its tasks must have begun before it can be ended.
             await asyncio.sleep(0)
 
-    async def _welcome(self, connection: socket.socket) -> None:
-        trust = self._trust
+    async def _serve_incoming(self, connection: socket.socket) -> None:
+        trust_generation = self._trust_generation
         try:
             reader, writer = await self._secure(
                 connection,
@@ -548,9 +553,9 @@ class StreamTransport:
         try:
             tls = writer.get_extra_info("ssl_object")
             if tls is not None and tls.getpeercert(binary_form=True):
-                await self._serve_member(reader, writer, trust)
+                await self._serve_member(reader, writer, trust_generation)
             else:
-                await self._serve_stranger(reader, writer)
+                await self._serve_anonymous(reader, writer)
         except ClusterError as error:
             self._count(f"refused.{error.code}")
         except (OSError, ssl.SSLError, TimeoutError):
@@ -558,49 +563,51 @@ class StreamTransport:
         finally:
             await close(writer)
 
-    async def _serve_member(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, trust: int) -> None:
+    async def _serve_member(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, trust_generation: int
+    ) -> None:
         node_id = self._check_identity(writer, None)
-        self._guests.pop(this_task(), None)
+        self._unauthenticated.pop(current_task(), None)
         decoder = FrameDecoder(bytes_max=FRAME_BYTES_MAX)
         while True:
             # Asked again for everything that arrives: a node may be evicted while it is connected.
             if node_id not in self._peers:
                 if self._call.is_evicted(node_id):
-                    writer.write(EVICTED_WORD)
+                    writer.write(EVICTED_REPLY)
                 else:
                     self._call.on_unknown(node_id)
                 raise ClusterError("unknown-member", f"node {node_id} is not a member any more", remote=True)
             data = await reader.read(READ_BYTES)
-            if not data or trust != self._trust:
+            if not data or trust_generation != self._trust_generation:
                 return
             for kind, payload in decoder.feed(data):
-                if kind in STRANGERS_MAY_SEND:
+                if kind in ANONYMOUS_KINDS:
                     raise ClusterError("member-as-stranger", f"node {node_id} asked as if it were none", remote=True)
-                if kind is Kind.WHEREABOUTS:
-                    writer.write(encode_frame(kind, self._call.on_whereabouts(node_id, payload)))
-                elif kind is Kind.INQUIRY and node_id in self._peers:
-                    answer = await asyncio.to_thread(self._call.on_inquiry, payload)
+                if kind is FrameKind.ADDRESSES:
+                    writer.write(encode_frame(kind, self._call.on_addresses(node_id, payload)))
+                elif kind is FrameKind.NODE_QUERY and node_id in self._peers:
+                    answer = await asyncio.to_thread(self._call.on_query, payload)
                     writer.write(encode_frame(kind, answer[: FRAME_BYTES_MAX - 1]))
                 elif node_id in self._peers:
                     self._call.on_message(node_id, kind, payload)
 
-    async def _serve_stranger(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        decoder = FrameDecoder(bytes_max=STRANGER_FRAME_BYTES_MAX)
-        async with asyncio.timeout(STRANGER_TIMEOUT_S):
-            frames: list[tuple[Kind, bytes]] = []
+    async def _serve_anonymous(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        decoder = FrameDecoder(bytes_max=ANONYMOUS_FRAME_BYTES_MAX)
+        async with asyncio.timeout(ANONYMOUS_TIMEOUT_S):
+            frames: list[tuple[FrameKind, bytes]] = []
             while not frames:
                 data = await reader.read(READ_BYTES)
                 if not data:
                     return
                 frames = decoder.feed(data)
         kind, payload = frames[0]
-        if kind not in STRANGERS_MAY_SEND:
+        if kind not in ANONYMOUS_KINDS:
             raise ClusterError("stranger", "somebody without a certificate sent a member's message", remote=True)
         self._count(f"stranger.{kind.name.lower()}")
-        if kind is Kind.AUTHORITY_REQUEST:
-            answer = encode_frame(Kind.AUTHORITY_REPLY, self._authority)
+        if kind is FrameKind.AUTHORITY_REQUEST:
+            answer = encode_frame(FrameKind.AUTHORITY_REPLY, self._authority)
         else:
-            answer = encode_frame(Kind.JOIN_REPLY, await self._decide_join(payload))
+            answer = encode_frame(FrameKind.JOIN_REPLY, await self._decide_join(payload))
         writer.write(answer)
         async with asyncio.timeout(STALL_TIMEOUT_S):
             await writer.drain()
@@ -612,12 +619,12 @@ class StreamTransport:
         if self._joins >= JOINS_MAX:
             raise ClusterError("too-many-joins", f"{JOINS_MAX} requests to join are being decided", remote=True)
         # Not to be sent away by newcomers while the cluster decides; afterwards it may be.
-        task = this_task()
-        self._guests.pop(task, None)
+        task = current_task()
+        self._unauthenticated.pop(task, None)
         self._joins += 1
         try:
             async with asyncio.timeout(JOIN_TIMEOUT_S):
                 return await self._call.on_join(request)
         finally:
             self._joins -= 1
-            self._guests[task] = None
+            self._unauthenticated[task] = None

@@ -14,12 +14,12 @@ from clussvc.model.errors import ClusterError
 FRAME_BYTES_MAX = 4 * 1024 * 1024
 """The longest frame between members."""
 
-STRANGER_FRAME_BYTES_MAX = 64 * 1024
+ANONYMOUS_FRAME_BYTES_MAX = 64 * 1024
 """The longest frame of somebody who has not shown a certificate."""
 
 
 @unique
-class Kind(IntEnum):
+class FrameKind(IntEnum):
     """What a frame is."""
 
     RAFT = 1
@@ -34,20 +34,23 @@ class Kind(IntEnum):
     LATER_LOG = 7
     """Of a log that the cluster has changed to; the generation of the quorum comes first."""
     QUORUM = 8
-    """About the generation of the quorum; see clussvc.quorum.news."""
+    """About the generation of the quorum; see clussvc.quorum.change_notice."""
     FORCE = 9
     """Between nodes that are about to go on by force; see clussvc.setup.forced_start."""
-    WHEREABOUTS = 10
-    """A node says where it listens, and the answer; see clussvc.service.whereabouts. On a connection of its own, which
-    a release before functional level 1 closes."""
-    INQUIRY = 11
-    """A question about a node itself, and the answer; see clussvc.service.inquiries. On such a connection, too."""
+    ADDRESSES = 10
+    """A node says where it listens, and the answer; see clussvc.service.workers.address_announcer. On a connection of
+    its own, which a release before functional level 1 closes.
+    """
+    NODE_QUERY = 11
+    """A question about a node itself, and the answer; see clussvc.service.queries.node_query. On such a connection,
+    too.
+    """
 
 
-STRANGERS_MAY_SEND = frozenset((Kind.AUTHORITY_REQUEST, Kind.JOIN_REQUEST))
+ANONYMOUS_KINDS = frozenset((FrameKind.AUTHORITY_REQUEST, FrameKind.JOIN_REQUEST))
 
 
-def encode_frame(kind: Kind, payload: bytes) -> bytes:
+def encode_frame(kind: FrameKind, payload: bytes) -> bytes:
     """One frame. Payloads must be shorter than FRAME_BYTES_MAX; a longer one is a mistake of the caller."""
     assert len(payload) < FRAME_BYTES_MAX, len(payload)
     return struct.pack(">IB", len(payload) + 1, kind) + payload
@@ -60,7 +63,7 @@ class FrameDecoder:
         self._bytes_max = bytes_max
         self._buffer = bytearray()
 
-    def feed(self, data: bytes) -> list[tuple[Kind, bytes]]:
+    def feed(self, data: bytes) -> list[tuple[FrameKind, bytes]]:
         """The frames that are complete now.
 
         Raises ClusterError(``malformed-frame``) when a frame is too long, empty, or of unknown kind; the connection
@@ -75,11 +78,11 @@ class FrameDecoder:
                 raise ClusterError(
                     "malformed-frame", f"a frame of {length} bytes (limit {self._bytes_max})", remote=True
                 )
-            if kind not in Kind.__members__.values():
+            if kind not in FrameKind.__members__.values():
                 raise ClusterError("malformed-frame", f"a frame of unknown kind {kind}", remote=True)
             if len(self._buffer) - at < 4 + length:
                 break
-            frames.append((Kind(kind), bytes(self._buffer[at + 5 : at + 4 + length])))
+            frames.append((FrameKind(kind), bytes(self._buffer[at + 5 : at + 4 + length])))
             at += 4 + length
         del self._buffer[:at]
         return frames

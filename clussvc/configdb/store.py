@@ -60,7 +60,7 @@ from clussvc.configdb.rows import (
     make_event,
     with_later,
 )
-from clussvc.global_update.forms import later_values
+from clussvc.global_update.format_versions import later_values
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.records import EVERYTHING, HistoryEntry, Selection
@@ -78,7 +78,7 @@ _DAMAGED: Final = frozenset({sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB})
 
 
 @dataclass(slots=True)
-class _Kept:
+class _SectionCache:
     """What the store remembers of one section between saves, to write only what changed."""
 
     objects: Mapping[Any, Any] = field(default_factory=dict)
@@ -91,7 +91,7 @@ class _Changes:
     """What a save has to do to one section, and what is kept when it succeeded."""
 
     section: Section
-    after: _Kept
+    after: _SectionCache
     gone: list[Any]
     changed: list[Any]
     new: list[Any]
@@ -118,14 +118,14 @@ class SqliteConfigStore:
         self._events_max = events_max
         self._write_lock = threading.Lock()
         self._read_lock = threading.Lock()
-        self._kept: dict[str, _Kept] | None = None
+        self._cache: dict[str, _SectionCache] | None = None
         """None: unknown, the next save writes everything."""
         self._head: _Head | None = None
         self._engine = _engine(path)
         self._writer: Connection | None = None
         self._reader: Connection | None = None
         try:
-            with self._explained("opened"):
+            with self._translated_errors("opened"):
                 if not _is_database_or_empty(path):
                     raise self._damaged("it is not a database")
                 self._writer = self._engine.connect()
@@ -146,7 +146,7 @@ class SqliteConfigStore:
 
         Raises ClusterError(``database-damaged``) when the file fails SQLite's check or the stored digest.
         """
-        with self._write_lock, self._explained("read"):
+        with self._write_lock, self._translated_errors("read"):
             connection = self._open(self._writer)
             with connection.begin():
                 found = connection.exec_driver_sql("PRAGMA quick_check(1)").scalar()
@@ -160,7 +160,7 @@ class SqliteConfigStore:
             # A migration that changes what a configuration holds empties the digest; the next save writes a new one.
             if mark["digest"] not in ("", _digest(head, kept)):
                 raise self._damaged("the stored configuration does not agree with its digest")
-            self._kept, self._head, self._index = kept, head, mark["log_index"]
+            self._cache, self._head, self._index = kept, head, mark["log_index"]
             return self._index, config
 
     def save(self, index: int, config: Config, entries: Sequence[HistoryEntry]) -> None:
@@ -169,17 +169,17 @@ class SqliteConfigStore:
         Saving the same index again is harmless. Raises ClusterError(``database-unusable``, retryable) when nothing
         could be written, and ClusterError(``database-damaged``).
         """
-        with self._write_lock, self._explained("written", reading=False):
+        with self._write_lock, self._translated_errors("written", reading=False):
             connection = self._open(self._writer)
             if index < self._index:
                 return
-            changes = [_compare(section, config, self._kept) for section in SECTIONS]
+            changes = [_compare(section, config, self._cache) for section in SECTIONS]
             kept = {each.section.table.name: each.after for each in changes}
-            before = self._head if self._kept is not None else None
+            before = self._head if self._cache is not None else None
             head = _head_of(config, cluster_row(config), before)
             fresh = [event_row(entry) for entry in entries if entry.cursor > self._last_cursor]
             details = list(filter(None, (detail_row(entry) for entry in entries if entry.cursor > self._last_cursor)))
-            self._kept = None  # Unknown again, should the transaction fail.
+            self._cache = None  # Unknown again, should the transaction fail.
             with connection.begin():
                 if before is None:
                     _clear(connection)
@@ -195,7 +195,7 @@ class SqliteConfigStore:
                 inserting(tables.events, known=True).run(connection, fresh)
                 inserting(tables.event_details, known=True).run(connection, details)
                 dropped = self._drop_old_events(connection, len(fresh))
-            self._kept, self._head, self._index = kept, head, index
+            self._cache, self._head, self._index = kept, head, index
             self._event_count += len(fresh) - dropped
             self._last_cursor = max([self._last_cursor, *(each["cursor"] for each in fresh)])
 
@@ -206,17 +206,17 @@ class SqliteConfigStore:
         """
         cursor = tables.events.c.cursor
         details = [column for column in tables.event_details.c if column.name != cursor.name]
-        asked = (
+        query = (
             select(tables.events, *details)
             .outerjoin(tables.event_details, tables.event_details.c.cursor == cursor)
             .where(cursor > max(-1, min(after, _CURSOR_MAX)), *_conditions(only))
             .order_by(cursor.desc() if only.newest else cursor)
             .limit(max(1, min(limit, HISTORY_LIMIT_MAX)))
         )
-        with self._read_lock, self._explained("read"):
+        with self._read_lock, self._translated_errors("read"):
             connection = self._open(self._reader)
             with connection.begin():
-                found = [make_event(_plain(row)) for row in connection.execute(asked).mappings()]
+                found = [make_event(_plain(row)) for row in connection.execute(query).mappings()]
         return found[::-1] if only.newest else found
 
     def last_cursor(self) -> int:
@@ -254,7 +254,7 @@ class SqliteConfigStore:
                 "database-too-new",
                 f"the configuration database {self._path} was written by a newer release (its tables are of revision"
                 f" {revision}, this release knows {tables.SCHEMA_REVISION}): install that release again, or"
-                f" {_WAY_OUT.format(path=self._path)}",
+                f" {_REMEDY.format(path=self._path)}",
             )
         with connection.begin():
             runner.upgrade(connection)
@@ -267,7 +267,7 @@ class SqliteConfigStore:
             count = connection.execute(select(func.count()).select_from(tables.events)).scalar_one()
         return (-1 if index is None else index), newest or 0, count
 
-    def _read_config(self, connection: Connection) -> tuple[Config, dict[str, _Kept], Row]:
+    def _read_config(self, connection: Connection) -> tuple[Config, dict[str, _SectionCache], Row]:
         row = _plain(connection.execute(select(tables.cluster)).mappings().one())
         later: dict[str, dict[str, Row]] = {}
         for section_name, key, values in connection.execute(select(tables.later_fields)):
@@ -308,11 +308,11 @@ class SqliteConfigStore:
     def _damaged(self, why: str) -> ClusterError:
         return ClusterError(
             "database-damaged",
-            f"the configuration database {self._path} is damaged ({why[:300]}): {_WAY_OUT.format(path=self._path)}",
+            f"the configuration database {self._path} is damaged ({why[:300]}): {_REMEDY.format(path=self._path)}",
         )
 
     @contextmanager
-    def _explained(self, what: str, *, reading: bool = True) -> Iterator[None]:
+    def _translated_errors(self, what: str, *, reading: bool = True) -> Iterator[None]:
         """Turn what the libraries raise into errors that name the file and the way out."""
         try:
             yield
@@ -341,7 +341,7 @@ class SqliteConfigStore:
         )
 
 
-_WAY_OUT: Final = (
+_REMEDY: Final = (
     "stop the service, move {path} away (with {path}-wal and {path}-shm, if there are any) and start again: the"
     " configuration is rebuilt from the cluster's log"
 )
@@ -466,7 +466,7 @@ def _head_of(config: Config, row: Row, before: _Head | None = None) -> _Head:
     return _Head(row, later, values, codec.digest_of(sorted({**row, **later}.items())))
 
 
-def _digest(head: _Head, kept: Mapping[str, _Kept]) -> str:
+def _digest(head: _Head, kept: Mapping[str, _SectionCache]) -> str:
     """The digest over everything that is stored of a configuration, in order."""
     whole = hashlib.sha256(head.digest)
     for name, each in kept.items():
@@ -477,9 +477,9 @@ def _digest(head: _Head, kept: Mapping[str, _Kept]) -> str:
     return whole.hexdigest()
 
 
-def _compare(section: Section, config: Config, all_kept: Mapping[str, _Kept] | None) -> _Changes:
+def _compare(section: Section, config: Config, all_kept: Mapping[str, _SectionCache] | None) -> _Changes:
     """What differs between what is stored and what is to be."""
-    kept = _Kept() if all_kept is None else all_kept[section.table.name]
+    kept = _SectionCache() if all_kept is None else all_kept[section.table.name]
     objects = section.objects(config)
     if objects is kept.objects:
         return _Changes(section=section, after=kept, gone=[], changed=[], new=[], moved=[], relisted=[], later=[])
@@ -501,8 +501,8 @@ def _compare(section: Section, config: Config, all_kept: Mapping[str, _Kept] | N
         if section.has_later_fields and later_values(value) != (later_values(kept.objects[key]) if known else {}):
             later.append(key)
         digests[key] = codec.digest_of(key, value)
-    positions, moved = _place(objects, kept.positions)
-    after = _Kept(objects=objects, positions=positions, digests=digests)
+    positions, moved = _assign_positions(objects, kept.positions)
+    after = _SectionCache(objects=objects, positions=positions, digests=digests)
     touched = {*changed, *new}
     return _Changes(
         section=section,
@@ -516,7 +516,7 @@ def _compare(section: Section, config: Config, all_kept: Mapping[str, _Kept] | N
     )
 
 
-def _place(objects: Mapping[Any, Any], before: Mapping[Any, int]) -> tuple[dict[Any, int], list[Any]]:
+def _assign_positions(objects: Mapping[Any, Any], before: Mapping[Any, int]) -> tuple[dict[Any, int], list[Any]]:
     """Rising positions in the order of the objects, and the known objects whose position differs.
 
     Nearly always objects go from anywhere and come at the end: then all others keep their positions.
@@ -569,7 +569,7 @@ def _plain(row: Mapping[Any, Any]) -> Row:
     return {str(name): value for name, value in row.items()}
 
 
-def _full_row(section: Section, after: _Kept, key: Any) -> Row:
+def _full_row(section: Section, after: _SectionCache, key: Any) -> Row:
     return {"position": after.positions[key], **section.row(after.objects[key])}
 
 
@@ -583,7 +583,7 @@ def _write_later(connection: Connection, section: str, found: Mapping[Any, Row],
         connection.execute(insert(table), rows)
 
 
-def _read(connection: Connection, section: Section, later: Mapping[str, Row]) -> _Kept:
+def _read(connection: Connection, section: Section, later: Mapping[str, Row]) -> _SectionCache:
     """One mapping of the configuration from its tables. ``later``: what its objects say in later fields, by key."""
     lists: dict[str, dict[Any, list[Any]]] = {}
     for each in section.lists:
@@ -594,13 +594,13 @@ def _read(connection: Connection, section: Section, later: Mapping[str, Row]) ->
         ):
             found.setdefault(owner, []).append(member)
     objects: dict[Any, Any] = {}
-    kept = _Kept(objects=objects)
+    kept = _SectionCache(objects=objects)
     table: Table = section.table
     for mapping in connection.execute(select(table).order_by(table.c.position)).mappings():
         row = _plain(mapping)
         key = row[section.key]
         members = {name: tuple(found.get(key, ())) for name, found in lists.items()}
-        objects[key] = with_later(section.made(key, row, members), later.get(str(key), {}))
+        objects[key] = with_later(section.from_row(key, row, members), later.get(str(key), {}))
         kept.positions[key] = row["position"]
         kept.digests[key] = codec.digest_of(key, objects[key])
     return kept

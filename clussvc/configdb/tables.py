@@ -34,7 +34,7 @@ from sqlalchemy import (
 )
 
 from clussvc.model.config import Interface
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.reports import Severity
 from clussvc.model.states import MoveCause, ResourceState
@@ -54,7 +54,7 @@ metadata = MetaData(
 )
 
 
-class Word(TypeDecorator[Enum]):
+class EnumText(TypeDecorator[Enum]):
     """An enum as the word of its value. A word that does not exist raises ValueError."""
 
     impl = Text
@@ -73,7 +73,7 @@ class Word(TypeDecorator[Enum]):
         return None if value is None else self.words(value)
 
 
-class Listed(TypeDecorator[tuple[Any, ...]]):
+class JsonList(TypeDecorator[tuple[Any, ...]]):
     """A tuple of texts or numbers as a JSON list."""
 
     impl = JSON
@@ -180,13 +180,13 @@ cluster = Table(
     _number("raft_heartbeat_ms"),
     _number("raft_election_ms"),
     _number("drift_ppm"),
-    Column("evicted", Listed, nullable=False),
+    Column("evicted", JsonList, nullable=False),
     _flag("fencing_required"),
     _number("quarantine_threshold"),
     _number("quarantine_period_s"),
     _number("quarantine_duration_s"),
     _number("timing_version"),
-    Column("quorum_kind", Word(QuorumKind), nullable=False),
+    Column("quorum_kind", EnumText(QuorumKind), nullable=False),
     _text("quorum_device"),
     _text("quorum_disk"),
     _number("quorum_sectors"),
@@ -211,7 +211,7 @@ nodes = Table(
     _numbered("id"),
     _number("position"),
     _text("name"),
-    Column("addresses", Listed, nullable=False),
+    Column("addresses", JsonList, nullable=False),
     _number("port"),
     _number("admin_port"),
     _flag("voter"),
@@ -226,7 +226,7 @@ nodes = Table(
     _text("down_because"),
     _text("description"),
     Column("private", Properties, nullable=False),
-    Column("losses", Listed, nullable=False),
+    Column("losses", JsonList, nullable=False),
     _number("quarantined_until_ms"),
     _text("fence_failure"),
     Column("interfaces", Interfaces, nullable=False),
@@ -246,21 +246,21 @@ groups = Table(
     _flag("auto_failback"),
     _number("failback_window_start_h"),
     _number("failback_window_end_h"),
-    Column("anti_affinity", Listed, nullable=False),
+    Column("anti_affinity", JsonList, nullable=False),
     Column("private", Properties, nullable=False),
     _number("owner", optional=True),
     _number("epoch"),
     _flag("released"),
     _text("released_because"),
-    Column("released_cause", Word(MoveCause), nullable=False),
+    Column("released_cause", EnumText(MoveCause), nullable=False),
     _number("move_to", optional=True),
-    Column("move_cause", Word(MoveCause), nullable=True),
+    Column("move_cause", EnumText(MoveCause), nullable=True),
     _text("move_because", optional=True),
     _flag("move_bring_online", optional=True),
     _text("failover_resource", optional=True),
     _text("failover_because", optional=True),
     _number("failover_at_ms", optional=True),
-    Column("failovers", Listed, nullable=False),
+    Column("failovers", JsonList, nullable=False),
     _flag("halted"),
     _text("placed_because"),
     _flag("moved_by_hand"),
@@ -294,7 +294,7 @@ resources = Table(
     _number("pending_timeout_ms"),
     _flag("any_owner"),
     Column("private", Properties, nullable=False),
-    Column("state", Word(ResourceState), nullable=False),
+    Column("state", EnumText(ResourceState), nullable=False),
     _text("detail"),
     _number("online_ticket"),
     _number("fail_ticket"),
@@ -356,7 +356,7 @@ requests = Table(
     _text("code", optional=True),
     _number("status", optional=True),
     _text("message", optional=True),
-    Column("severity", Word(Severity), nullable=True),
+    Column("severity", EnumText(Severity), nullable=True),
     _text("force_code", optional=True),
 )
 """Request ids applied lately; ``code`` is null when the request was accepted, else the refusal."""
@@ -371,7 +371,7 @@ events = Table(
     _text("kind"),
     _text("object"),
     _number("event_id"),
-    Column("severity", Word(Severity), nullable=False),
+    Column("severity", EnumText(Severity), nullable=False),
     _text("node"),
     _text("because"),
 )
@@ -396,7 +396,7 @@ later_fields = Table(
     Column("key", Text, primary_key=True),
     Column("values", JSON, nullable=False),
 )
-"""What objects say in fields that came later (clussvc.global_update.forms), by table and key."""
+"""What objects say in fields that came later (clussvc.global_update.format_versions), by table and key."""
 
 event_details = Table(
     "event_details",

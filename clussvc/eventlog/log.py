@@ -32,8 +32,8 @@ from structlog.typing import EventDict, WrappedLogger
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.records import Record
-from clussvc.model.redaction import STRUCTURAL_FIELDS, USER_TEXT, Redactor
 from clussvc.model.reports import Severity
+from clussvc.model.security.redaction import STRUCTURAL_FIELDS, USER_TEXT, Redactor
 
 FILE_BYTES_MAX: Final = 8 * 1024 * 1024
 """The size of one log file; there are at most two."""
@@ -47,7 +47,7 @@ CRITICAL_WAIT_S: Final = 2.0
 """How long a critical line waits to be written."""
 
 LEVELS: Final = ("debug", "info", "warning", "error", "critical")
-Form = Literal["text", "json"]
+LogFormat = Literal["text", "json"]
 
 _SEVERITY_LEVELS: Final = {
     Severity.INFORMATION: logging.INFO,
@@ -99,7 +99,7 @@ class CappedFile:
 class LogWriter:
     """The thread that writes, and the bounded queue before it."""
 
-    def __init__(self, file: CappedFile | None, stream: BinaryIO | None, form: Form) -> None:
+    def __init__(self, file: CappedFile | None, stream: BinaryIO | None, form: LogFormat) -> None:
         self._form = form
         self._file = file
         self._stream = stream
@@ -148,7 +148,7 @@ class LogWriter:
                 self._writing = True
                 dropped, self._dropped = self._dropped, 0
             if dropped:
-                lines.append(_told(dropped, self._form))
+                lines.append(_dropped_line(dropped, self._form))
             for line in lines:
                 self._write(line)
         if self._file is not None:
@@ -169,12 +169,12 @@ class LogWriter:
                 self.lines_lost += 1
 
 
-class EventLog:
+class ServiceLog:
     """What configure returns: the log of this process, until it is closed."""
 
     def __init__(self, writer: LogWriter) -> None:
         self._writer = writer
-        self._libraries = _FromLibraries()
+        self._libraries = _StdlibBridge()
 
     @property
     def lines_lost(self) -> int:
@@ -202,11 +202,11 @@ def configure(
     path: Path | None,
     *,
     level: str = "info",
-    form: Form = "text",
+    form: LogFormat = "text",
     stream: BinaryIO | None = None,
     fields: Mapping[str, str] | None = None,
     max_bytes: int = FILE_BYTES_MAX,
-) -> EventLog:
+) -> ServiceLog:
     """Send all logging of this process to a file (unless None) and to a stream (the error output unless given).
 
     ``level`` is one of LEVELS; ``fields``, such as the name of the node, are in every line. Raises
@@ -243,7 +243,7 @@ def configure(
         cache_logger_on_first_use=False,
     )
     _configured[:] = [(level, file, max_bytes)]
-    made = EventLog(writer)
+    made = ServiceLog(writer)
     made.attach_libraries()
     return made
 
@@ -263,7 +263,7 @@ def redact_with(redactor: Callable[[], Redactor]) -> None:
 
 def _redacted(_logger: WrappedLogger, _method: str, line: EventDict) -> EventDict:
     redactor = _redactors[0]()
-    clean = redactor.by_form if line.get(USER_TEXT) else redactor.redact
+    clean = redactor.by_pattern if line.get(USER_TEXT) else redactor.redact
     return {
         name: value if name in STRUCTURAL_FIELDS or isinstance(value, int | float | None) else clean(str(value))
         for name, value in line.items()
@@ -273,27 +273,27 @@ def _redacted(_logger: WrappedLogger, _method: str, line: EventDict) -> EventDic
 _redactors: list[Callable[[], Redactor]] = [Redactor]
 _configured: list[tuple[str, CappedFile | None, int]] = []
 
-PAST_MS: Final = 10_000
+LATE_EVENT_MS: Final = 10_000
 """A node that reads the log of the cluster later than this tells when things happened, besides the time of its line."""
 
 
 def record_to_log(record: Record, *, cursor: int = 0, at_ms: int = 0) -> None:
     """Write an event of the cluster to the log as well, under its dotted name. ``at_ms``: when it happened, by the
     wall clock; 0: now."""
-    said: dict[str, Any] = {"message": record.message, record.kind: record.object}
+    event_fields: dict[str, Any] = {"message": record.message, record.kind: record.object}
     if record.node and record.kind != "node":
-        said["node"] = record.node
+        event_fields["node"] = record.node
     if record.because:
-        said["because"] = record.because
+        event_fields["because"] = record.because
     if record.event_id:
-        said["event_id"] = record.event_id
+        event_fields["event_id"] = record.event_id
     if record.author.why:
-        said[USER_TEXT] = True
+        event_fields[USER_TEXT] = True
     if cursor:
-        said["cursor"] = cursor
-    if at_ms and time.time_ns() // 1_000_000 - at_ms > PAST_MS:
-        said["happened"] = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(at_ms // 1000))
-    structlog.get_logger().log(_SEVERITY_LEVELS[record.severity], record.name, **said)
+        event_fields["cursor"] = cursor
+    if at_ms and time.time_ns() // 1_000_000 - at_ms > LATE_EVENT_MS:
+        event_fields["happened"] = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(at_ms // 1000))
+    structlog.get_logger().log(_SEVERITY_LEVELS[record.severity], record.name, **event_fields)
 
 
 # --- from values to lines --------------------------------------------------------------------------------------------
@@ -320,7 +320,7 @@ class _Lines:
     fatal = critical
 
 
-class _FromLibraries(logging.Handler):
+class _StdlibBridge(logging.Handler):
     """Brings records of Python's own logging into ours."""
 
     def __init__(self) -> None:
@@ -336,8 +336,8 @@ class _FromLibraries(logging.Handler):
         level = getattr(logging, record.levelname) if known in LEVELS else logging.WARNING
         # Never critical: only the service itself knows when it ends.
         level = min(level, logging.ERROR)
-        told = {"exc_info": record.exc_info} if record.exc_info else {}
-        structlog.get_logger().log(level, "library.said", library=record.name, message=message, **told)
+        extra = {"exc_info": record.exc_info} if record.exc_info else {}
+        structlog.get_logger().log(level, "library.said", library=record.name, message=message, **extra)
 
 
 def _bounded(value: object) -> object:
@@ -356,18 +356,18 @@ def _render_json(_logger: WrappedLogger, _method: str, line: EventDict) -> str:
 def _render_text(_logger: WrappedLogger, _method: str, line: EventDict) -> str:
     """Time, level and event; then ``name=value``. A value that is not one plain word is quoted, so no text from
     outside can look like another line or another field."""
-    head = f"{line.pop('at')} {line.pop('level'):<8} {_word(line.pop('event', ''))}"
-    return " ".join([head, *(f"{_word(name)}={_word(value)}" for name, value in line.items())])
+    head = f"{line.pop('at')} {line.pop('level'):<8} {_quoted(line.pop('event', ''))}"
+    return " ".join([head, *(f"{_quoted(name)}={_quoted(value)}" for name, value in line.items())])
 
 
-def _word(value: object) -> str:
+def _quoted(value: object) -> str:
     text = str(_bounded(value))
     if _PLAIN.match(text):
         return text
     return json.dumps(text, ensure_ascii=not text.isprintable())
 
 
-def _told(dropped: int, form: Form) -> bytes:
+def _dropped_line(dropped: int, form: LogFormat) -> bytes:
     line: EventDict = {"level": "warning", "event": "log.lines_dropped", "count": dropped}
     line["because"] = "they came faster than they could be written"
     return _RENDERERS[form](None, "", _STAMP(None, "", line)).encode() + b"\n"

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Final
 
-from clussvc.model.log_lines import stamp
+from clussvc.model.service_log.lines import stamp
 
 _CURSOR: Final = re.compile(r" cursor=(\d+)(?: happened=\S+)?$")
 _NOTABLE: Final = re.compile(r"\S+ (warning|error|critical|info +(service\.st|node\.admitted|admin\.refused))")

@@ -24,12 +24,12 @@ from clussvc.model.errors import ClusterError
 OUTPUT_BYTES_MAX: Final = 256 * 1024
 """What is kept of each stream; the metadata of the largest agents have about 12 KB."""
 DETAIL_LENGTH_MAX: Final = 300
-SEARCHED: Final = "/usr/sbin:/sbin:/usr/local/sbin:/usr/bin:/bin:/usr/local/bin"
+SEARCH_PATH: Final = "/usr/sbin:/sbin:/usr/local/sbin:/usr/bin:/bin:/usr/local/bin"
 """Where agents are looked for after the service's own path."""
 
-_STAMP: Final = re.compile(r"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d+\s+")
-_COMPLAINT: Final = re.compile(r"^(?:ERROR|CRITICAL)(?::root)?:\s*")
-_SAYS_NOTHING: Final = ("Please use '-h' for usage", "validate-all failed")
+_TIMESTAMP: Final = re.compile(r"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d+\s+")
+_ERROR_PREFIX: Final = re.compile(r"^(?:ERROR|CRITICAL)(?::root)?:\s*")
+_BOILERPLATE: Final = ("Please use '-h' for usage", "validate-all failed")
 """What the library of the collection adds to every complaint."""
 
 
@@ -41,27 +41,27 @@ class AgentRun:
     """The exit status; negative: the signal that ended it."""
     output: str
     errors: str
-    cut: bool = False
+    truncated: bool = False
     """It said more than is kept."""
 
     @property
     def detail(self) -> str:
         """What went wrong by its own words, in one line; for people."""
         ended = f"exit status {self.status}" if self.status >= 0 else f"ended by signal {-self.status}"
-        return f"{ended}: {self.complaint or 'it said nothing'}"
+        return f"{ended}: {self.error_text or 'it said nothing'}"
 
     @property
-    def complaint(self) -> str:
+    def error_text(self) -> str:
         """The errors that it tells, or else what it said last; empty if it said nothing."""
-        lines = [_STAMP.sub("", _plain(line)) for line in (self.errors.strip() or self.output).splitlines()]
-        lines = [line for line in lines if line and _COMPLAINT.sub("", line) not in _SAYS_NOTHING]
-        errors = [_COMPLAINT.sub("", line) for line in lines if _COMPLAINT.match(line)]
+        lines = [_TIMESTAMP.sub("", _printable(line)) for line in (self.errors.strip() or self.output).splitlines()]
+        lines = [line for line in lines if line and _ERROR_PREFIX.sub("", line) not in _BOILERPLATE]
+        errors = [_ERROR_PREFIX.sub("", line) for line in lines if _ERROR_PREFIX.match(line)]
         return "; ".join(dict.fromkeys(errors) or lines[-1:])[:DETAIL_LENGTH_MAX]
 
 
-def _plain(line: str) -> str:
+def _printable(line: str) -> str:
     """Without what a terminal would obey."""
-    return "".join(sign if sign.isprintable() else " " for sign in line).strip()
+    return "".join(character if character.isprintable() else " " for character in line).strip()
 
 
 def find_agent(agent: str) -> str:
@@ -69,7 +69,7 @@ def find_agent(agent: str) -> str:
 
     Raises ClusterError(``agent-not-found``).
     """
-    path = shutil.which(agent, path=os.pathsep.join((os.environ.get("PATH", ""), SEARCHED)))
+    path = shutil.which(agent, path=os.pathsep.join((os.environ.get("PATH", ""), SEARCH_PATH)))
     if path is None:
         raise ClusterError(
             "agent-not-found",
@@ -87,10 +87,10 @@ def run_agent(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> 
     given = "".join(f"{name}={value}\n" for name, value in parameters.items()).encode("utf-8", "surrogateescape")
     # The service may run with real-time priority; what it starts must not.
     ordinary = shutil.which("chrt")
-    words = [ordinary, "--other", "0", path] if ordinary else [path]
+    argv = [ordinary, "--other", "0", path] if ordinary else [path]
     try:
         process = subprocess.Popen(
-            words,
+            argv,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
@@ -102,7 +102,7 @@ def run_agent(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> 
     except OSError as error:
         raise ClusterError("agent-failed", f"fence agent {path} cannot be started: {error.strerror}") from error
     try:
-        output, errors, ended = _converse(process, given, time.monotonic() + timeout_ms / 1000)
+        output, errors, ended = _communicate(process, given, time.monotonic() + timeout_ms / 1000)
     finally:
         # Also what it left behind: a fence agent has nothing to do after its end.
         with contextlib.suppress(ProcessLookupError, PermissionError):
@@ -118,11 +118,11 @@ def run_agent(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> 
         status=status,
         output=output.decode("utf-8", "replace"),
         errors=errors.decode("utf-8", "replace"),
-        cut=OUTPUT_BYTES_MAX in (len(output), len(errors)),
+        truncated=OUTPUT_BYTES_MAX in (len(output), len(errors)),
     )
 
 
-def _converse(process: subprocess.Popen[bytes], given: bytes, end_s: float) -> tuple[bytes, bytes, bool]:
+def _communicate(process: subprocess.Popen[bytes], given: bytes, end_s: float) -> tuple[bytes, bytes, bool]:
     """Feed and read until the process ends or its time is over; what it said, and whether it ended."""
     stdin, stdout, stderr = process.stdin, process.stdout, process.stderr
     assert stdin is not None
@@ -152,10 +152,10 @@ def _converse(process: subprocess.Popen[bytes], given: bytes, end_s: float) -> t
                     poller.unregister(number)
     finally:
         os.close(pidfd)
-    for number, held in kept.items():
-        _drain(number, held)
-    said = [bytes(held) for held in kept.values()]
-    return said[0], said[1], ended
+    for number, buffer in kept.items():
+        _drain(number, buffer)
+    outputs = [bytes(buffer) for buffer in kept.values()]
+    return outputs[0], outputs[1], ended
 
 
 def _feed(stdin: IO[bytes], given: bytes) -> bytes:
@@ -168,7 +168,7 @@ def _feed(stdin: IO[bytes], given: bytes) -> bytes:
         return b""
 
 
-def _drain(number: int, held: bytearray) -> bool:
+def _drain(number: int, buffer: bytearray) -> bool:
     """Read what is there, and keep it up to the limit; False at the end of the stream."""
     for _ in range(64):
         try:
@@ -179,5 +179,5 @@ def _drain(number: int, held: bytearray) -> bool:
             return False
         if not chunk:
             return False
-        held += chunk[: OUTPUT_BYTES_MAX - len(held)]
+        buffer += chunk[: OUTPUT_BYTES_MAX - len(buffer)]
     return True

@@ -29,7 +29,7 @@ __all__ = [
     "OUTPUT_BYTES_MAX",
     "AgentMetadata",
     "AgentRun",
-    "ask_monitor",
+    "check_device",
     "find_agent",
     "is_off",
     "read_metadata",
@@ -44,7 +44,7 @@ STATUS_PAUSE_S: Final = 0.2
 OFF: Final = 2
 """The exit status of ``status`` for a machine that is off."""
 _IGNORED: Final = "Ignoring option"
-_SUPPOSING: Final = ("fence_crosslink", "fence_evacuate")
+_INFER_OFF_FROM_SILENCE: Final = ("fence_crosslink", "fence_evacuate")
 """Agents that conclude from silence that a machine is off, which their metadata do not tell."""
 
 
@@ -84,7 +84,7 @@ def read_metadata(agent: str, *, timeout_ms: int = 10_000) -> AgentMetadata:
     run = run_agent(agent, {"action": "metadata"}, timeout_ms=timeout_ms)
     if run.status != 0:
         raise ClusterError("agent-failed", f"fence agent {agent} does not tell its parameters ({run.detail})")
-    if run.cut:
+    if run.truncated:
         raise ClusterError(
             "agent-failed", f"fence agent {agent} prints more than {OUTPUT_BYTES_MAX // 1024} KiB for its metadata"
         )
@@ -99,10 +99,10 @@ def read_metadata(agent: str, *, timeout_ms: int = 10_000) -> AgentMetadata:
         root = ElementTree.fromstring(run.output)  # noqa: S314 -- no document type, bounded, and root's own program
     except ElementTree.ParseError as error:
         raise ClusterError("agent-failed", f"fence agent {agent} prints no metadata in XML ({error})") from error
-    return _understood(root, agent)
+    return _parse_metadata(root, agent)
 
 
-def _understood(root: ElementTree.Element, agent: str) -> AgentMetadata:
+def _parse_metadata(root: ElementTree.Element, agent: str) -> AgentMetadata:
     """An old name (``deprecated``) has the same ``required`` as the new one, which says what it replaces
     (``obsoletes``); the agent wants one of the two."""
     parameters = {name: each for each in root.findall("./parameters/parameter") if (name := each.get("name", ""))}
@@ -118,7 +118,7 @@ def _understood(root: ElementTree.Element, agent: str) -> AgentMetadata:
         ),
         actions=frozenset(actions),
         former=former,
-        leaves_running=cuts_off or agent.rpartition("/")[2] in _SUPPOSING,
+        leaves_running=cuts_off or agent.rpartition("/")[2] in _INFER_OFF_FROM_SILENCE,
     )
 
 
@@ -129,7 +129,7 @@ def validate(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> s
     """
     run = run_agent(agent, {**parameters, "action": "validate-all"}, timeout_ms=timeout_ms)
     if run.status != 0:
-        return run.complaint or run.detail
+        return run.error_text or run.detail
     # What it cannot read it passes over with a warning, and would miss later.
     return next((line[line.index(_IGNORED) :].strip() for line in run.errors.splitlines() if _IGNORED in line), "")
 
@@ -184,7 +184,7 @@ def switch_on(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> 
         raise ClusterError("fence-failed", f"fence agent {agent} could not switch it on again ({run.detail})")
 
 
-def ask_monitor(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> None:
+def check_device(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> None:
     """See whether a device answers (action ``monitor``); nothing is switched. Raises ClusterError as above."""
     run = run_agent(agent, {**parameters, "action": "monitor"}, timeout_ms=timeout_ms)
     # A device with one machine may answer by that machine's state.

@@ -45,7 +45,7 @@ LONGEST_S: Final = (65_535, 3_600, 600, 240, 60)
 """Time-outs to try for a watchdog that nobody feeds any more and nobody can stop; drivers differ in what they take."""
 
 
-class Clock(Protocol):
+class WatchdogClock(Protocol):
     """What is used of the service's clock."""
 
     def now_ms(self) -> int: ...
@@ -119,7 +119,7 @@ class Watchdog:
         return answer[8:].split(b"\0")[0].decode("utf-8", "replace")
 
     @property
-    def outlives_its_feeder(self) -> bool:
+    def supports_magic_close(self) -> bool:
         """Whether it goes on when its file is closed without the ``V``, as it is when a process dies."""
         try:
             answer = fcntl.ioctl(self._file, _GET_SUPPORT, bytes(40))
@@ -131,7 +131,7 @@ class Watchdog:
         """Begin its time anew. Raises OSError."""
         fcntl.ioctl(self._file, _KEEP_ALIVE, struct.pack("i", 0))
 
-    def hasten(self) -> None:
+    def expire_soon(self) -> None:
         """Have it go off as soon as it can."""
         with contextlib.suppress(OSError):
             self._set_timeout(1)
@@ -143,13 +143,13 @@ class Watchdog:
         unless somebody opens it again. 0: it is stopped."""
         left_s = 0
         if not self.can_be_stopped:
-            left_s = next((each for each in LONGEST_S if self._takes(each)), self.timeout_s)
+            left_s = next((each for each in LONGEST_S if self._accepts_timeout(each)), self.timeout_s)
         with contextlib.suppress(OSError):
             os.write(self._file, b"V")
         os.close(self._file)
         return left_s
 
-    def _takes(self, timeout_s: int) -> bool:
+    def _accepts_timeout(self, timeout_s: int) -> bool:
         try:
             self._set_timeout(timeout_s)
         except OSError:
@@ -160,20 +160,20 @@ class Watchdog:
 class WatchdogFeeder:
     """Feeds a watchdog while the core vouches for itself."""
 
-    def __init__(self, watchdog: Watchdog, clock: Clock) -> None:
+    def __init__(self, watchdog: Watchdog, clock: WatchdogClock) -> None:
         self._watchdog = watchdog
         self._clock = clock
         self._lock = threading.Lock()
         self._until_ms: int | None = None
         self._expired = False
-        self._over = threading.Event()
+        self._stopped = threading.Event()
         self._thread = threading.Thread(target=self._work, name="watchdog", daemon=True)
 
     def start(self) -> None:
         """Begin to feed; until the core has spoken for the first time it counts as alive."""
         self._thread.start()
 
-    def vouch(self, until_ms: int) -> None:
+    def feed_until(self, until_ms: int) -> None:
         """The core lives, which may be believed until then (CLOCK_BOOTTIME)."""
         self._until_ms = until_ms
 
@@ -181,19 +181,19 @@ class WatchdogFeeder:
         """Never feed it again, and have it go off soon: the machine is to be reset."""
         with self._lock:
             self._expired = True
-            self._watchdog.hasten()
+            self._watchdog.expire_soon()
 
     def stop(self, *, disarm: bool) -> int:
         """The service ends. Without ``disarm`` the watchdog is left to go off, unless a new service feeds it.
 
         The seconds after which it resets the machine although it should not, since its driver does not let it be
         stopped; 0: nothing of that kind."""
-        self._over.set()
+        self._stopped.set()
         self._thread.join(5)
         return self._watchdog.disarm() if disarm and not self._expired else 0
 
     def _work(self) -> None:
-        while not self._over.wait(self._watchdog.timeout_s / FEEDS_PER_TIMEOUT):
+        while not self._stopped.wait(self._watchdog.timeout_s / FEEDS_PER_TIMEOUT):
             with self._lock:
                 alive = self._until_ms is None or self._clock.now_ms() < self._until_ms
                 if alive and not self._expired:

@@ -21,8 +21,8 @@ import re
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from clussvc.global_update.outcome import note, with_groups, with_resources
-from clussvc.global_update.refusals import instance_fixed, name_for_instances, too_long_for_instances
+from clussvc.global_update.refusals import instance_read_only, name_reserved_for_instance, too_long_for_instances
+from clussvc.global_update.result import event_records, with_groups, with_resources
 from clussvc.model.config import INSTANCE_SIGN, Config, Group, Move, Resource
 from clussvc.model.ids import NAME_LENGTH_MAX, GroupId, NodeId, ResourceId
 from clussvc.model.index import index_of
@@ -30,7 +30,7 @@ from clussvc.model.records import Record
 from clussvc.model.reports import Report
 from clussvc.model.settings import GROUPS_MAX, INSTANCES_MAX, RESOURCES_MAX
 from clussvc.model.states import MoveCause
-from clussvc.resources.known_types import find_type, lacks_type
+from clussvc.resources.known_types import find_type, is_type_missing
 
 _GROUP_FIELDS = (
     "description",
@@ -73,25 +73,25 @@ def with_instances(config: Config, before: Config | None = None) -> tuple[Config
     """
     index = index_of(config.groups)
     records: tuple[Record, ...] = ()
-    for pattern in dict.fromkeys((*index.parallel, *index.members)):
-        config, told = _settle(config, pattern, before)
-        records += told
+    for parent in dict.fromkeys((*index.parallel, *index.members)):
+        config, events = _reconcile(config, parent, before)
+        records += events
     return config, records
 
 
-def possible_nodes(config: Config, pattern: GroupId) -> list[NodeId]:
+def possible_nodes(config: Config, parent: GroupId) -> list[NodeId]:
     """The members that may run every resource of the group, whether they are up or not."""
-    resources = list(config.resources_of(pattern))
+    resources = list(config.resources_of(parent))
     limits = [each.possible_owners for each in resources if each.possible_owners is not None]
     return [
         node.id
         for node in config.nodes.values()
         if all(node.id in limit for limit in limits)
-        and not (node.lacking and any(lacks_type(config, node.id, each) for each in resources))
+        and not (node.lacking and any(is_type_missing(config, node.id, each) for each in resources))
     ]
 
 
-def copies_of(config: Config, resource: Resource) -> list[Resource]:
+def resource_instances(config: Config, resource: Resource) -> list[Resource]:
     """The resource in each instance of its parallel group, by number; empty for one of another group."""
     found = []
     for instance in config.instances_of(resource.group):
@@ -101,30 +101,30 @@ def copies_of(config: Config, resource: Resource) -> list[Resource]:
     return found
 
 
-def copies_led_by(config: Config, leader: Resource) -> list[Resource]:
+def replicas_of(config: Config, primary: Resource) -> list[Resource]:
     """The copies of what a resource leads; empty when its type leads nothing."""
-    info = find_type(config, leader.type)
+    info = find_type(config, primary.type)
     if info is None or not info.leads:
         return []
-    pattern = config.resource_named(str(leader.private.get(info.leads, "")))
-    return copies_of(config, pattern) if pattern is not None else []
+    parent = config.resource_named(str(primary.private.get(info.leads, "")))
+    return resource_instances(config, parent) if parent is not None else []
 
 
-def leaders_of(config: Config, pattern: Resource) -> Iterator[tuple[Resource, str]]:
+def primary_resources_of(config: Config, parent: Resource) -> Iterator[tuple[Resource, str]]:
     """What is there to lead the copies of a resource, each with the property that says so."""
     leads = {known.name: known.declaration.leads for known in config.types.values() if known.declaration.leads}
     for each in config.resources.values() if leads else ():
         if each.type in leads:
             named = config.resource_named(str(each.private.get(leads[each.type], "")))
-            if named is not None and named.id == pattern.id:
+            if named is not None and named.id == parent.id:
                 yield each, leads[each.type]
 
 
-def leader_of(config: Config, copy: Resource) -> Resource | None:
+def primary_resource_of(config: Config, copy: Resource) -> Resource | None:
     """What leads this copy; None: it is none, or nothing does."""
     if copy.instance_of is None:
         return None
-    return next((each for each, _ in leaders_of(config, config.resources[copy.instance_of])), None)
+    return next((each for each, _ in primary_resources_of(config, config.resources[copy.instance_of])), None)
 
 
 def check_no_instance(config: Config, thing: Group | Resource) -> Report | None:
@@ -132,8 +132,8 @@ def check_no_instance(config: Config, thing: Group | Resource) -> Report | None:
     if thing.instance_of is None:
         return None
     if isinstance(thing, Group):
-        return instance_fixed("group", thing.name, config.groups[GroupId(thing.instance_of)].name)
-    return instance_fixed("resource", thing.name, config.resources[ResourceId(thing.instance_of)].name)
+        return instance_read_only("group", thing.name, config.groups[GroupId(thing.instance_of)].name)
+    return instance_read_only("resource", thing.name, config.resources[ResourceId(thing.instance_of)].name)
 
 
 def check_not_reserved(config: Config, kind: str, name: str, identifier: str = "") -> Report | None:
@@ -146,17 +146,17 @@ def check_not_reserved(config: Config, kind: str, name: str, identifier: str = "
         found: Group | Resource | None
         if kind == "group":
             found = config.group_named(base) if by_name else config.groups.get(GroupId(base))
-            pattern = found
+            parent = found
         else:
             found = config.resource_named(base) if by_name else config.resources.get(ResourceId(base))
-            pattern = config.groups[found.group] if found is not None else None
-        if pattern is not None and (pattern.parallel or config.instances_of(pattern.id)):
+            parent = config.groups[found.group] if found is not None else None
+        if parent is not None and (parent.parallel or config.instances_of(parent.id)):
             assert found is not None
-            return name_for_instances(kind, name, found.name)
+            return name_reserved_for_instance(kind, name, found.name)
     return None
 
 
-def check_room(config: Config, kind: str, name: str, identifier: str) -> Report | None:
+def check_instance_names_free(config: Config, kind: str, name: str, identifier: str) -> Report | None:
     """Whether instances of something of that name and identifier could have theirs; ``kind`` is group or resource."""
     if len(name) + len(f"{INSTANCE_SIGN}{INSTANCES_MAX}") > NAME_LENGTH_MAX:
         return too_long_for_instances(kind, name)
@@ -168,80 +168,80 @@ def check_room(config: Config, kind: str, name: str, identifier: str) -> Report 
         else:
             taken = config.resources.get(ResourceId(known)) or config.resource_named(numbered)
         if taken is not None and taken.instance_of != identifier:
-            return name_for_instances(kind, taken.name, name)
+            return name_reserved_for_instance(kind, taken.name, name)
     return None
 
 
 # --- one pattern ----------------------------------------------------------------------------------------------------
 
 
-def _settle(config: Config, pattern_id: GroupId, before: Config | None) -> tuple[Config, tuple[Record, ...]]:
-    pattern = config.groups[pattern_id]
-    same = before is not None and _same(before, config, pattern)
-    if pattern.parallel and pattern.released and (pattern.move is not None or pattern.halted):
+def _reconcile(config: Config, parent_id: GroupId, before: Config | None) -> tuple[Config, tuple[Record, ...]]:
+    parent = config.groups[parent_id]
+    same = before is not None and _parent_unchanged(before, config, parent)
+    if parent.parallel and parent.released and (parent.move is not None or parent.halted):
         # It was owned until now, and what was decided about it then is over; from here on its instances are owned.
-        pattern = replace(pattern, move=None, halted=False, released_because="it runs in instances")
-        config = with_groups(config, [pattern])
-    resources = list(config.resources_of(pattern_id))
-    wanted = _count(config, pattern, resources)
-    present = config.instances_of(pattern_id)
+        parent = replace(parent, move=None, halted=False, released_because="it runs in instances")
+        config = with_groups(config, [parent])
+    resources = list(config.resources_of(parent_id))
+    wanted = _count(config, parent, resources)
+    present = config.instances_of(parent_id)
     records: tuple[Record, ...] = ()
     if len(present) > wanted:
-        config, told = _remove(config, pattern, present, len(present) - wanted)
-        records += told
+        config, events = _remove(config, parent, present, len(present) - wanted)
+        records += events
     elif len(present) < wanted:
-        config, told = _add(config, pattern, present, wanted - len(present))
-        records += told
+        config, events = _add(config, parent, present, wanted - len(present))
+        records += events
         same = False
-    return config if same else _copy(config, config.groups[pattern_id], resources), records
+    return config if same else _inherit(config, config.groups[parent_id], resources), records
 
 
-def _same(before: Config, config: Config, pattern: Group) -> bool:
+def _parent_unchanged(before: Config, config: Config, parent: Group) -> bool:
     """Whether everything that instances have from their pattern is what it was."""
-    if before.nodes is not config.nodes or before.groups.get(pattern.id) is not pattern:
+    if before.nodes is not config.nodes or before.groups.get(parent.id) is not parent:
         return False
     if before.resources is config.resources:
         return True
-    held, had = list(config.resources_of(pattern.id)), list(before.resources_of(pattern.id))
+    held, had = list(config.resources_of(parent.id)), list(before.resources_of(parent.id))
     return len(held) == len(had) and all(one is other for one, other in zip(held, had, strict=True))
 
 
-def _count(config: Config, pattern: Group, resources: list[Resource]) -> int:
+def _count(config: Config, parent: Group, resources: list[Resource]) -> int:
     """How many instances there should be. No more than the limits of a configuration leave room for."""
-    if not pattern.parallel or not pattern.released or not resources:
+    if not parent.parallel or not parent.released or not resources:
         return 0
-    present = len(config.instances_of(pattern.id))
+    present = len(config.instances_of(parent.id))
     room = min(GROUPS_MAX - len(config.groups), (RESOURCES_MAX - len(config.resources)) // len(resources))
-    limit = pattern.max_instances or INSTANCES_MAX
-    return min(len(possible_nodes(config, pattern.id)), limit, present + max(0, room))
+    limit = parent.max_instances or INSTANCES_MAX
+    return min(len(possible_nodes(config, parent.id)), limit, present + max(0, room))
 
 
-def _add(config: Config, pattern: Group, present: list[Group], count: int) -> tuple[Config, tuple[Record, ...]]:
+def _add(config: Config, parent: Group, present: list[Group], count: int) -> tuple[Config, tuple[Record, ...]]:
     taken = {instance.instance for instance in present}
     free = [number for number in range(1, INSTANCES_MAX + 1) if number not in taken][:count]
     added = [
         Group(
-            id=GroupId(f"{pattern.id}{INSTANCE_SIGN}{number}"),
-            name=f"{pattern.name}{INSTANCE_SIGN}{number}",
-            instance_of=pattern.id,
+            id=GroupId(f"{parent.id}{INSTANCE_SIGN}{number}"),
+            name=f"{parent.name}{INSTANCE_SIGN}{number}",
+            instance_of=parent.id,
             instance=number,
-            persistent_state=pattern.persistent_state,
-            epoch=pattern.epoch,
+            persistent_state=parent.persistent_state,
+            epoch=parent.epoch,
             released_because="the instance was added",
         )
         for number in free
     ]
     records: tuple[Record, ...] = ()
     for instance in added:
-        message = f"Instance {instance.name} of group {pattern.name} was added."
-        because = f"{pattern.name} is to run on {len(present) + count} nodes"
-        records += note("group.instance_added", message, kind="group", thing=instance.name, because=because)
+        message = f"Instance {instance.name} of group {parent.name} was added."
+        because = f"{parent.name} is to run on {len(present) + count} nodes"
+        records += event_records("group.instance_added", message, kind="group", thing=instance.name, because=because)
     return with_groups(config, added), records
 
 
-def _remove(config: Config, pattern: Group, present: list[Group], count: int) -> tuple[Config, tuple[Record, ...]]:
+def _remove(config: Config, parent: Group, present: list[Group], count: int) -> tuple[Config, tuple[Record, ...]]:
     """Take instances away: those that nobody owns at once, others from their owners first."""
-    possible = set(possible_nodes(config, pattern.id))
+    possible = set(possible_nodes(config, parent.id))
     chosen = sorted(
         present,
         key=lambda each: (
@@ -251,7 +251,7 @@ def _remove(config: Config, pattern: Group, present: list[Group], count: int) ->
             -each.instance,
         ),
     )[:count]
-    because = f"{pattern.name} runs in {len(present) - count} instances now"
+    because = f"{parent.name} runs in {len(present) - count} instances now"
     leaving = [
         replace(each, move=Move(to=None, cause=MoveCause.OWNERS_CHANGED, because=because), failover=None)
         for each in chosen
@@ -261,35 +261,35 @@ def _remove(config: Config, pattern: Group, present: list[Group], count: int) ->
     gone = {each.id for each in chosen if each.owned is None}
     if not gone:
         return config, ()
-    newest = _newest_epoch(pattern, chosen)
+    newest = _newest_epoch(parent, chosen)
     records: tuple[Record, ...] = ()
     for each in chosen:
         if each.id in gone:
-            message = f"Instance {each.name} of group {pattern.name} was removed."
-            records += note("group.instance_removed", message, kind="group", thing=each.name, because=because)
+            message = f"Instance {each.name} of group {parent.name} was removed."
+            records += event_records("group.instance_removed", message, kind="group", thing=each.name, because=because)
     config = replace(
         config,
         groups={known: each for known, each in config.groups.items() if known not in gone},
         resources={known: each for known, each in config.resources.items() if each.group not in gone},
     )
-    return with_groups(config, [replace(pattern, epoch=newest)]), records
+    return with_groups(config, [replace(parent, epoch=newest)]), records
 
 
-def _newest_epoch(pattern: Group, gone: list[Group]) -> int:
+def _newest_epoch(parent: Group, gone: list[Group]) -> int:
     """Nothing of the instances runs under any epoch that they had, and none of these is ever given again."""
-    return max(pattern.epoch, *(each.epoch for each in gone))
+    return max(parent.epoch, *(each.epoch for each in gone))
 
 
-def _copy(config: Config, pattern: Group, resources: list[Resource]) -> Config:
+def _inherit(config: Config, parent: Group, resources: list[Resource]) -> Config:
     """Give every instance what the pattern has, and take from it what the pattern has no more."""
     groups: list[Group] = []
     copies: list[Resource] = []
     lost: set[ResourceId] = set()
-    for instance in config.instances_of(pattern.id):
+    for instance in config.instances_of(parent.id):
         number = instance.instance
-        values = {name: getattr(pattern, name) for name in _GROUP_FIELDS}
-        copied = replace(instance, name=f"{pattern.name}{INSTANCE_SIGN}{number}", **values)
-        made = [_copy_of(config, resource, instance.id, number) for resource in resources]
+        values = {name: getattr(parent, name) for name in _GROUP_FIELDS}
+        copied = replace(instance, name=f"{parent.name}{INSTANCE_SIGN}{number}", **values)
+        made = [_instance_of(config, resource, instance.id, number) for resource in resources]
         known = {each.id for each in made}
         left = [each.id for each in config.resources_of(instance.id) if each.id not in known]
         lost.update(left)
@@ -304,7 +304,7 @@ def _copy(config: Config, pattern: Group, resources: list[Resource]) -> Config:
     return replace(config, resources={known: each for known, each in config.resources.items() if known not in lost})
 
 
-def _copy_of(config: Config, resource: Resource, group: GroupId, number: int) -> Resource:
+def _instance_of(config: Config, resource: Resource, group: GroupId, number: int) -> Resource:
     known = ResourceId(f"{resource.id}{INSTANCE_SIGN}{number}")
     present = config.resources.get(known) or Resource(
         id=known,

@@ -10,20 +10,26 @@ from collections import deque
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from clussvc.global_update.forms import allowed
+from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.object_values import secret_texts
-from clussvc.global_update.update import (
+from clussvc.global_update.updates import (
+    ReportNodeFault,
     ReportReloadFailure,
     ReportResourceEvent,
     ResourcesProven,
     SetResourceWarning,
-    TellTrouble,
 )
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId, ResourceId
-from clussvc.model.monitoring import NOTICE_LENGTH_MAX, EventReported, Notice, ReloadFailed, WarningChanged
-from clussvc.model.redaction import without_secrets
-from clussvc.model.state_properties import is_state
+from clussvc.model.monitor_messages import (
+    NOTICE_LENGTH_MAX,
+    EventReported,
+    ReloadFailed,
+    ResourceNotice,
+    WarningChanged,
+)
+from clussvc.model.resources.state_properties import is_state
+from clussvc.model.security.redaction import without_secrets
 
 QUEUE_MAX: Final = 1_000
 """Further notices are dropped; the service log has their text."""
@@ -39,35 +45,35 @@ class NoticeQueue:
 
     def __init__(self, node: NodeId) -> None:
         self._node = node
-        self._waiting: deque[NoticeUpdate | TellTrouble] = deque()
+        self._waiting: deque[NoticeUpdate | ReportNodeFault] = deque()
         self._warned: set[ResourceId] = set()
         """Resources whose warnings may not have reached the configuration yet."""
         self.request: RequestId | None = None
         """The id under which the first one was proposed."""
 
     @property
-    def first(self) -> NoticeUpdate | TellTrouble | None:
+    def first(self) -> NoticeUpdate | ReportNodeFault | None:
         """What to propose now."""
         return self._waiting[0] if self._waiting else None
 
-    def add(self, notice: Notice, config: Config) -> None:
+    def add(self, notice: ResourceNotice, config: Config) -> None:
         """Queue what a monitor has reported."""
         resource = config.resources.get(notice.resource)
         if resource is None or len(self._waiting) >= QUEUE_MAX:
             return
         text = without_secrets(notice.text, secret_texts(config))[:NOTICE_LENGTH_MAX] if notice.text else ""
         update = self._update(notice, resource.type, text)
-        if allowed(config, update):
+        if allowed_at_level(config, update):
             self._waiting.append(update)
             if isinstance(notice, WarningChanged):
                 self._warned.add(resource.id)
             return
         what = f" could not reload {', '.join(notice.rejected)}" if isinstance(notice, ReloadFailed) else ""
         because = f"Resource {resource.name} on {config.node_name(self._node)}{what}: {text.rstrip('.')}"
-        if text and allowed(config, event := TellTrouble(node=self._node, because=because)):
+        if text and allowed_at_level(config, event := ReportNodeFault(node=self._node, because=because)):
             self._waiting.append(event)
 
-    def _update(self, notice: Notice, type_name: str, text: str) -> NoticeUpdate:
+    def _update(self, notice: ResourceNotice, type_name: str, text: str) -> NoticeUpdate:
         resource, node = notice.resource, self._node
         if isinstance(notice, WarningChanged):
             return SetResourceWarning(resource=resource, node=node, key=notice.key, text=text)

@@ -19,7 +19,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from clussvc.global_update.update import Proposal, Update
+from clussvc.global_update.updates import Proposal, Update
 from clussvc.model import reports
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.records import NOBODY, Author
@@ -75,7 +75,7 @@ class Dropped:
     purpose: str
 
 
-Fate = Decided | Dropped | Reply | Propose
+ProposalResult = Decided | Dropped | Reply | Propose
 """What follows: for the service itself, for an administrator, or for the log, which gets a command once more."""
 
 
@@ -90,7 +90,7 @@ class _Command:
     """It may have been made in a log that was left, and this node cannot see whether it was."""
 
 
-class Proposals:
+class ProposalTracker:
     """All that one node has under way; times are its own clock."""
 
     def __init__(self, node: NodeId, boot: int) -> None:
@@ -104,7 +104,7 @@ class Proposals:
 
     # --- what is handed in ------------------------------------------------------------------------------------------
 
-    def waits(self, purpose: str) -> bool:
+    def is_busy(self, purpose: str) -> bool:
         """Whether nothing may be proposed for this purpose now: something is under way, or has just failed."""
         return purpose in self._own
 
@@ -139,7 +139,7 @@ class Proposals:
 
     # --- what becomes of it -----------------------------------------------------------------------------------------
 
-    def answered(self, request: RequestId, refusal: Report | None, now_ms: int) -> list[Fate]:
+    def answered(self, request: RequestId, refusal: Report | None, now_ms: int) -> list[ProposalResult]:
         """The log has taken or refused it, now or in entries that were taken in together."""
         if self._commands.pop(request, None) is not None:
             return [Reply(request=request, refusal=refusal)]
@@ -150,7 +150,7 @@ class Proposals:
                 self._own[purpose] = RequestId(""), now_ms + REFUSED_REPORT_PAUSE_MS
         return [Decided(request=request, purpose=purpose, refusal=refusal)]
 
-    def failed(self, request: RequestId, why: str, *, certain: bool, node: str, now_ms: int) -> list[Fate]:
+    def failed(self, request: RequestId, why: str, *, certain: bool, node: str, now_ms: int) -> list[ProposalResult]:
         """The log did not take it; ``certain``: it never will. ``node`` is the name of this one."""
         command = self._commands.get(request)
         if command is None:
@@ -165,7 +165,7 @@ class Proposals:
         refusal = reports.no_quorum(node, why) if undone else reports.outcome_unknown(why)
         return [Reply(request=request, refusal=refusal)]
 
-    def unencodable(self, request: RequestId, why: str, now_ms: int) -> list[Fate]:
+    def unencodable(self, request: RequestId, why: str, now_ms: int) -> list[ProposalResult]:
         """It can never reach the log, which counts as a refusal. The same purpose is not proposed again at once."""
         refusal = reports.bad_argument(f"The change cannot be stored: {why}.")
         if self._commands.pop(request, None) is not None:
@@ -174,29 +174,29 @@ class Proposals:
         self._own.update(dict.fromkeys(purposes, (RequestId(""), now_ms + RETRY_PAUSE_MS)))
         return [Decided(request=request, purpose=next(iter(purposes), ""), refusal=refusal)]
 
-    def overdue(self, now_ms: int) -> list[Fate]:
+    def overdue(self, now_ms: int) -> list[ProposalResult]:
         """Whatever has waited for long enough, be it for an answer or for the end of a pause."""
         if not (self._own or self._commands):
             return []
         over = [purpose for purpose, (_, until_ms) in self._own.items() if now_ms >= until_ms]
         for purpose in over:
             del self._own[purpose]
-        fates: list[Fate] = [Dropped(purpose=purpose) for purpose in over]
+        results: list[ProposalResult] = [Dropped(purpose=purpose) for purpose in over]
         for request, command in list(self._commands.items()):
             if now_ms >= command.deadline_ms + RETRY_PAUSE_MS:
                 del self._commands[request]
-                fates.append(Reply(request=request, refusal=reports.outcome_unknown("no answer came in time")))
+                results.append(Reply(request=request, refusal=reports.outcome_unknown("no answer came in time")))
             elif command.again_ms is not None and now_ms >= command.again_ms:
                 command.again_ms = None
                 remaining_ms = max(RETRY_PAUSE_MS, command.deadline_ms - now_ms)
-                fates.append(Propose(proposal=command.proposal, timeout_ms=remaining_ms))
-        return fates
+                results.append(Propose(proposal=command.proposal, timeout_ms=remaining_ms))
+        return results
 
-    def released(self, why: str) -> list[Fate]:
+    def released(self, why: str) -> list[ProposalResult]:
         """The node is no member any more: answers may still arrive, but it can no longer promise to see them."""
         self._own.clear()
-        given_up, self._commands = self._commands, {}
-        return [Reply(request=request, refusal=reports.outcome_unknown(why)) for request in given_up]
+        abandoned, self._commands = self._commands, {}
+        return [Reply(request=request, refusal=reports.outcome_unknown(why)) for request in abandoned]
 
     # --- another state, or another log ------------------------------------------------------------------------------
 
@@ -205,17 +205,17 @@ class Proposals:
         """The commands under way."""
         return list(self._commands)
 
-    def forget_own(self) -> None:
+    def clear_own(self) -> None:
         """The state has changed in a way that shows no single answers; what is still wanted is decided by it anew."""
         self._own.clear()
 
-    def log_left(self, now_ms: int) -> None:
+    def log_replaced(self, now_ms: int) -> None:
         """The log was left for another one: what has not been made in it is not made there any more."""
         self._own.clear()
         for command in self._commands.values():
             command.again_ms = now_ms
 
-    def log_left_unread(self) -> None:
+    def log_replaced_unread(self) -> None:
         """It was left without having been read to its end, so it cannot be seen what was made in it."""
         for command in self._commands.values():
             command.uncertain = True

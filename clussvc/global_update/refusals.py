@@ -53,16 +53,16 @@ def last_possible_owner(resource: str, node: str) -> Report:
 
 def different_owners(resource: str, group: str, owner: str, target: str, target_owner: str, *, to: str) -> Report:
     """A resource was to be put into a group that is elsewhere; ``to``: the node to which its own group can go."""
-    words = f"/moveto:{to}" if to else "/moveto"
+    option = f"/moveto:{to}" if to else "/moveto"
     return Report(
         code="different-owners",
         status=5016,
         message=f"Resource {resource!r} cannot go from group {group!r} on {owner} to group {target!r} on"
-        f" {target_owner}: both must be on one node; move one of them first ('cluster group \"{group}\" {words}').",
+        f" {target_owner}: both must be on one node; move one of them first ('cluster group \"{group}\" {option}').",
     )
 
 
-def node_out_of_step(group: str, node: str, why: str) -> Report:
+def replica_out_of_sync(group: str, node: str, why: str) -> Report:
     """A node was to lead copies without having every commit."""
     return Report(
         code="not-in-step",
@@ -99,7 +99,7 @@ def property_changed(owner: str, name: str, present: str, expected: str) -> Repo
     )
 
 
-def request_in_batch() -> Report:
+def nested_batch() -> Report:
     """A batch held another batch."""
     return Report(code="bad-argument", status=87, message="A batch cannot hold another batch; send its updates alone.")
 
@@ -121,7 +121,7 @@ def last_internal_network(network: str) -> Report:
     )
 
 
-def nodes_parted(network: str, why: str) -> Report:
+def network_needed(network: str, why: str) -> Report:
     """Some nodes need this network to hear each other."""
     return Report(
         code="network-needed",
@@ -141,18 +141,18 @@ def not_internal(network: str) -> Report:
     )
 
 
-def instance_fixed(kind: str, name: str, pattern: str) -> Report:
+def instance_read_only(kind: str, name: str, parent: str) -> Report:
     """An instance of a parallel group was to be changed by itself."""
     command = "group" if kind == "group" else "res"
     return Report(
         code="instance-fixed",
         status=5016,
-        message=f"The {kind} {name!r} is an instance of {pattern!r} and has its properties from there; change"
-        f" {pattern!r} instead ('cluster {command} \"{pattern}\" ...').",
+        message=f"The {kind} {name!r} is an instance of {parent!r} and has its properties from there; change"
+        f" {parent!r} instead ('cluster {command} \"{parent}\" ...').",
     )
 
 
-def instance_wanted(kind: str, name: str, instances: Sequence[str]) -> Report:
+def instance_required(kind: str, name: str, instances: Sequence[str]) -> Report:
     """Something was asked of a parallel group that only one instance can do."""
     known = ", ".join(instances[:12]) or "there is none now"
     return Report(
@@ -173,12 +173,12 @@ def instance_on_node(group: str, node: str, other: str) -> Report:
     )
 
 
-def name_for_instances(kind: str, name: str, pattern: str) -> Report:
+def name_reserved_for_instance(kind: str, name: str, parent: str) -> Report:
     """A name belongs to the instances of something."""
     return Report(
         code="object-exists",
         status=5010,
-        message=f"The name {name!r} of a {kind} and that of an instance of {pattern!r} would be the same; choose"
+        message=f"The name {name!r} of a {kind} and that of an instance of {parent!r} would be the same; choose"
         " another name.",
     )
 
@@ -213,7 +213,7 @@ def instances_left(name: str, instances: Sequence[str]) -> Report:
     )
 
 
-def core_group_alone(name: str) -> Report:
+def core_group_not_parallel(name: str) -> Report:
     """The built-in group runs on one node."""
     return Report(
         code="core-group",
@@ -222,7 +222,7 @@ def core_group_alone(name: str) -> Report:
     )
 
 
-def parallel_stays(resource: str, group: str) -> Report:
+def cannot_move_parallel_resource(resource: str, group: str) -> Report:
     """Resources do not move between groups of different kinds."""
     return Report(
         code="parallel-group",
@@ -250,7 +250,7 @@ def quorum_in_batch() -> Report:
     )
 
 
-def not_settled(nodes: list[str]) -> Report:
+def quorum_change_unfinished(nodes: list[str]) -> Report:
     """Some nodes may still act by the majority that has given way to a quorum disk."""
     return Report(
         code="quorum-changing",

@@ -13,10 +13,17 @@ from dataclasses import replace
 from typing import Any
 
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
-from clussvc.model.monitoring import PropertyValue
-from clussvc.model.redaction import texts_of_secret
-from clussvc.model.resource_type import RegisteredType
-from clussvc.model.secrets import MASK, embedded_secrets, is_secret_parameter, looks_secret, masked_text, masked_value
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.resource_type import RegisteredType
+from clussvc.model.security.redaction import texts_of_secret
+from clussvc.model.security.secrets import (
+    MASK,
+    embedded_secrets,
+    is_secret_parameter,
+    looks_secret,
+    masked_text,
+    masked_value,
+)
 from clussvc.resources.known_types import known_types
 
 Holder = Config | Node | Group | Resource | FenceDevice | Network | RegisteredType
@@ -84,13 +91,13 @@ def _declared_in_quorum_path(config: Config) -> list[str]:
     return [value for name, _, value in pairs if value and name.casefold() in declared]
 
 
-def blinded(config: Config, token: str) -> Config:
+def with_placeholder_secrets(config: Config, token: str) -> Config:
     """The configuration with ``token`` in place of every secret. Nothing computed from it can confirm a guess."""
 
     def private(holder: Holder) -> dict[str, PropertyValue]:
         whole = wholly_secret(config, holder)
         return {
-            name: _stand_in(value, token) if name in whole else masked_value(value, token)
+            name: _placeholder(value, token) if name in whole else masked_value(value, token)
             for name, value in holder.private.items()
         }
 
@@ -113,6 +120,6 @@ def blinded(config: Config, token: str) -> Config:
     )
 
 
-def _stand_in(value: PropertyValue, token: str) -> PropertyValue:
+def _placeholder(value: PropertyValue, token: str) -> PropertyValue:
     """A value of the same kind, so that it still fits the declaration."""
     return zlib.crc32(token.encode()) if isinstance(value, int) else (token,) if isinstance(value, tuple) else token

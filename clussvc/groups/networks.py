@@ -10,10 +10,16 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterable
 
-from clussvc.membership.connectivity import interface_states, nothing_wrong, subnets, told_of, why_failed
+from clussvc.membership.connectivity import (
+    interface_states,
+    no_problems_reported,
+    reported_interface,
+    subnets,
+    why_failed,
+)
 from clussvc.model.config import Config, Network, Resource
 from clussvc.model.ids import NodeId
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.states import InterfaceState
 
 _ADDRESS_TYPES = ("ip address", "ipv6 address")
@@ -37,13 +43,13 @@ def network_of(config: Config, resource: Resource) -> Network | None:
         if any(wanted in subnet for subnet in subnets(config, network)):
             return network
     for network in clients:
-        told = (each for node in config.nodes.values() for each in node.interfaces)
-        if named and any(each.position == network.position and each.adapter == named for each in told):
+        interfaces = (each for node in config.nodes.values() for each in node.interfaces)
+        if named and any(each.position == network.position and each.adapter == named for each in interfaces):
             return network
     return None
 
 
-def on_this_node(config: Config, resource: Resource, node: NodeId) -> dict[str, PropertyValue]:
+def properties_on_node(config: Config, resource: Resource, node: NodeId) -> dict[str, PropertyValue]:
     """The private properties as the resource type on that node understands them: where Network names a network of the
     cluster, the name of the interface that the node has there; without one, nothing, so that the subnet decides."""
     private = resource.effective_private
@@ -54,7 +60,7 @@ def on_this_node(config: Config, resource: Resource, node: NodeId) -> dict[str, 
     if network is None:
         return private
     member = config.nodes[node]
-    adapter = told_of(member, network.position).adapter if network.position < len(member.addresses) else ""
+    adapter = reported_interface(member, network.position).adapter if network.position < len(member.addresses) else ""
     return {**private, key: adapter}
 
 
@@ -67,9 +73,9 @@ def peer_addresses(config: Config, resource: Resource, node: NodeId) -> tuple[tu
     )
 
 
-def cut_off(config: Config, resources: Iterable[Resource]) -> dict[NodeId, str]:
+def failed_network_nodes(config: Config, resources: Iterable[Resource]) -> dict[NodeId, str]:
     """The nodes on which a network that these resources need has failed, each with a sentence that says so."""
-    if nothing_wrong(config):
+    if no_problems_reported(config):
         return {}
     found: dict[NodeId, str] = {}
     for network in _needed(config, resources):
@@ -80,9 +86,9 @@ def cut_off(config: Config, resources: Iterable[Resource]) -> dict[NodeId, str]:
     return found
 
 
-def doubtful(config: Config, resources: Iterable[Resource]) -> frozenset[NodeId]:
+def doubtful_network_nodes(config: Config, resources: Iterable[Resource]) -> frozenset[NodeId]:
     """The nodes on which such a network is not known to work: it has failed there, or not all others are reached."""
-    if nothing_wrong(config):
+    if no_problems_reported(config):
         return frozenset()
     return frozenset(
         node

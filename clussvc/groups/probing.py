@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from clussvc.global_update.instances import copies_of, leaders_of
+from clussvc.global_update.instances import primary_resources_of, resource_instances
 from clussvc.groups.providers import providers_of
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
-from clussvc.model.probes import Activity, Evidence, Probe
-from clussvc.model.resource_type import complete_private, missing_values
+from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
+from clussvc.model.resources.resource_type import complete_private, missing_values
 from clussvc.model.states import ResourceState
 from clussvc.resources.known_types import find_type
 
-Answers = Mapping[NodeId, Mapping[ResourceId, Activity]]
+ProbeResults = Mapping[NodeId, Mapping[ResourceId, Activity]]
 """What each node that answered has found."""
 _WEAK = (Evidence.REPORTED, Evidence.CLAIMED)
 
@@ -59,7 +59,7 @@ def _is_active(config: Config, resource: Resource) -> bool:
 
 def managed_on(config: Config, resource: Resource) -> set[NodeId | None]:
     """The nodes on which the cluster runs the resource, or is starting or stopping it."""
-    everywhere = (resource, *copies_of(config, resource))
+    everywhere = (resource, *resource_instances(config, resource))
     return {config.groups[each.group].owned for each in everywhere if _is_active(config, each)}
 
 
@@ -68,15 +68,15 @@ def probed_on(config: Config, resource: Resource) -> list[NodeId]:
     return [node for node in config.nodes if resource.possible_owners is None or node in resource.possible_owners]
 
 
-def probe_for(config: Config, resource: Resource, node: NodeId) -> Probe | None:
+def probe_for(config: Config, resource: Resource, node: NodeId) -> ResourceProbe | None:
     """The question about a resource; None if it is incomplete, or if it may run on any number of nodes."""
     info, group = find_type(config, resource.type), config.groups[resource.group]
     values = resource.effective_private
     if info is None or missing_values(info, values):
         return None
-    if group.parallel and not any(leaders_of(config, resource)):
+    if group.parallel and not any(primary_resources_of(config, resource)):
         return None
-    return Probe(
+    return ResourceProbe(
         resource=resource.id,
         name=resource.name,
         group_name=group.name,
@@ -87,7 +87,7 @@ def probe_for(config: Config, resource: Resource, node: NodeId) -> Probe | None:
     )
 
 
-def conflicts(config: Config, resources: Iterable[Resource], answers: Answers) -> Iterator[Conflict]:
+def conflicts(config: Config, resources: Iterable[Resource], answers: ProbeResults) -> Iterator[Conflict]:
     """Interpret the answers. ``config`` is the configuration in which the resources would start."""
     for resource in resources:
         managed = managed_on(config, resource)

@@ -24,8 +24,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum, unique
 
-from clussvc.groups.draining import waits_for_resume
-from clussvc.groups.standing import GroupStanding, detail_of, group_standing, resource_standing
+from clussvc.groups.planning.drain import waits_for_resume
+from clussvc.groups.reporting.status import GroupSummary, detail_of, group_summary, resource_summary
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.states import GroupState, ResourceState
 from clussvc.model.view import LiveView
@@ -78,54 +78,54 @@ class Progress:
 
 def of_group(config: Config, view: LiveView, group: Group, operation: Operation) -> Progress:
     """How far it is with a group."""
-    stands = group_standing(config, group)
+    status = group_summary(config, group)
     if operation is Operation.GROUP_OFFLINE:
-        stage = Stage.DONE if stands.state is GroupState.OFFLINE else Stage.PENDING
+        stage = Stage.DONE if status.state is GroupState.OFFLINE else Stage.PENDING
     else:
-        stage = _settled(stands)
+        stage = _online_stage(status)
     if stage is Stage.DONE:
-        return Progress(stage=stage, why=f"Group '{group.name}' on {stands.node} is {stands.state.value}.")
-    failed = [f"{one.name} ({why})" if (why := detail_of(one, view)) else one.name for one in stands.failed]
+        return Progress(stage=stage, why=f"Group '{group.name}' on {status.node} is {status.state.value}.")
+    failed = [f"{one.name} ({why})" if (why := detail_of(one, view)) else one.name for one in status.failed]
     if failed:
-        why = f"In group '{group.name}' on {stands.node} failed: {', '.join(failed)}."
-    elif stands.moving:
+        why = f"In group '{group.name}' on {status.node} failed: {', '.join(failed)}."
+    elif status.moving:
         target = f" to {config.node_name(group.move.to)}" if group.move and group.move.to is not None else ""
-        why = f"Group '{group.name}' is still moving{target} ({stands.because or 'waiting for its owner'})."
+        why = f"Group '{group.name}' is still moving{target} ({status.because or 'waiting for its owner'})."
     else:
-        why = f"Group '{group.name}' on {stands.node} is still {stands.state.value}."
-    return Progress(stage=stage, why=why, waits_for=_group_waits(stands) if stage is Stage.PENDING else "")
+        why = f"Group '{group.name}' on {status.node} is still {status.state.value}."
+    return Progress(stage=stage, why=why, waits_for=_group_waits_for(status) if stage is Stage.PENDING else "")
 
 
-def _settled(stands: GroupStanding) -> Stage:
+def _online_stage(status: GroupSummary) -> Stage:
     """Whether everything that is wanted online is, on the node where the group is to be."""
-    if stands.moving or stands.pending:
+    if status.moving or status.pending:
         return Stage.PENDING
-    if stands.failed:
+    if status.failed:
         return Stage.FAILED
-    return Stage.DONE if stands.halted or stands.online >= stands.wanted else Stage.PENDING
+    return Stage.DONE if status.halted or status.online >= status.wanted else Stage.PENDING
 
 
-def _group_waits(stands: GroupStanding) -> str:
-    if stands.moving:
-        return stands.because or "its owner"
-    busy = stands.pending or [each for each in stands.resources if each.state is not ResourceState.OFFLINE]
-    return ", ".join(f"{each.name} ({each.state.value})" for each in busy) or f"its owner {stands.node}"
+def _group_waits_for(status: GroupSummary) -> str:
+    if status.moving:
+        return status.because or "its owner"
+    busy = status.pending or [each for each in status.resources if each.state is not ResourceState.OFFLINE]
+    return ", ".join(f"{each.name} ({each.state.value})" for each in busy) or f"its owner {status.node}"
 
 
 def of_resource(config: Config, view: LiveView, resource: Resource, operation: Operation) -> Progress:
     """How far it is with a resource."""
-    stands = resource_standing(config, resource, view)
-    state = ResourceState.ONLINE_PENDING.value if stands.state is GroupState.PENDING else stands.state.value
-    detail = f" ({stands.detail})" if stands.detail else ""
-    why = f"Resource '{resource.name}' on {stands.node} is {state}{detail}."
+    status = resource_summary(config, resource, view)
+    state = ResourceState.ONLINE_PENDING.value if status.state is GroupState.PENDING else status.state.value
+    detail = f" ({status.detail})" if status.detail else ""
+    why = f"Resource '{resource.name}' on {status.node} is {state}{detail}."
     wanted = ResourceState.ONLINE if operation is Operation.RESOURCE_ONLINE else ResourceState.OFFLINE
     if state == wanted.value:
         return Progress(stage=Stage.DONE, why=why)
-    if state == ResourceState.FAILED.value and not stands.moving:
+    if state == ResourceState.FAILED.value and not status.moving:
         return Progress(stage=Stage.FAILED, why=why)
     group = config.groups[resource.group].name
     waits_for = (
-        f"group {group} to have a node" if stands.moving else f"{stands.node} to report that it is {wanted.value}"
+        f"group {group} to have a node" if status.moving else f"{status.node} to report that it is {wanted.value}"
     )
     return Progress(stage=Stage.PENDING, why=why, waits_for=waits_for)
 

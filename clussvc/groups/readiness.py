@@ -8,14 +8,14 @@ from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 
 
-def unready(config: Config, resources: Iterable[Resource]) -> dict[NodeId, str]:
+def unready_nodes(config: Config, resources: Iterable[Resource]) -> dict[NodeId, str]:
     """These nodes, each with a sentence. Their word may be minutes old, so they are the last choice, and no more."""
-    doubters = [node for node in config.nodes.values() if node.unready]
-    if not doubters:
+    reporting = [node for node in config.nodes.values() if node.unready]
+    if not reporting:
         return {}
     needed = list(resources)
     found: dict[NodeId, str] = {}
-    for node in doubters:
+    for node in reporting:
         for resource in needed:
             why = node.unready.get(resource.id)
             if why is not None:

@@ -15,7 +15,7 @@ from clussvc.model.records import HistoryEntry, Record
 
 LOSSES: Final = ("node.down", "node.stopped", "node.up")
 """After each of these a node has nothing: one that is admitted has let go before."""
-_PLANS: Final = ("group.moving", "node.stopping")
+_PLANNED_EVENTS: Final = ("group.moving", "node.stopping")
 
 
 @dataclass(slots=True)
@@ -44,10 +44,10 @@ class Outage:
     @property
     def planned(self) -> bool:
         """Whether it began with a move in order."""
-        return self.cause.name in _PLANS
+        return self.cause.name in _PLANNED_EVENTS
 
 
-class Course:
+class GroupHistory:
     """How one group has fared, up to the last event that was taken."""
 
     def __init__(self, names: Collection[str], resources: Collection[str], entries: Iterable[HistoryEntry]) -> None:
@@ -56,21 +56,21 @@ class Course:
         self.online: set[str] = set()
         self.outages: list[Outage] = []
         self.placed: HistoryEntry | None = None
-        self.wish: HistoryEntry | None = None
+        self.last_request: HistoryEntry | None = None
         """Who wanted it online or offline last."""
         self._plan: list[HistoryEntry] = []
         ours = {"group": names, "resource": resources}
         for entry in entries:
             record = entry.record
             if record.object in ours.get(record.kind, ()) or (record.kind, record.object) == ("node", self.owner):
-                self._take(entry, record)
+                self._apply(entry, record)
 
     @property
     def open(self) -> Outage | None:
         """The one that goes on."""
         return self.outages[-1] if self.outages and self.outages[-1].missing else None
 
-    def _take(self, entry: HistoryEntry, record: Record) -> None:
+    def _apply(self, entry: HistoryEntry, record: Record) -> None:
         missing: set[str] = set()
         if (outage := self.open) is not None:
             outage.steps.append(entry)
@@ -83,24 +83,24 @@ class Course:
                 self.online.add(record.object)
                 missing.discard(record.object)
             case "resource.failed":
-                self._lose(entry, {record.object})
+                self._mark_down(entry, {record.object})
             case "resource.offline":
-                self._lose(entry, {record.object} & self.online)
+                self._mark_down(entry, {record.object} & self.online)
             case "resource.wanted_offline" | "resource.deleted" | "group.wanted_offline":
                 unwanted = {record.object, *(each.object for each in record.changes)}
                 self.online -= unwanted if record.kind == "resource" else set(self.online)
                 missing -= unwanted if record.kind == "resource" else set(missing)
             case "group.online":
                 missing.clear()
-            case name if name in _PLANS:
+            case name if name in _PLANNED_EVENTS:
                 self._plan = self._plan or [entry]
             case name if name in (*LOSSES, "group.released"):
-                self._lose(entry, set(self.online))
+                self._mark_down(entry, set(self.online))
                 self.owner = ""
         if record.name.startswith("group.wanted_"):
-            self.wish = entry
+            self.last_request = entry
 
-    def _lose(self, entry: HistoryEntry, resources: set[str]) -> None:
+    def _mark_down(self, entry: HistoryEntry, resources: set[str]) -> None:
         if resources:
             if self.open is None:
                 self.outages.append(Outage(steps=[*self._plan, entry]))

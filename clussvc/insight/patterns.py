@@ -8,11 +8,11 @@ from itertools import pairwise
 from typing import Final
 
 from clussvc.insight.findings import FAIL, WARNING, Finding
-from clussvc.model.log_lines import LogLine, when
 from clussvc.model.records import HistoryEntry
+from clussvc.model.service_log.lines import LogLine, format_time
 
 TOGETHER_MS: Final = 2_000
-KNOWN: Final[Mapping[str, tuple[int, str, str]]] = {
+KNOWN_PATTERNS: Final[Mapping[str, tuple[int, str, str]]] = {
     "node.down": (3, "is lost again and again", "'cluster explain' of it tells whether it dies or is cut off."),
     "node.releasing": (2, "loses its lease while it runs", "See 'cluster validate-timing' there, and its network."),
     "node.trouble": (1, "was heard and could not act", "Mend what is named."),
@@ -40,17 +40,17 @@ def diagnose(history: Iterable[HistoryEntry], lines: Iterable[LogLine]) -> Itera
     for entry in history:
         seen[entry.record.name, entry.record.object].append((entry.at_ms, entry.record.node, entry.record.message))
     for line in lines:
-        seen[line.event, line.node].append((line.at_ms, line.node, f"{line.words}."))
-    for (name, whose), times in seen.items():
-        least, says, remedy = KNOWN.get(name, (0, "", ""))
+        seen[line.event, line.node].append((line.at_ms, line.node, f"{line.message}."))
+    for (name, subject), times in seen.items():
+        threshold, symptom, remedy = KNOWN_PATTERNS.get(name, (0, "", ""))
         nodes, (last_ms, node, words) = {node for _, node, _ in times}, max(times)
         if name == "group.failover_wanted" and len(nodes) == 1:
-            says, remedy = f"has failed for good on {node} alone", "See what differs there: cluster validate"
-        if 0 < least <= len(times):
+            symptom, remedy = f"has failed for good on {node} alone", "See what differs there: cluster validate"
+        if 0 < threshold <= len(times):
             often = "once, at" if len(times) == 1 else f"{len(times)} times, last at"
-            yield Finding(WARNING, "history", f"{whose} {says} ({often} {when(last_ms)}): {words}", remedy)
+            yield Finding(WARNING, "history", f"{subject} {symptom} ({often} {format_time(last_ms)}): {words}", remedy)
     lost = sorted(each for (name, _), times in seen.items() if name == "node.releasing" for each in times)
     together = [(a, b) for a, b in pairwise(lost) if b[0] - a[0] < TOGETHER_MS and a[1] != b[1]]
     for one, other in together[-1:]:
-        text = f"{one[1]} and {other[1]} lost their leases at the same moment ({when(one[0])})."
+        text = f"{one[1]} and {other[1]} lost their leases at the same moment ({format_time(one[0])})."
         yield Finding(FAIL, "history", text, "Too few were left, or they share a switch, a host or a backup.")

@@ -42,7 +42,7 @@ class _Entry(msgspec.Struct, array_like=True):
     """Of a file; where a link leads."""
 
 
-def marks_of(path: Path) -> tuple[object, ...]:
+def change_signature(path: Path) -> tuple[object, ...]:
     """Something that differs after every change, and is found without reading files. Raises OSError, ClusterError."""
     return tuple(
         (str(each), found.st_ino, found.st_ctime_ns, found.st_size, found.st_mode) for each, found in _walk(path)
@@ -103,10 +103,10 @@ def unpack(path: Path, value: bytes) -> bool:
     wanted = {path / entry.name for entry in entries}
     for entry in entries:
         _write(path / entry.name, entry)
-    for folder in [path / entry.name for entry in entries if stat.S_ISDIR(entry.mode)]:
-        for stranger in {*folder.iterdir()} - wanted:
-            if not stranger.name.endswith(KEPT) and not _is_special(stranger.lstat()):
-                _remove(stranger)
+    for directory in [path / entry.name for entry in entries if stat.S_ISDIR(entry.mode)]:
+        for extra in {*directory.iterdir()} - wanted:
+            if not extra.name.endswith(KEPT) and not _is_special(extra.lstat()):
+                _remove(extra)
     return True
 
 
@@ -184,16 +184,16 @@ def _remove(path: Path) -> None:
         path.unlink(missing_ok=True)
 
 
-def _name(look: Callable[[int], Any], number: int) -> str:
+def _name(lookup: Callable[[int], Any], number: int) -> str:
     try:
-        return str(look(number)[0])
+        return str(lookup(number)[0])
     except KeyError:
         return ""
 
 
-def _number(look: Callable[[str], int], name: str, known: int) -> int:
+def _number(lookup: Callable[[str], int], name: str, known: int) -> int:
     """Accounts may have other numbers on other machines."""
     try:
-        return look(name) if name else known
+        return lookup(name) if name else known
     except KeyError:
         return known

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 
 
 @dataclass(eq=False, slots=True)
-class Slot:
+class ConnectionSlot:
     """One connection in a table."""
 
     client: str
@@ -32,11 +32,11 @@ class ConnectionTable:
         self._limit = limit
         self._lock = threading.Lock()
         self._order = itertools.count()
-        self._open: set[Slot] = set()
-        self._displaced: set[Slot] = set()
+        self._open: set[ConnectionSlot] = set()
+        self._displaced: set[ConnectionSlot] = set()
         """Busy connections that were closed and whose requests have not ended yet; at most ``limit``."""
 
-    def admit(self, client: str, disconnect: Callable[[], object]) -> Slot | None:
+    def admit(self, client: str, disconnect: Callable[[], object]) -> ConnectionSlot | None:
         """A slot for a new connection, or None if there is no room. ``client`` is its address or its identity;
         ``disconnect`` closes it without blocking if it is displaced later."""
         with self._lock:
@@ -48,11 +48,11 @@ class ConnectionTable:
                 if victim.is_busy:
                     self._displaced.add(victim)
                 victim.disconnect()
-            slot = Slot(client, disconnect, next(self._order))
+            slot = ConnectionSlot(client, disconnect, next(self._order))
             self._open.add(slot)
             return slot
 
-    def _victim(self, client: str) -> Slot | None:
+    def _victim(self, client: str) -> ConnectionSlot | None:
         held = Counter(each.client for each in self._open)
         held[client] += 1
         may_interrupt = len(self._displaced) < self._limit
@@ -66,14 +66,14 @@ class ConnectionTable:
         )
         return min(candidates, key=lambda each: (-held[each.client], each.is_busy, each.last_active), default=None)
 
-    def release(self, slot: Slot) -> None:
+    def release(self, slot: ConnectionSlot) -> None:
         """Free the slot. Its ``disconnect`` is not called afterwards."""
         with self._lock:
             self._open.discard(slot)
             self._displaced.discard(slot)
 
     @contextlib.contextmanager
-    def busy(self, slot: Slot) -> Iterator[None]:
+    def busy(self, slot: ConnectionSlot) -> Iterator[None]:
         """Mark the connection as busy while a complete request is being answered."""
         slot.is_busy = True
         try:

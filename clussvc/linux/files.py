@@ -14,7 +14,7 @@ from clussvc.model.errors import ClusterError
 CHANGE = ".change"
 
 
-def write_whole(path: Path, content: bytes, *, mode: int) -> None:
+def write_atomically(path: Path, content: bytes, *, mode: int) -> None:
     """Write a file durably: a new file, fsync, rename, fsync of the folder.
 
     Raises ClusterError(``write-failed``), from the OSError.
@@ -29,7 +29,7 @@ def write_whole(path: Path, content: bytes, *, mode: int) -> None:
             stream.flush()
             os.fsync(stream.fileno())
         os.replace(new, path)
-        sync_folder(path.parent)
+        sync_directory(path.parent)
     except OSError as error:
         with contextlib.suppress(OSError):
             new.unlink()
@@ -37,9 +37,9 @@ def write_whole(path: Path, content: bytes, *, mode: int) -> None:
 
 
 @contextlib.contextmanager
-def held(folder: Path, how: int = fcntl.LOCK_SH) -> Iterator[None]:
+def locked_directory(directory: Path, how: int = fcntl.LOCK_SH) -> Iterator[None]:
     """Meanwhile :func:`change_together` waits, in every process. Raises OSError."""
-    handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    handle = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         fcntl.flock(handle, how)
         yield
@@ -48,7 +48,7 @@ def held(folder: Path, how: int = fcntl.LOCK_SH) -> Iterator[None]:
         os.close(handle)
 
 
-def change_together(folder: Path, files: Mapping[str, bytes]) -> None:
+def replace_together(directory: Path, files: Mapping[str, bytes]) -> None:
     """All or none, for their owner alone; empty ones are removed. After a crash :func:`finish_change` is due.
 
     Raises ClusterError or OSError.
@@ -56,27 +56,29 @@ def change_together(folder: Path, files: Mapping[str, bytes]) -> None:
     # All room is taken first, so that a full disk leaves everything as it was.
     for name, content in files.items():
         if content:
-            write_whole(folder / f"{CHANGE}.{name}", content, mode=0o600)
-    write_whole(folder / CHANGE, json.dumps({name: bool(new) for name, new in files.items()}).encode(), mode=0o600)
-    finish_change(folder)
+            write_atomically(directory / f"{CHANGE}.{name}", content, mode=0o600)
+    write_atomically(
+        directory / CHANGE, json.dumps({name: bool(new) for name, new in files.items()}).encode(), mode=0o600
+    )
+    finish_change(directory)
 
 
-def finish_change(folder: Path) -> None:
+def finish_change(directory: Path) -> None:
     """If one was begun. Raises OSError."""
-    if not (folder / CHANGE).exists():
+    if not (directory / CHANGE).exists():
         return
-    with held(folder, fcntl.LOCK_EX):
-        for name, stays in json.loads((folder / CHANGE).read_bytes()).items():
+    with locked_directory(directory, fcntl.LOCK_EX):
+        for name, stays in json.loads((directory / CHANGE).read_bytes()).items():
             if not stays:
-                (folder / name).unlink(missing_ok=True)
-            elif (new := folder / f"{CHANGE}.{name}").exists():
-                os.replace(new, folder / name)
-    sync_folder(folder)
-    (folder / CHANGE).unlink()
-    sync_folder(folder)
+                (directory / name).unlink(missing_ok=True)
+            elif (new := directory / f"{CHANGE}.{name}").exists():
+                os.replace(new, directory / name)
+    sync_directory(directory)
+    (directory / CHANGE).unlink()
+    sync_directory(directory)
 
 
-def sync_folder(folder: Path) -> None:
+def sync_directory(folder: Path) -> None:
     """Make its names durable. Raises OSError."""
     handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:

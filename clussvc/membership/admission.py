@@ -30,7 +30,7 @@ STOP_TIMEOUT_MS = 60_000
 
 
 @unique
-class Ending(Enum):
+class Trigger(Enum):
     """What ends a phase."""
 
     CLEAN = "every monitor runs, and has confirmed that nothing of an earlier incarnation is left"
@@ -42,7 +42,7 @@ class Ending(Enum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Way:
+class Transition:
     """Where an ending leads."""
 
     to: NodePhase
@@ -51,48 +51,52 @@ class Way:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Phase:
+class PhaseSpec:
     """One row of the table."""
 
-    waits: str = ""
+    waits_for: str = ""
     """For what, as people read it; ``{monitors}`` and ``{lacks}`` are what keeps the node there now."""
     acts: bool = False
     """Something may run on the node, under its present incarnation and its lease."""
-    ways: Mapping[Ending, Way]
+    transitions: Mapping[Trigger, Transition]
 
 
-_LET_GO: Final = Way(to=NodePhase.RELEASING, rule="R2: without a lease nothing runs; R3: who is declared down is over")
-_ASK: Final = Way(to=NodePhase.ASKING, rule="R1: who asks says that nothing of an earlier incarnation runs")
-_STOP: Final = Way(to=NodePhase.STOPPED)
+_TO_RELEASING: Final = Transition(
+    to=NodePhase.RELEASING, rule="R2: without a lease nothing runs; R3: who is declared down is over"
+)
+_TO_ASKING: Final = Transition(
+    to=NodePhase.ASKING, rule="R1: who asks says that nothing of an earlier incarnation runs"
+)
+_TO_STOPPED: Final = Transition(to=NodePhase.STOPPED)
 
-PHASES: Final[Mapping[NodePhase, Phase]] = {
-    NodePhase.STARTING: Phase(
-        waits="it waits for {monitors} to start and to clean up",
-        ways={Ending.CLEAN: _ASK, Ending.ENDED: _STOP},
+PHASES: Final[Mapping[NodePhase, PhaseSpec]] = {
+    NodePhase.STARTING: PhaseSpec(
+        waits_for="it waits for {monitors} to start and to clean up",
+        transitions={Trigger.CLEAN: _TO_ASKING, Trigger.ENDED: _TO_STOPPED},
     ),
-    NodePhase.ASKING: Phase(
-        waits="it waits for {lacks}",
-        ways={
-            Ending.ADMITTED: Way(
+    NodePhase.ASKING: PhaseSpec(
+        waits_for="it waits for {lacks}",
+        transitions={
+            Trigger.ADMITTED: Transition(
                 to=NodePhase.MEMBER, rule="R2: only a NodeUp lets a node act, if no gap lies before it"
             ),
-            Ending.UNCLEAN: Way(to=NodePhase.STARTING, rule=_ASK.rule),
-            Ending.OVER: _LET_GO,
+            Trigger.UNCLEAN: Transition(to=NodePhase.STARTING, rule=_TO_ASKING.rule),
+            Trigger.OVER: _TO_RELEASING,
         },
     ),
-    NodePhase.MEMBER: Phase(
+    NodePhase.MEMBER: PhaseSpec(
         acts=True,
-        ways={Ending.OVER: _LET_GO, Ending.HANDED_OVER: Way(to=NodePhase.STOPPING)},
+        transitions={Trigger.OVER: _TO_RELEASING, Trigger.HANDED_OVER: Transition(to=NodePhase.STOPPING)},
     ),
-    NodePhase.RELEASING: Phase(
-        waits="it waits until everything is terminated",
-        ways={Ending.CLEAN: _ASK, Ending.ENDED: _STOP},
+    NodePhase.RELEASING: PhaseSpec(
+        waits_for="it waits until everything is terminated",
+        transitions={Trigger.CLEAN: _TO_ASKING, Trigger.ENDED: _TO_STOPPED},
     ),
-    NodePhase.STOPPING: Phase(
+    NodePhase.STOPPING: PhaseSpec(
         acts=True,
-        ways={Ending.OVER: _LET_GO, Ending.ENDED: _STOP},
+        transitions={Trigger.OVER: _TO_RELEASING, Trigger.ENDED: _TO_STOPPED},
     ),
-    NodePhase.STOPPED: Phase(ways={}),
+    NodePhase.STOPPED: PhaseSpec(transitions={}),
 }
 
 
@@ -102,15 +106,15 @@ class Admission:
     def __init__(self, *, leftovers: bool, now_ms: int) -> None:
         """``leftovers``: an earlier life of the service may have left something running."""
         self.phase = NodePhase.STARTING
-        self.acts = PHASES[self.phase].acts
+        self.active = PHASES[self.phase].acts
         """Something may run on the node."""
-        self.cleans_up = Ending.CLEAN in PHASES[self.phase].ways
+        self.cleaning_up = Trigger.CLEAN in PHASES[self.phase].transitions
         """The node has not confirmed yet that it holds nothing."""
         self.incarnation = 0
         """Under which the node acts, or has acted last."""
-        self.question = 0
+        self.open_request = 0
         """The number of the open one; 0: none is."""
-        self.questions = 0
+        self.request_count = 0
         self.note = "the service is starting"
         """How the node came into its phase."""
         self.stop_wanted = False
@@ -119,76 +123,76 @@ class Admission:
         self.farewell_ms: int | None = None
         """Until when a node that holds nothing any more waits for the others to take note."""
 
-    def situation(self, monitors: list[str], lacks: str, ails: str) -> str:
+    def describe(self, monitors: list[str], lacks: str, problems: str) -> str:
         """How the node came into its phase and what it waits for there, in words: for these ``monitors``, or what it
         ``lacks`` for a lease. ``ails``: what keeps it from acting."""
-        lacks = "the coordinator to admit it" if self.question else lacks
-        waits = PHASES[self.phase].waits if monitors or self.phase is not NodePhase.STARTING else ""
+        lacks = "the coordinator to admit it" if self.open_request else lacks
+        waits = PHASES[self.phase].waits_for if monitors or self.phase is not NodePhase.STARTING else ""
         return "; ".join(
-            part for part in (self.note, waits.format(monitors=", ".join(monitors), lacks=lacks), ails) if part
+            part for part in (self.note, waits.format(monitors=", ".join(monitors), lacks=lacks), problems) if part
         )
 
-    def _end(self, ending: Ending, note: str) -> None:
-        way = PHASES[self.phase].ways.get(ending)
-        assert way is not None, (self.phase, ending)
-        self.phase, self.note, self.question, self.until_ms = way.to, note, 0, None
+    def _transition(self, trigger: Trigger, note: str) -> None:
+        transition = PHASES[self.phase].transitions.get(trigger)
+        assert transition is not None, (self.phase, trigger)
+        self.phase, self.note, self.open_request, self.until_ms = transition.to, note, 0, None
         self.farewell_ms = None
-        self.acts = PHASES[way.to].acts
-        self.cleans_up = Ending.CLEAN in PHASES[way.to].ways
+        self.active = PHASES[transition.to].acts
+        self.cleaning_up = Trigger.CLEAN in PHASES[transition.to].transitions
 
     # --- asking (rule R2) -------------------------------------------------------------------------------------------
 
-    def ask(self) -> None:
+    def request_admission(self) -> None:
         """A lease runs, and nothing of an earlier incarnation does."""
         assert self.phase is NodePhase.ASKING
-        self.questions += 1
-        self.question = self.questions
+        self.request_count += 1
+        self.open_request = self.request_count
 
     @property
-    def has_asked(self) -> bool:
+    def has_requested(self) -> bool:
         """In this life of the service."""
-        return self.questions > 0
+        return self.request_count > 0
 
-    def close_question(self) -> None:
+    def cancel_request(self) -> None:
         """The lease had a gap, or is another one: what was asked before must not be answered after it."""
-        self.question = 0
+        self.open_request = 0
 
-    def answered(self, known: Node, boot: int) -> bool:
+    def is_granted(self, member: Node, boot: int) -> bool:
         """Whether what the log says of this node answers the open question."""
-        if self.phase is not NodePhase.ASKING or not self.question:
+        if self.phase is not NodePhase.ASKING or not self.open_request:
             return False
-        if (known.boot, known.attempt) != (boot, self.question):
+        if (member.boot, member.attempt) != (boot, self.open_request):
             return False
-        if not known.up:
+        if not member.up:
             # Admitted and declared down, in entries of which a snapshot brought nothing but their outcome.
-            self.close_question()
-        return known.up
+            self.cancel_request()
+        return member.up
 
     def admitted(self, incarnation: int) -> None:
         """The node acts from now on."""
-        self._end(Ending.ADMITTED, "")
+        self._transition(Trigger.ADMITTED, "")
         self.incarnation = incarnation
 
     # --- letting go (rules R2 to R4) --------------------------------------------------------------------------------
 
-    def why_over(self, known: Node | None) -> str:
+    def why_membership_ended(self, member: Node | None) -> str:
         """Why a member is none any more, by what the log says of it; empty if it is."""
         if self.phase is not NodePhase.MEMBER:
             return ""
-        if known is None:
+        if member is None:
             return "this node was evicted"
-        if known.up and known.incarnation == self.incarnation:
+        if member.up and member.incarnation == self.incarnation:
             return ""
-        return f"the others declared this node down ({known.down_because or 'admitted anew'})"
+        return f"the others declared this node down ({member.down_because or 'admitted anew'})"
 
     def released(self, why: str, until_ms: int) -> None:
         """The incarnation is over; everything has to be terminated until then."""
-        self._end(Ending.OVER, f"it terminated its resources because {why}")
+        self._transition(Trigger.OVER, f"it terminated its resources because {why}")
         self.until_ms = until_ms
 
     def overdue(self, now_ms: int) -> str:
         """Why the node may have to be stopped from outside: its time to clean up is over. Said once."""
-        if not self.cleans_up or self.until_ms is None or now_ms < self.until_ms:
+        if not self.cleaning_up or self.until_ms is None or now_ms < self.until_ms:
             return ""
         self.until_ms = None
         if self.phase is NodePhase.STARTING:
@@ -197,16 +201,16 @@ class Admission:
 
     def paused(self, until_ms: int) -> None:
         """The service stood still; what the monitors have said meanwhile is heard first, until then."""
-        if self.cleans_up and self.until_ms is not None:
+        if self.cleaning_up and self.until_ms is not None:
             self.until_ms = max(self.until_ms, until_ms)
 
     def cleaned(self) -> None:
         """Nothing of an earlier incarnation is left."""
-        self._end(Ending.CLEAN, self.note if self.incarnation else "")
+        self._transition(Trigger.CLEAN, self.note if self.incarnation else "")
 
     def unclean(self) -> None:
         """Only when its monitors have cleaned up can this node say again that it holds nothing."""
-        self._end(Ending.UNCLEAN, self.note)
+        self._transition(Trigger.UNCLEAN, self.note)
 
     # --- the end ----------------------------------------------------------------------------------------------------
 
@@ -219,9 +223,9 @@ class Admission:
 
     def handed_over(self, until_ms: int) -> None:
         """What is left is terminated, until then at the latest."""
-        self._end(Ending.HANDED_OVER, "it is being stopped")
+        self._transition(Trigger.HANDED_OVER, "it is being stopped")
         self.until_ms = until_ms
 
     def ended(self) -> None:
         """The service ends."""
-        self._end(Ending.ENDED, self.note)
+        self._transition(Trigger.ENDED, self.note)

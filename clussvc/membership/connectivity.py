@@ -39,7 +39,7 @@ from clussvc.model.states import InterfaceState, NetworkState
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class LinkSeen:
+class LinkStatus:
     """What a machine's system says of one of the node's own addresses."""
 
     prefix: int = 0
@@ -51,12 +51,12 @@ class LinkSeen:
 def interface_states(config: Config, network: Network) -> dict[NodeId, InterfaceState]:
     """The state of every node's address on this network, for the nodes that have one, in the order of the nodes."""
     members = [node for node in config.nodes.values() if network.position < len(node.addresses)]
-    told = {node.id: told_of(node, network.position) for node in members}
-    working = [node.id for node in members if node.up and not told[node.id].trouble]
+    reported = {node.id: reported_interface(node, network.position) for node in members}
+    working = [node.id for node in members if node.up and not reported[node.id].trouble]
     lost: set[NodeId] = set()
     unreachable: set[NodeId] = set()
-    if network.internal and any(told[node].silent for node in working):
-        missed = {(one, other) for one in working for other in told[one].silent}
+    if network.internal and any(reported[node].silent for node in working):
+        missed = {(one, other) for one in working for other in reported[one].silent}
         pairs = [frozenset(pair) for pair in combinations(working, 2)]
         apart = [pair for pair in pairs if missed & {tuple(pair), tuple(pair)[::-1]}]
         together = {node for pair in pairs if pair not in apart for node in pair}
@@ -68,7 +68,7 @@ def interface_states(config: Config, network: Network) -> dict[NodeId, Interface
     for node in members:
         if not node.up:
             states[node.id] = InterfaceState.UNAVAILABLE
-        elif told[node.id].trouble or node.id in lost:
+        elif reported[node.id].trouble or node.id in lost:
             states[node.id] = InterfaceState.FAILED
         else:
             states[node.id] = InterfaceState.UNREACHABLE if node.id in unreachable else InterfaceState.UP
@@ -85,7 +85,7 @@ def network_state(states: Collection[InterfaceState]) -> NetworkState:
     return NetworkState.PARTITIONED if InterfaceState.UNREACHABLE in live else NetworkState.UP
 
 
-def told_of(node: Node, position: int) -> Interface:
+def reported_interface(node: Node, position: int) -> Interface:
     """What a node told of its address on that network; without a word of it, the address alone."""
     for interface in node.interfaces:
         if interface.position == position:
@@ -93,7 +93,7 @@ def told_of(node: Node, position: int) -> Interface:
     return Interface(position=position, address=node.addresses[position])
 
 
-def nothing_wrong(config: Config) -> bool:
+def no_problems_reported(config: Config) -> bool:
     """Whether no node has told of anything but working interfaces; then all of them are up or unavailable."""
     return not any(each.trouble or each.silent for node in config.nodes.values() for each in node.interfaces)
 
@@ -101,18 +101,23 @@ def nothing_wrong(config: Config) -> bool:
 def why_failed(config: Config, network: Network, node: NodeId) -> str:
     """What is the matter with a failed interface, as the end of a sentence."""
     member = config.nodes[node]
-    trouble = told_of(member, network.position).trouble
+    trouble = reported_interface(member, network.position).trouble
     return trouble or f"{member.name} reaches nobody on {network.name}, where others reach each other"
 
 
-def talk_somewhere(config: Config) -> frozenset[frozenset[NodeId]]:
+def connected_pairs(config: Config) -> frozenset[frozenset[NodeId]]:
     """The pairs of nodes that are up and can hear each other on at least one internal network."""
     pairs: set[frozenset[NodeId]] = set()
     up = [node for node in config.nodes.values() if node.up]
     for position in config.internal_positions:
-        here = [node for node in up if position < len(node.addresses) and not told_of(node, position).trouble]
+        here = [
+            node for node in up if position < len(node.addresses) and not reported_interface(node, position).trouble
+        ]
         for one, other in combinations(here, 2):
-            silent = other.id in told_of(one, position).silent or one.id in told_of(other, position).silent
+            silent = (
+                other.id in reported_interface(one, position).silent
+                or one.id in reported_interface(other, position).silent
+            )
             if not silent:
                 pairs.add(frozenset((one.id, other.id)))
     return frozenset(pairs)
@@ -141,9 +146,9 @@ def own_view(
     config: Config,
     node: NodeId,
     *,
-    links: Mapping[int, LinkSeen],
+    links: Mapping[int, LinkStatus],
     heard: Collection[tuple[NodeId, int]],
-    lately: Collection[NodeId],
+    recently_heard: Collection[NodeId],
 ) -> tuple[Interface, ...]:
     """What a node tells of its addresses.
 
@@ -156,15 +161,15 @@ def own_view(
     others = sorted((other for other in config.nodes.values() if other.up and other.id != node), key=lambda one: one.id)
     view = []
     for position, address in enumerate(me.addresses):
-        link = links.get(position, LinkSeen())
-        before = told_of(me, position).silent
+        link = links.get(position, LinkStatus())
+        before = reported_interface(me, position).silent
         silent = [
             other.id
             for other in others
             if position < len(other.addresses)
-            and not told_of(other, position).trouble
+            and not reported_interface(other, position).trouble
             and (other.id, position) not in heard
-            and (other.id in lately or other.id in before)
+            and (other.id in recently_heard or other.id in before)
         ]
         view.append(
             Interface(
@@ -179,13 +184,13 @@ def own_view(
     return tuple(view)
 
 
-def worse(before: Iterable[Interface], after: Iterable[Interface]) -> bool:
+def has_new_fault(before: Iterable[Interface], after: Iterable[Interface]) -> bool:
     """Whether an interface has a trouble now that had none before; this is told at once."""
     troubled = {each.position for each in before if each.trouble}
     return any(each.trouble and each.position not in troubled for each in after)
 
 
-def clients_reached(config: Config, node: NodeId, links: Mapping[int, LinkSeen]) -> int:
+def working_client_networks(config: Config, node: NodeId, links: Mapping[int, LinkStatus]) -> int:
     """On how many client networks the node's own address works, as far as it can tell."""
     member = config.nodes.get(node)
     if member is None:
@@ -195,5 +200,5 @@ def clients_reached(config: Config, node: NodeId, links: Mapping[int, LinkSeen])
         if network.client and network.position < len(member.addresses):
             trouble = links[network.position].trouble if network.position in links else ""
             failed = not trouble and interface_states(config, network)[node] is InterfaceState.FAILED
-            count += not trouble and not (failed and not told_of(member, network.position).trouble)
+            count += not trouble and not (failed and not reported_interface(member, network.position).trouble)
     return count

@@ -27,10 +27,10 @@ import itertools
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from clussvc.global_update.update import FencingFailed, NodeDown, NodeFenced
+from clussvc.global_update.updates import FencingFailed, NodeDown, NodeFenced
+from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.membership.jury import Jury
-from clussvc.membership.regroup import RESTART_GRACE_MS, asks_anew, proven_silence_ms, waiting_ms
+from clussvc.membership.regroup import RESTART_GRACE_MS, proven_silence_ms, requests_readmission, waiting_ms
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.states import NodePhase
@@ -38,7 +38,7 @@ from clussvc.model.states import NodePhase
 RETRY_MS = 10_000
 """How long to wait after all devices of a node have failed before they are tried anew."""
 
-LET_GO_GRACE_MS = 2_000
+RELEASE_GRACE_MS = 2_000
 """How much longer than its release budget a node that is heard may take to let go. It fences itself before, if it has
 means of its own."""
 
@@ -88,12 +88,12 @@ class _Attempt:
     off_ms: int | None = None
     """When the device said that the node is off."""
     failures: list[str] = field(default_factory=list)
-    told: str = ""
+    reported_failure: str = ""
     """The failure that has been proposed for the history."""
-    again_ms: int | None = None
+    retry_ms: int | None = None
 
 
-class Fencing:
+class FenceCoordinator:
     """The memory of one node that has others fenced; another one begins without any."""
 
     def __init__(self) -> None:
@@ -101,11 +101,11 @@ class Fencing:
         self._releasing: dict[NodeId, tuple[tuple[int, int], int]] = {}
         """Since when each node has said that it is releasing, with its boot and incarnation."""
         self._ticket = 0
-        self._at_work: dict[int, tuple[FenceDevice, int, int]] = {}
+        self._in_progress: dict[int, tuple[FenceDevice, int, int]] = {}
         """Devices that were given an order, by ticket: until when their node is not admitted, and the lease."""
-        self._jury = Jury(voters=frozenset())
+        self._failure_quorum = FailureQuorum(voters=frozenset())
 
-    def forget(self) -> None:
+    def reset(self) -> None:
         """This node has nobody fenced any more; results of what it ordered are not waited for."""
         self._attempts.clear()
         self._releasing.clear()
@@ -117,36 +117,36 @@ class Fencing:
         *,
         node: NodeId,
         coordinator: NodeId | None,
-        jury: Jury,
+        failure_quorum: FailureQuorum,
         now_ms: int,
     ) -> list[FenceOrder]:
         """Look at every node that ``node`` may have fenced, and say which devices are to begin now."""
         if not config.fence_devices:
-            self.forget()
+            self.reset()
             return []
-        for fenced in [known for known in self._attempts if not self._concerns(config, known)]:
+        for fenced in [known for known in self._attempts if not self._is_current(config, known)]:
             del self._attempts[fenced]
-        self._jury = jury
+        self._failure_quorum = failure_quorum
         orders = []
-        for member in _whom(config, node, coordinator):
-            self._watch(member, table, now_ms)
+        for member in _fence_targets(config, node, coordinator):
+            self._track_releasing(member, table, now_ms)
             attempt = self._attempts.get(member.id)
             if attempt is None:
-                why = self._suspicion(config, table, member, now_ms, silence=node == coordinator)
+                why = self._why_fence(config, table, member, now_ms, silence=node == coordinator)
                 if not why or not config.fence_devices_of(member.id):
                     continue
                 attempt = self._attempts[member.id] = _Attempt(incarnation=member.incarnation, why=why)
-            order = self._next(config, table, member, attempt, now_ms)
+            order = self._next_order(config, table, member, attempt, now_ms)
             if order is not None:
                 orders.append(order)
         return orders
 
-    def ended(self, ticket: int, *, off: bool, detail: str, now_ms: int) -> None:
+    def record_result(self, ticket: int, *, off: bool, detail: str, now_ms: int) -> None:
         """The result of an order; one that nobody waits for is ignored."""
-        if ticket in self._at_work:
-            device, _, lease_ms = self._at_work[ticket]
+        if ticket in self._in_progress:
+            device, _, lease_ms = self._in_progress[ticket]
             # A question that the node has asked right before is not answered any more.
-            self._at_work[ticket] = device, now_ms + lease_ms + 1, lease_ms
+            self._in_progress[ticket] = device, now_ms + lease_ms + 1, lease_ms
         for attempt in self._attempts.values():
             if attempt.ticket == ticket:
                 attempt.ticket = None
@@ -155,14 +155,15 @@ class Fencing:
                 else:
                     attempt.failures.append(f"{attempt.device}: {detail}")
 
-    def still_hit(self, config: Config, table: HeartbeatTable, now_ms: int) -> dict[NodeId, str]:
+    def blocked_nodes(self, config: Config, table: HeartbeatTable, now_ms: int) -> dict[NodeId, str]:
         """The nodes that are down, or ask to be admitted anew, and that a device is still at work on, each with the
         reason not to admit it yet."""
-        self._at_work = {ticket: held for ticket, held in self._at_work.items() if now_ms < held[1]}
+        self._in_progress = {ticket: held for ticket, held in self._in_progress.items() if now_ms < held[1]}
         return {
             member.id: f"fence device {device.name} is still switching it off"
-            for device, _, _ in self._at_work.values()
-            if (member := config.nodes.get(device.node)) and (not member.up or asks_anew(config, table, member, now_ms))
+            for device, _, _ in self._in_progress.values()
+            if (member := config.nodes.get(device.node))
+            and (not member.up or requests_readmission(config, table, member, now_ms))
         }
 
     def updates(self, config: Config, table: HeartbeatTable, now_ms: int) -> list[NodeFenced | FencingFailed]:
@@ -175,33 +176,35 @@ class Fencing:
             if attempt.off_ms is not None and self._silent(table, member, config.timing.lease_ms, now_ms):
                 because = f"fence device {attempt.device} switched it off, since {attempt.why}"
                 found.append(NodeFenced(node=node, incarnation=attempt.incarnation, because=because))
-            if attempt.told and attempt.told != member.fence_failure:
-                found.append(FencingFailed(node=node, incarnation=attempt.incarnation, because=attempt.told))
+            if attempt.reported_failure and attempt.reported_failure != member.fence_failure:
+                found.append(
+                    FencingFailed(node=node, incarnation=attempt.incarnation, because=attempt.reported_failure)
+                )
         return found
 
     # --- parts ------------------------------------------------------------------------------------------------------
 
-    def _concerns(self, config: Config, node: NodeId) -> bool:
+    def _is_current(self, config: Config, node: NodeId) -> bool:
         """Whether what was begun against a node is still about the incarnation that is up."""
         member = config.nodes.get(node)
         return member is not None and member.up and member.incarnation == self._attempts[node].incarnation
 
-    def _watch(self, member: Node, table: HeartbeatTable, now_ms: int) -> None:
+    def _track_releasing(self, member: Node, table: HeartbeatTable, now_ms: int) -> None:
         heartbeat = table.last(member.id)
         if heartbeat is None or heartbeat.phase is not NodePhase.RELEASING:
             self._releasing.pop(member.id, None)
             return
-        life = heartbeat.boot, heartbeat.incarnation
-        if self._releasing.get(member.id, (None, 0))[0] != life:
-            self._releasing[member.id] = life, now_ms
+        run = heartbeat.boot, heartbeat.incarnation
+        if self._releasing.get(member.id, (None, 0))[0] != run:
+            self._releasing[member.id] = run, now_ms
 
-    def _suspicion(
+    def _why_fence(
         self, config: Config, table: HeartbeatTable, member: Node, now_ms: int, *, silence: bool = True
     ) -> str:
         """Why the node should be switched off; empty if it should not. ``silence``: whether it may be for that."""
         timing = config.timing
         limit_ms = timing.lease_ms + 1 + timing.lease_ms * timing.drift_ppm // 1_000_000
-        silence_ms = proven_silence_ms(config, table, member, self._jury, now_ms)
+        silence_ms = proven_silence_ms(config, table, member, self._failure_quorum, now_ms)
         if silence and silence_ms >= limit_ms:
             who = "the owner of the quorum disk" if config.quorum.on_disk else "a majority of the voters"
             return f"{who} had heard nothing from it for {silence_ms} ms"
@@ -210,14 +213,14 @@ class Fencing:
             return ""
         if member.id in self._releasing:
             stuck_ms = now_ms - self._releasing[member.id][1]
-            if stuck_ms > timing.release_budget_ms + LET_GO_GRACE_MS:
+            if stuck_ms > timing.release_budget_ms + RELEASE_GRACE_MS:
                 return f"it had not terminated its resources after {stuck_ms} ms"
         waits_ms = waiting_ms(table, member, now_ms)
         if waits_ms >= RESTART_GRACE_MS:
             return f"its service had not cleaned up {waits_ms} ms after its start"
         return ""
 
-    def _next(
+    def _next_order(
         self, config: Config, table: HeartbeatTable, member: Node, attempt: _Attempt, now_ms: int
     ) -> FenceOrder | None:
         """The next level, if it is time for one."""
@@ -227,22 +230,22 @@ class Fencing:
             attempt.off_ms = None
         if attempt.ticket is not None or attempt.off_ms is not None:
             return None
-        if attempt.again_ms is not None:
-            if now_ms < attempt.again_ms:
+        if attempt.retry_ms is not None:
+            if now_ms < attempt.retry_ms:
                 return None
-            if not (why := self._suspicion(config, table, member, now_ms)):
+            if not (why := self._why_fence(config, table, member, now_ms)):
                 # It has recovered by itself.
                 del self._attempts[member.id]
                 return None
-            attempt.again_ms, attempt.why = None, why
+            attempt.retry_ms, attempt.why = None, why
             attempt.tried.clear()
             attempt.failures.clear()
         levels = fence_levels(config, member.id)
         left = [level for level in levels if any(device.id not in attempt.tried for device in level)]
         if not left:
             failures = "; ".join(attempt.failures) or "it has no fence device any more"
-            attempt.told = failures[:WHY_LENGTH_MAX]
-            attempt.again_ms = now_ms + RETRY_MS
+            attempt.reported_failure = failures[:WHY_LENGTH_MAX]
+            attempt.retry_ms = now_ms + RETRY_MS
             return None
         self._ticket += 1
         level = left[0]
@@ -250,7 +253,7 @@ class Fencing:
         attempt.ticket, attempt.device = self._ticket, level_name(level)
         slowest = max(level, key=lambda device: device.timeout_ms)
         limit_ms = (RUNS_MAX if len(level) == 1 else LEVEL_RUNS_MAX) * slowest.timeout_ms
-        self._at_work[self._ticket] = slowest, now_ms + limit_ms, config.timing.lease_ms
+        self._in_progress[self._ticket] = slowest, now_ms + limit_ms, config.timing.lease_ms
         return FenceOrder(ticket=self._ticket, devices=level, why=attempt.why)
 
     @staticmethod
@@ -271,7 +274,7 @@ class Fencing:
         return now_ms - quiet_from_ms >= lease_ms
 
 
-def declare_waiting_down(config: Config, still_hit: Mapping[NodeId, str]) -> list[NodeDown]:
+def declare_waiting_down(config: Config, blocked: Mapping[NodeId, str]) -> list[NodeDown]:
     """The end of the incarnations whose nodes ask to be admitted anew and have to wait for a device."""
     return [
         NodeDown(
@@ -280,12 +283,12 @@ def declare_waiting_down(config: Config, still_hit: Mapping[NodeId, str]) -> lis
             voters_version=config.voters_version,
             because=f"it has let go of everything, and {why}",
         )
-        for node, why in still_hit.items()
+        for node, why in blocked.items()
         if config.nodes[node].up
     ]
 
 
-def _whom(config: Config, node: NodeId, coordinator: NodeId | None) -> list[Node]:
+def _fence_targets(config: Config, node: NodeId, coordinator: NodeId | None) -> list[Node]:
     """The nodes that this one may have fenced: all others, or the coordinator if this is the first other member."""
     up = [member for member in config.nodes.values() if member.up]
     if node == coordinator:
@@ -294,7 +297,7 @@ def _whom(config: Config, node: NodeId, coordinator: NodeId | None) -> list[Node
     return [member for member in up if member.id == coordinator] if node == first else []
 
 
-def parameters_of(device: FenceDevice, action: str, node: str) -> Mapping[str, str]:
+def agent_parameters(device: FenceDevice, action: str, node: str) -> Mapping[str, str]:
     """What an agent reads on its standard input (fence-agents: FenceAgentAPI)."""
     given = {name: str(value) for name, value in device.private.items()}
     return {"nodename": node, **given, "action": action}

@@ -25,8 +25,8 @@ that was forgotten and is met again may still hold one. So a silence never begin
 before the reporter began to keep account of that node.
 
 Where the quorum is a disk, only its owner gives leases, with heartbeats that say so; and it alone judges silences. See
-:mod:`clussvc.membership.jury`. Both accounts are kept at all times, so that none begins empty when the quorum changes;
-which of them counts is said by :mod:`clussvc.membership.mandate`.
+:mod:`clussvc.membership.failure_quorum`. Both accounts are kept at all times, so that none begins empty when the quorum
+changes; which of them counts is said by :mod:`clussvc.quorum.lease`.
 
 Nor does it begin before the judging node has read in the log that the present incarnation was admitted. An older one
 says nothing of the leases that the new incarnation was given after it: a node that was silent, came back and was
@@ -41,10 +41,10 @@ from typing import NamedTuple
 
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import Timing
-from clussvc.model.states import Ailment, NodePhase
+from clussvc.model.states import HealthFault, NodePhase
 
 
-class Hearing(NamedTuple):
+class PeerReport(NamedTuple):
     """What a node heard of another one. A tuple, since each heartbeat brings one for every node of the cluster."""
 
     node: NodeId
@@ -69,18 +69,18 @@ class Heartbeat:
     index: int
     """The log index that the sender has applied."""
     voters_version: int
-    heard: tuple[Hearing, ...]
+    reports: tuple[PeerReport, ...]
     grants: bool = False
     """The sender owned the quorum disk when it said so; where the quorum is a disk, nobody else gives leases."""
-    fit: bool = False
-    """Its log is led, and it can write; see :mod:`clussvc.membership.fitness`. Older releases never say so."""
-    ailment: Ailment = Ailment.NONE
+    healthy: bool = False
+    """Its log is led, and it can write; see :mod:`clussvc.membership.node_health`. Older releases never say so."""
+    fault: HealthFault = HealthFault.NONE
     level: int = 0
     """The newest functional level that the sender's release knows; see :mod:`clussvc.model.levels`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Heard:
+class ReceivedHeartbeat:
     """A heartbeat of a peer and what belongs to its arrival, in milliseconds of this node's boot-time clock."""
 
     heartbeat: Heartbeat
@@ -89,19 +89,19 @@ class Heard:
     """When the newest heartbeat of this node that the peer had heard was sent; None if none is known."""
 
 
-def later_life(heard: Heard, node: NodeId, *, boot: int, seq: int, quiet_ms: int) -> int:
+def remembered_later_boot(received: ReceivedHeartbeat, node: NodeId, *, boot: int, seq: int, quiet_ms: int) -> int:
     """The boot of a later life of ``node`` that the sender remembers; 0 if it remembers none. ``boot`` and ``seq`` are
     the node's present boot and its newest heartbeat.
 
     A node can only have been put back to an earlier moment then, unless somebody goes on with that life: a copy of the
     machine. So it counts when the sender has heard nothing of it for ``quiet_ms``.
     """
-    if heard.acknowledged_ms is not None:
+    if received.acknowledged_ms is not None:
         return 0
-    for hearing in heard.heartbeat.heard:
-        if hearing.node == node:
-            later = (hearing.boot, hearing.seq) > (boot & 0xFFFFFFFF, seq)
-            return hearing.boot if later and hearing.silent_ms >= quiet_ms else 0
+    for report in received.heartbeat.reports:
+        if report.node == node:
+            later = (report.boot, report.seq) > (boot & 0xFFFFFFFF, seq)
+            return report.boot if later and report.silent_ms >= quiet_ms else 0
     return 0
 
 
@@ -133,9 +133,9 @@ class HeartbeatTable:
         self._peers: dict[NodeId, _Peer] = {}
         self._admitted: dict[NodeId, tuple[int, int]] = {}
         """The incarnation of each node, and when this node read of it in the log."""
-        self._leases = 0
+        self._lease_version = 0
         """Raised whenever a lease was extended or a peer forgotten; what was counted before does not hold any more."""
-        self._counted_at = -1
+        self._cached_version = -1
         self._majority_until_ms: dict[frozenset[NodeId], int] = {}
         """For each set that was asked for since; there are two at most, as long as the voters stay the same."""
 
@@ -147,7 +147,7 @@ class HeartbeatTable:
         """Keep account of exactly these from now on; nothing is believed of the time before."""
         for node in [node for node in self._peers if node not in peers]:
             del self._peers[node]
-            self._leases += 1
+            self._lease_version += 1
         for node in [node for node in self._admitted if node not in peers]:
             del self._admitted[node]
         for node in peers:
@@ -158,16 +158,16 @@ class HeartbeatTable:
         """The process before this one had these, in the same life."""
         for node, until_ms in leases_until_ms.items():
             self._peers[node].lease_until_ms = until_ms
-        self._leases += 1
+        self._lease_version += 1
 
-    def know_incarnation(self, node: NodeId, incarnation: int, now_ms: int) -> None:
+    def record_incarnation(self, node: NodeId, incarnation: int, now_ms: int) -> None:
         """The log says so now; silences from before count no more for a new incarnation."""
         if self._admitted.get(node, (-1, 0))[0] != incarnation:
             self._admitted[node] = incarnation, now_ms
 
     # --- hearing ----------------------------------------------------------------------------------------------------
 
-    def hear(self, heard: Heard) -> bool:
+    def record(self, heard: ReceivedHeartbeat) -> bool:
         """Take in a heartbeat; False when it is a stranger's, or older than one already heard, and was ignored."""
         heartbeat = heard.heartbeat
         peer = self._peers.get(heartbeat.sender)
@@ -183,30 +183,30 @@ class HeartbeatTable:
         peer.ever_heard = True
         peer.quiet_from_ms = max(peer.quiet_from_ms, heard.received_ms)
         peer.last = heartbeat
-        self._take_lease(peer, heard)
-        self._take_silences(peer, heard)
+        self._extend_lease(peer, heard)
+        self._record_silences(peer, heard)
         return True
 
-    def _take_lease(self, peer: _Peer, heard: Heard) -> None:
+    def _extend_lease(self, peer: _Peer, received: ReceivedHeartbeat) -> None:
         """Extends the lease from that peer, and what it grants."""
-        if heard.heartbeat.grants:
-            self._last_grant_ms = max(self._last_grant_ms, heard.received_ms)
-        if heard.acknowledged_ms is None:
+        if received.heartbeat.grants:
+            self._last_grant_ms = max(self._last_grant_ms, received.received_ms)
+        if received.acknowledged_ms is None:
             return
-        until_ms = heard.acknowledged_ms + self._timing.lease_ms
+        until_ms = received.acknowledged_ms + self._timing.lease_ms
         peer.lease_until_ms = max(peer.lease_until_ms, until_ms)
-        self._leases += 1
-        if heard.heartbeat.grants:
+        self._lease_version += 1
+        if received.heartbeat.grants:
             peer.granted_until_ms = max(peer.granted_until_ms, until_ms)
 
-    def _take_silences(self, peer: _Peer, heard: Heard) -> None:
-        if heard.acknowledged_ms is None:
+    def _record_silences(self, peer: _Peer, received: ReceivedHeartbeat) -> None:
+        if received.acknowledged_ms is None:
             # Without an acknowledgement nobody can say when the report was written; it may be arbitrarily old.
             peer.silences = None
             return
         peer.silences = {
-            hearing.node: (heard.received_ms - hearing.silent_ms, heard.acknowledged_ms)
-            for hearing in heard.heartbeat.heard
+            report.node: (received.received_ms - report.silent_ms, received.acknowledged_ms)
+            for report in received.heartbeat.reports
         }
 
     # --- answers ----------------------------------------------------------------------------------------------------
@@ -258,8 +258,8 @@ class HeartbeatTable:
             votes -= 1
         if votes == 0:
             return now_ms + self._timing.lease_ms
-        if self._counted_at != self._leases:
-            self._counted_at = self._leases
+        if self._cached_version != self._lease_version:
+            self._cached_version = self._lease_version
             self._majority_until_ms.clear()
         until_ms = self._majority_until_ms.get(voters)
         if until_ms is None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.membership.regroup import last_will_heard
+from clussvc.membership.regroup import last_will_received
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 
@@ -25,7 +25,11 @@ class LogLeader:
     def newly_dead(self, config: Config, table: HeartbeatTable) -> NodeId | None:
         """The leader, once, if its last will was heard: it need not be waited for (docs/decisions/last-wills.md)."""
         leader = config.nodes.get(self.node) if self.node is not None else None
-        if leader is None or self._forgotten == (leader.id, leader.incarnation) or not last_will_heard(table, leader):
+        if (
+            leader is None
+            or self._forgotten == (leader.id, leader.incarnation)
+            or not last_will_received(table, leader)
+        ):
             return None
         self._forgotten = leader.id, leader.incarnation
         return leader.id

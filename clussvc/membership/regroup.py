@@ -6,16 +6,16 @@ with preconditions, so an answer that has become wrong meanwhile is refused ther
 
 from __future__ import annotations
 
-from clussvc.global_update.apply_member import lost_without
-from clussvc.global_update.update import ClearQuarantine, NodeDown, NodeSettled, NodeUp, RemoveNode, SetVoter
+from clussvc.global_update.apply.members import down_voters_needed
+from clussvc.global_update.updates import ClearQuarantine, NodeDown, NodeSettled, NodeUp, RemoveNode, SetVoter
+from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.membership.jury import Jury
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.quorum import slowest_silence_ms
 from clussvc.model.settings import SELF_FENCE_MS
-from clussvc.model.states import Ailment, NodePhase
+from clussvc.model.states import HealthFault, NodePhase
 from clussvc.quorum.majority import is_majority
 
 FORMATION_GRACE_MS = 3_000
@@ -29,13 +29,13 @@ itself then. Until lease and release budget have passed after that, its groups w
 
 
 def declare_down(
-    config: Config, table: HeartbeatTable, *, node: NodeId, jury: Jury, now_ms: int
+    config: Config, table: HeartbeatTable, *, node: NodeId, failure_quorum: FailureQuorum, now_ms: int
 ) -> tuple[NodeDown, ...]:
     """The nodes that a majority of the jury has heard nothing from for long enough (rule R3), those whose service
     was started anew and does not come to ask for admission, and those whose last will was heard."""
     found = []
     for member in config.nodes.values():
-        if member.up and member.id != node and (because := _why_down(config, table, member, jury, now_ms)):
+        if member.up and member.id != node and (because := _why_down(config, table, member, failure_quorum, now_ms)):
             found.append(
                 NodeDown(
                     node=member.id,
@@ -47,16 +47,16 @@ def declare_down(
     return tuple(found)
 
 
-def _why_down(config: Config, table: HeartbeatTable, member: Node, jury: Jury, now_ms: int) -> str:
+def _why_down(config: Config, table: HeartbeatTable, member: Node, failure_quorum: FailureQuorum, now_ms: int) -> str:
     """What proves that this incarnation of the node is over and holds nothing; empty if nothing does."""
-    if last_will_heard(table, member):
+    if last_will_received(table, member):
         return f"the service of {member.name} ended, and its resource monitors have terminated everything"
-    if let_go_heard(table, member):
+    if withdrawal_received(table, member):
         return "it has let go of everything"
     needed_ms = silence_needed_ms(config, table, member) + SELF_FENCE_MS
-    silence_ms = proven_silence_ms(config, table, member, jury, now_ms)
-    let_go_ms = jury.not_before_ms(member.id, silence_ms=needed_ms, lease_ms=config.timing.lease_ms)
-    proven = silence_ms >= needed_ms and now_ms >= let_go_ms
+    silence_ms = proven_silence_ms(config, table, member, failure_quorum, now_ms)
+    released_ms = failure_quorum.not_before_ms(member.id, silence_ms=needed_ms, lease_ms=config.timing.lease_ms)
+    proven = silence_ms >= needed_ms and now_ms >= released_ms
     if proven and not (config.fencing_required and config.fence_devices_of(member.id)):
         who = "the owner of the quorum disk" if config.quorum.on_disk else "a majority of the voters"
         return f"{who} has heard nothing from {member.name} for {silence_ms} ms (limit {needed_ms} ms)"
@@ -68,13 +68,15 @@ def _why_down(config: Config, table: HeartbeatTable, member: Node, jury: Jury, n
     return ""
 
 
-def proven_silence_ms(config: Config, table: HeartbeatTable, member: Node, jury: Jury, now_ms: int) -> int:
+def proven_silence_ms(
+    config: Config, table: HeartbeatTable, member: Node, failure_quorum: FailureQuorum, now_ms: int
+) -> int:
     """For how long those who judge the node have heard nothing of it.
 
     One that may act by the majority that gave way to a quorum disk, or by a grant of the disk's owner, has let go only
     when both are over: the owner has heard nothing, and so many of the former voters that the rest is no majority.
     """
-    silence_ms = jury.silence_ms(table, member.id, now_ms, newborn_grace_ms=FORMATION_GRACE_MS)
+    silence_ms = failure_quorum.silence_ms(table, member.id, now_ms, newborn_grace_ms=FORMATION_GRACE_MS)
     if member.unsettled and silence_ms:
         by_voters_ms = table.common_silence_ms(
             member.id, config.voters, now_ms, newborn_grace_ms=FORMATION_GRACE_MS, blocking=True
@@ -83,7 +85,7 @@ def proven_silence_ms(config: Config, table: HeartbeatTable, member: Node, jury:
     return silence_ms
 
 
-def settled(config: Config, table: HeartbeatTable, *, node: NodeId, said_version: int) -> tuple[NodeSettled, ...]:
+def settled(config: Config, table: HeartbeatTable, *, node: NodeId, announced_version: int) -> tuple[NodeSettled, ...]:
     """The nodes that have said that they act by the quorum disk alone, in the life and the incarnation that the log
     knows; ``said_version`` is what this node itself says."""
     found = []
@@ -91,23 +93,23 @@ def settled(config: Config, table: HeartbeatTable, *, node: NodeId, said_version
         if not member.unsettled:
             continue
         if member.id == node:
-            said = said_version
+            announced = announced_version
         else:
             heartbeat = table.last(member.id)
             if heartbeat is None or heartbeat.phase not in (NodePhase.MEMBER, NodePhase.STOPPING):
                 continue
             if (heartbeat.boot, heartbeat.incarnation) != (member.boot, member.incarnation):
                 continue
-            said = heartbeat.voters_version
-        if said >= config.settling_version:
+            announced = heartbeat.voters_version
+        if announced >= config.settling_version:
             found.append(
                 NodeSettled(node=member.id, incarnation=member.incarnation, settling_version=config.settling_version)
             )
     return tuple(found)
 
 
-def why_no_cut(
-    config: Config, table: HeartbeatTable, *, node: NodeId, said_version: int, to_majority: bool, now_ms: int
+def why_log_cannot_switch(
+    config: Config, table: HeartbeatTable, *, node: NodeId, announced_version: int, to_majority: bool, now_ms: int
 ) -> str:
     """Why the log cannot be changed now, in a sentence; empty if it can.
 
@@ -118,27 +120,29 @@ def why_no_cut(
     up = [member for member in config.nodes.values() if member.up]
     fresh_ms = 3 * config.timing.heartbeat_interval_ms
     for member in up:
-        said = said_version
+        announced = announced_version
         if member.id != node:
             heartbeat, silent_ms = table.last(member.id), table.silent_ms(member.id, now_ms)
             if heartbeat is None or silent_ms is None or silent_ms > fresh_ms:
                 return f"nothing is heard of {member.name} at this moment; wait until it is heard, or known to be down"
-            said = heartbeat.voters_version
-        if said != config.voters_version:
+            announced = heartbeat.voters_version
+        if announced != config.voters_version:
             return f"{member.name} does not act by the newest voters and timings yet; try again in a few seconds"
     if not to_majority:
         return ""
-    for listener in up:
-        for speaker in up:
-            if listener is not speaker and not _hears(config, table, listener.id, speaker.id, node=node, now_ms=now_ms):
-                return f"{listener.name} does not hear {speaker.name}; all nodes that are up must hear each other"
+    for receiver in up:
+        for sender in up:
+            if receiver is not sender and not _receives_from(
+                config, table, receiver.id, sender.id, node=node, now_ms=now_ms
+            ):
+                return f"{receiver.name} does not hear {sender.name}; all nodes that are up must hear each other"
     if not is_majority({member.id for member in up}, config.voters):
         missing = ", ".join(config.node_name(each) for each in sorted(config.voters) if not config.nodes[each].up)
         return f"no majority of the voters is up; start {missing} first"
     return ""
 
 
-def why_no_level(config: Config, table: HeartbeatTable, level: int, *, node: NodeId, now_ms: int) -> str:
+def why_level_cannot_rise(config: Config, table: HeartbeatTable, level: int, *, node: NodeId, now_ms: int) -> str:
     """Why the functional level cannot be raised to this one now; empty: it can. Every member must be heard and say that
     its release knows the level: who cannot read an entry of the log cannot go on, and there is no way back."""
     if level <= config.level:
@@ -164,18 +168,18 @@ def silence_needed_ms(config: Config, table: HeartbeatTable, member: Node) -> in
     with what was stored before the change (docs/decisions/timing-profiles.md).
     """
     heartbeat = table.last(member.id)
-    said = heartbeat.voters_version if heartbeat is not None and heartbeat.boot == member.boot else -1
-    present_ms, former_ms = config.timing.silence_ms(), config.quorum.former_silence_ms
-    if said >= config.timing_version or not config.timing_version:
-        return present_ms
-    if former_ms and said == config.timing_version - 1:
+    announced = heartbeat.voters_version if heartbeat is not None and heartbeat.boot == member.boot else -1
+    current_ms, former_ms = config.timing.silence_ms(), config.quorum.former_silence_ms
+    if announced >= config.timing_version or not config.timing_version:
+        return current_ms
+    if former_ms and announced == config.timing_version - 1:
         # It has not said that it knows of the present quorum, but that nothing slower is left than what was before it
         # (docs/decisions/change-of-quorum.md).
-        return max(present_ms, former_ms)
+        return max(current_ms, former_ms)
     return slowest_silence_ms(config.quorum)
 
 
-def last_will_heard(table: HeartbeatTable, member: Node) -> bool:
+def last_will_received(table: HeartbeatTable, member: Node) -> bool:
     """Whether the incarnation in the log is over and holds nothing, by its own word: the process of its service has
     ended, and every one of its monitors has terminated everything (docs/decisions/last-wills.md)."""
     heartbeat = table.last(member.id)
@@ -186,7 +190,7 @@ def last_will_heard(table: HeartbeatTable, member: Node) -> bool:
     )
 
 
-def let_go_heard(table: HeartbeatTable, member: Node) -> bool:
+def withdrawal_received(table: HeartbeatTable, member: Node) -> bool:
     """Whether a node that cannot act says that it has ended the incarnation in the log, and holds nothing.
 
     It says so of an incarnation under which it has acted, which it can never take up again: a new question gives it
@@ -196,7 +200,7 @@ def let_go_heard(table: HeartbeatTable, member: Node) -> bool:
     heartbeat = table.last(member.id)
     return (
         heartbeat is not None
-        and heartbeat.ailment is not Ailment.NONE
+        and heartbeat.fault is not HealthFault.NONE
         and (heartbeat.phase, heartbeat.attempt) == (NodePhase.ASKING, 0)
         and (heartbeat.boot, heartbeat.incarnation) == (member.boot, member.incarnation)
     )
@@ -228,14 +232,14 @@ def admit(
     """
     found: list[NodeUp | ClearQuarantine] = []
     for member in config.nodes.values():
-        asks = own if member.id == node else _asks(table, member.id, now_ms, config.timing.lease_ms)
-        if asks is None or asks <= (member.boot, member.attempt):
+        request = own if member.id == node else _admission_request(table, member.id, now_ms, config.timing.lease_ms)
+        if request is None or request <= (member.boot, member.attempt):
             continue
         if config.quarantined(member, wall_ms):
             if member.quarantined_until_ms <= wall_ms + config.quarantine_duration_s * 1_000:
                 continue
             found.append(ClearQuarantine(node=member.id))
-        boot, attempt = asks
+        boot, attempt = request
         found.append(
             NodeUp(
                 node=member.id,
@@ -248,14 +252,14 @@ def admit(
     return tuple(found)
 
 
-def asks_anew(config: Config, table: HeartbeatTable, member: Node, now_ms: int) -> bool:
+def requests_readmission(config: Config, table: HeartbeatTable, member: Node, now_ms: int) -> bool:
     """Whether the node asks a question that the log has not answered. Then it holds nothing, and the incarnation in the
     log is over: only an answer lets it act, and that gives it another one."""
-    asks = _asks(table, member.id, now_ms, config.timing.lease_ms)
-    return asks is not None and asks > (member.boot, member.attempt)
+    request = _admission_request(table, member.id, now_ms, config.timing.lease_ms)
+    return request is not None and request > (member.boot, member.attempt)
 
 
-def _asks(table: HeartbeatTable, node: NodeId, now_ms: int, fresh_ms: int) -> tuple[int, int] | None:
+def _admission_request(table: HeartbeatTable, node: NodeId, now_ms: int, fresh_ms: int) -> tuple[int, int] | None:
     heartbeat = table.last(node)
     silent_ms = table.silent_ms(node, now_ms)
     if heartbeat is None or silent_ms is None or silent_ms > fresh_ms:
@@ -273,11 +277,11 @@ def next_change(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: 
     """
     if any(member.unsettled for member in config.nodes.values()):
         return None
-    if not all_use_present_voters(config, table, node=node, now_ms=now_ms):
+    if not all_use_current_voters(config, table, node=node, now_ms=now_ms):
         return None
     if eviction := next_eviction(config):
         return eviction
-    candidates = _candidates(config, table, node=node, now_ms=now_ms)
+    candidates = _vote_candidates(config, table, node=node, now_ms=now_ms)
     if config.dynamic_votes and not config.quorum.on_disk:
         return _dynamic_change(config, candidates)
     if not candidates:
@@ -285,7 +289,7 @@ def next_change(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: 
     return SetVoter(node=candidates[0], voter=True, voters_version=config.voters_version)
 
 
-def all_use_present_voters(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: int) -> bool:
+def all_use_current_voters(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: int) -> bool:
     """Whether every node that is up has said so lately."""
     for member in config.nodes.values():
         if not member.up or member.id == node:
@@ -304,19 +308,19 @@ def _dynamic_change(config: Config, candidates: list[NodeId]) -> SetVoter | None
     is a witness to break a tie. One that stops and has the only vote hands it on first."""
     version, voters = config.voters_version, [config.nodes[each] for each in sorted(config.voters)]
     for voter in voters:
-        if not voter.up and len(voters) > 1 and not lost_without(config, voter):
+        if not voter.up and len(voters) > 1 and not down_voters_needed(config, voter):
             return SetVoter(node=voter.id, voter=False, voters_version=version)
     candidates = [each for each in candidates if not config.nodes[each].stopping]
     stopping = [voter for voter in voters if voter.stopping]
     if len(voters) == 1 and stopping and candidates:
         return SetVoter(node=candidates[0], voter=True, voters_version=version)
     for voter in stopping:
-        if len(voters) > 1 and not lost_without(config, voter):
+        if len(voters) > 1 and not down_voters_needed(config, voter):
             return SetVoter(node=voter.id, voter=False, voters_version=version)
-    even_will_do = config.witness.chosen
-    if candidates and (even_will_do or len(voters) % 2 == 0 or len(candidates) > 1):
+    even_allowed = config.witness.configured
+    if candidates and (even_allowed or len(voters) % 2 == 0 or len(candidates) > 1):
         return SetVoter(node=candidates[0], voter=True, voters_version=version)
-    if len(voters) % 2 == 0 and not even_will_do and all(voter.up for voter in voters):
+    if len(voters) % 2 == 0 and not even_allowed and all(voter.up for voter in voters):
         return SetVoter(node=voters[-1].id, voter=False, voters_version=version)
     return None
 
@@ -328,7 +332,7 @@ def next_eviction(config: Config) -> SetVoter | RemoveNode | None:
     """
     for member in config.nodes.values():
         if member.evicting and not member.up:
-            if member.voter and lost_without(config, member):
+            if member.voter and down_voters_needed(config, member):
                 continue
             if member.voter:
                 return SetVoter(node=member.id, voter=False, voters_version=config.voters_version)
@@ -336,7 +340,7 @@ def next_eviction(config: Config) -> SetVoter | RemoveNode | None:
     return None
 
 
-def _candidates(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: int) -> list[NodeId]:
+def _vote_candidates(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: int) -> list[NodeId]:
     """The nodes that could get a vote. Each and every node that is up must hear each other, or the change itself would
     take the quorum from somebody."""
     up = [member.id for member in config.nodes.values() if member.up]
@@ -345,7 +349,7 @@ def _candidates(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: 
         for candidate in up
         if not config.nodes[candidate].voter
         and all(
-            _hears(config, table, one, other, node=node, now_ms=now_ms)
+            _receives_from(config, table, one, other, node=node, now_ms=now_ms)
             for peer in up
             if peer != candidate
             for one, other in ((peer, candidate), (candidate, peer))
@@ -353,15 +357,15 @@ def _candidates(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: 
     ]
 
 
-def _hears(
-    config: Config, table: HeartbeatTable, listener: NodeId, speaker: NodeId, *, node: NodeId, now_ms: int
+def _receives_from(
+    config: Config, table: HeartbeatTable, receiver: NodeId, sender: NodeId, *, node: NodeId, now_ms: int
 ) -> bool:
     """Whether a node has heard another one lately, as far as this node knows."""
     fresh_ms = config.timing.lease_ms // 2
-    if listener == node:
-        silent_ms = table.silent_ms(speaker, now_ms)
+    if receiver == node:
+        silent_ms = table.silent_ms(sender, now_ms)
         return silent_ms is not None and silent_ms <= fresh_ms
-    heartbeat = table.last(listener)
+    heartbeat = table.last(receiver)
     return heartbeat is not None and any(
-        hearing.node == speaker and hearing.seq > 0 and hearing.silent_ms <= fresh_ms for hearing in heartbeat.heard
+        report.node == sender and report.seq > 0 and report.silent_ms <= fresh_ms for report in heartbeat.reports
     )

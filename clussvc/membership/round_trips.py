@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from typing import Final
 
-from clussvc.membership.heartbeat import Heard
+from clussvc.membership.heartbeat import ReceivedHeartbeat
 from clussvc.model.ids import NodeId
 
 SAMPLES: Final = 15
@@ -22,9 +22,9 @@ class RoundTrips:
         self._samples: dict[NodeId, deque[int]] = {}
         self._heard_ms: dict[NodeId, int] = {}
 
-    def hear(self, heard: Heard) -> None:
+    def record(self, heard: ReceivedHeartbeat) -> None:
         """A heartbeat acknowledges one of this node, and says how long its sender had held that one."""
-        held_ms = next((each.silent_ms for each in heard.heartbeat.heard if each.node == self._node), None)
+        held_ms = next((each.silent_ms for each in heard.heartbeat.reports if each.node == self._node), None)
         if heard.acknowledged_ms is None or held_ms is None:
             return
         sender = heard.heartbeat.sender

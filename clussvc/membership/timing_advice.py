@@ -43,7 +43,7 @@ class TimingMeasured:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Advice:
+class ProfileAdvice:
     """What is said of one profile."""
 
     profile: str
@@ -51,7 +51,7 @@ class Advice:
     because: str
 
 
-def advise(measured: TimingMeasured) -> tuple[Advice, ...]:
+def advise(measured: TimingMeasured) -> tuple[ProfileAdvice, ...]:
     """One for each profile that may be recommended, fastest first; the first that fits is recommended."""
     return tuple(_advice(timing, measured) for timing in CANDIDATES)
 
@@ -73,7 +73,7 @@ def ruled_out(timing: Timing, round_trips_ms: Mapping[str, int]) -> str:
     )
 
 
-def _advice(timing: Timing, measured: TimingMeasured) -> Advice:
+def _advice(timing: Timing, measured: TimingMeasured) -> ProfileAdvice:
     jitter_max_ms = delay_max_ms(timing) - measured.round_trip_ms
     # A core that is late feeds the monitors late; a quarter of the lease is what their feeding has in reserve.
     core_max_ms = timing.lease_ms // 4
@@ -88,4 +88,4 @@ def _advice(timing: Timing, measured: TimingMeasured) -> Advice:
         f"it bears heartbeats that are {jitter_max_ms} ms late ({measured.jitter_ms} ms seen) and a service that is"
         f" {core_max_ms} ms late ({measured.core_late_ms} ms seen)"
     )
-    return Advice(profile=timing.profile, fits=not problems, because=because)
+    return ProfileAdvice(profile=timing.profile, fits=not problems, because=because)

@@ -31,7 +31,7 @@ class TimingTrial:
 
     def timing_changed(self, before: Timing, after: Timing, now_ms: int) -> None:
         """Begin a trial if the new profile is a faster one; any other change ends it."""
-        self._previous = before if after.profile != before.profile and after.quicker_than(before) else None
+        self._previous = before if after.profile != before.profile and after.faster_than(before) else None
         self._until_ms = now_ms + before.lease_ms + TRIAL_MS
         self._lost_ms, self.failed = None, False
 

@@ -23,12 +23,12 @@ from urllib.parse import unquote, urlsplit
 from prometheus_client import generate_latest
 from prometheus_client.core import Metric
 
-from clussvc.groups.resilience import Outlook
+from clussvc.groups.reporting.resilience import ResilienceCache
 from clussvc.linux.connection_table import ConnectionTable
-from clussvc.linux.sockets import bind_early
+from clussvc.linux.net.freebind import bind_early
 from clussvc.metrics import health
-from clussvc.metrics.families import Seen, families
-from clussvc.metrics.tally import Tally
+from clussvc.metrics.event_counts import EventCounts
+from clussvc.metrics.families import MetricsInput, families
 from clussvc.model.errors import ClusterError
 from clussvc.ports import ClusterAccess
 
@@ -37,9 +37,9 @@ log = logging.getLogger(__name__)
 CONNECTIONS_MAX = 64
 BACKLOG = 256
 REQUEST_BYTES_MAX = 8_192
-ASK_S = 5.0
+REQUEST_TIMEOUT_S = 5.0
 """In that time the whole question must be here."""
-ANSWER_S = 30.0
+RESPONSE_TIMEOUT_S = 30.0
 STOP_S = 5.0
 METHODS: Final = ("GET", "HEAD", "OPTIONS")
 """The last is what some load balancers ask with unless told otherwise."""
@@ -55,7 +55,7 @@ class MetricsServer:
 
     def __init__(self, access: ClusterAccess, host: str, port: int) -> None:
         """``port`` 0: any free one; see :attr:`port`. Raises ClusterError(``metrics-listen``)."""
-        self._source = _Source(access)
+        self._source = _MetricsSource(access)
         self._access = access
         self._socket = _listen(host, port)
         self.port: int = self._socket.getsockname()[1]
@@ -82,7 +82,7 @@ class MetricsServer:
 
     async def _serve(self) -> None:
         # asyncio accepts ``backlog`` connections at a time. Few, so that a request is read before a crowd displaces it.
-        server = await asyncio.start_server(self._talk, sock=self._socket, limit=REQUEST_BYTES_MAX, backlog=8)
+        server = await asyncio.start_server(self._handle, sock=self._socket, limit=REQUEST_BYTES_MAX, backlog=8)
         self._socket.listen(BACKLOG)
         await self._stopping.wait()
         server.close()
@@ -93,16 +93,16 @@ class MetricsServer:
         # What was closed is gone only after one more round.
         await asyncio.sleep(0)
 
-    async def _talk(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _handle(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         peer = writer.get_extra_info("peername")
         slot = self._connections.admit(peer[0], writer.transport.abort) if peer else None
         if slot is None:
             writer.close()
             return
         try:
-            async with asyncio.timeout(ASK_S):
+            async with asyncio.timeout(REQUEST_TIMEOUT_S):
                 head = await reader.readuntil(b"\r\n\r\n")
-            async with asyncio.timeout(ANSWER_S):
+            async with asyncio.timeout(RESPONSE_TIMEOUT_S):
                 with self._connections.busy(slot):
                     writer.write(await self._answer(head))
                 await writer.drain()
@@ -127,7 +127,7 @@ class MetricsServer:
             if path == "/metrics":
                 text = await self._loop.run_in_executor(self._worker, self._source.text)
                 return _response(method, HTTPStatus.OK, text, METRICS)
-            verdict = self._verdict(path)
+            verdict = self._health(path)
         except ValueError:
             return _response(method, HTTPStatus.BAD_REQUEST, "This is no address.")
         except ClusterError as error:
@@ -139,36 +139,36 @@ class MetricsServer:
             return _response(method, HTTPStatus.INTERNAL_SERVER_ERROR, why)
         return _response(method, verdict.status, verdict.because)
 
-    def _verdict(self, path: str) -> health.Verdict:
+    def _health(self, path: str) -> health.HealthStatus:
         if path == "/":
-            return health.Verdict(status=HTTPStatus.OK, because=INDEX)
+            return health.HealthStatus(status=HTTPStatus.OK, because=INDEX)
         if path == "/health":
-            return health.of_node(self._access.view())
+            return health.node_health(self._access.view())
         kind, _, name = path[1:].partition("/")
         if kind == "group" and name:
-            return health.of_group(self._access.config(), self._access.view(), unquote(name, errors="strict"))
-        return health.Verdict(status=HTTPStatus.NOT_FOUND, because="There is nothing here; / says what there is.")
+            return health.group_health(self._access.config(), self._access.view(), unquote(name, errors="strict"))
+        return health.HealthStatus(status=HTTPStatus.NOT_FOUND, because="There is nothing here; / says what there is.")
 
 
-class _Source:
+class _MetricsSource:
     """The metrics as text; one thread uses it."""
 
     def __init__(self, access: ClusterAccess) -> None:
         self._access = access
-        self._tally = Tally(access)
-        self._outlook = Outlook(time.monotonic)
-        self._seen: Seen | None = None
+        self._tally = EventCounts(access)
+        self._outlook = ResilienceCache(time.monotonic)
+        self._seen: MetricsInput | None = None
 
     def text(self) -> str:
         """As they are now."""
         config, view = self._access.config(), self._access.view()
         self._tally.catch_up(config)
         can_act = health.can_act(view)
-        self._seen = Seen(
+        self._seen = MetricsInput(
             config=config,
             view=view,
             certificates=self._access.certificate_ends(),
-            losses=self._outlook.losses(config, now_ms=time.time_ns() // 1_000_000) if can_act else {},
+            losses=self._outlook.node_failure_problems(config, now_ms=time.time_ns() // 1_000_000) if can_act else {},
             tally=self._tally,
         )
         return generate_latest(self).decode()

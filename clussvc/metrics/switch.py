@@ -31,10 +31,10 @@ class MetricsSwitch:
         self._wanted: object = None
         self._lock = threading.Lock()
         self._server: MetricsServer | None = None
-        self.trouble = ""
+        self.problem = ""
         """Why there are no metrics though they are wanted."""
 
-    def follow(self, config: Config) -> None:
+    def on_config(self, config: Config) -> None:
         """There is a configuration. Returns at once."""
         wanted = next((value for name, value in config.private.items() if name.casefold() == PROPERTY.casefold()), None)
         if wanted != self._wanted:
@@ -56,14 +56,14 @@ class MetricsSwitch:
             if self._server is not None:
                 self._server.stop()
                 self._server = None
-            self.trouble = ""
+            self.problem = ""
             try:
                 port = _port(self._wanted)
                 if port:
                     self._server = self._serve(port)
                     log.info("metrics.served at %s:%s", self._host, port)
             except ClusterError as error:
-                self.trouble = error.message
+                self.problem = error.message
                 log.warning("metrics.refused: %s", error.message)
 
     def _serve(self, port: int) -> MetricsServer:

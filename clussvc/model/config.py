@@ -1,8 +1,8 @@
 """The replicated configuration: what every node knows equally at an equal index of the log.
 
-One immutable value, changed only by :func:`clussvc.global_update.apply.apply`. It holds what administrators set, the
-membership, and the ownership of groups with its epochs. Observations that need no agreement (who hears whom, restart
-counters) are not in it.
+One immutable value, changed only by :func:`clussvc.global_update.apply.entry.apply`. It holds what administrators set,
+the membership, and the ownership of groups with its epochs. Observations that need no agreement (who hears whom,
+restart counters) are not in it.
 """
 
 from __future__ import annotations
@@ -10,13 +10,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
-from clussvc.model.copies import History, Standing
 from clussvc.model.ids import ClusterId, FenceDeviceId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.index import index_of
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Report
-from clussvc.model.resource_type import RegisteredType
+from clussvc.model.resources.replicas import ReplicaStatus, WalHistory
+from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.settings import LAN, Timing
 from clussvc.model.states import MoveCause, NodeState, ResourceState
 from clussvc.model.tags import tagged
@@ -314,9 +314,9 @@ class Resource:
     """For what leads copies: the nodes whose copies have every commit, and which alone may own it. Empty: all may."""
     term: int = 0
     """Raised whenever one of them begins to lead."""
-    standings: tuple[Standing, ...] = ()
+    standings: tuple[ReplicaStatus, ...] = ()
     """What was last told of each of its copies."""
-    history: History | None = None
+    history: WalHistory | None = None
     """The recorded position and timelines of the database that it leads."""
     unproven: int = 0
     """The number of the change that created or reconfigured it, until it has run with those values; then 0."""
@@ -333,7 +333,7 @@ class Resource:
         return () if self.state is ResourceState.OFFLINE else tuple(self.warnings.values())
 
     @property
-    def concerns(self) -> tuple[str, ...]:
+    def warning_messages(self) -> tuple[str, ...]:
         """A sentence for its failed reload and for each active warning."""
         failed = [f"Resource {self.name} {self.reload_failure.summary}."] if self.reload_failure else []
         return (*failed, *(f"Resource {self.name} warns: {text.rstrip('.')}." for text in self.active_warnings))
@@ -402,7 +402,7 @@ class JoinToken:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Certificate:
-    """One of an administrator; see :mod:`clussvc.global_update.apply_certificate`."""
+    """One of an administrator; see :mod:`clussvc.global_update.apply.certificates`."""
 
     name: str
     key: str
@@ -459,7 +459,9 @@ class Config:
     checkpoints: Mapping[str, Checkpoint] = field(default_factory=dict)
     """Files that follow resources, from functional level 1 on."""
     holds: Mapping[str, int] = field(default_factory=dict)
-    """Until when (wall clock); see :mod:`clussvc.model.holds`. Each counts until its end stands in the log."""
+    """Until when (wall clock); see :mod:`clussvc.model.maintenance_mode`. Each counts until its end stands in the
+    log.
+    """
     holds_left: Mapping[str, int] = field(default_factory=dict)
     """The milliseconds that each hold had left when this was written. Where given, it decides when the hold ends."""
     key_exchanges: int = 0
@@ -483,7 +485,7 @@ class Config:
     @property
     def witness_open(self) -> bool:
         """Whether the witness may decide for the present version of the voters, or has."""
-        return self.witness.chosen and self.witness.opened == self.voters_version
+        return self.witness.configured and self.witness.opened == self.voters_version
 
     @property
     def all_networks(self) -> tuple[Network, ...]:
@@ -574,11 +576,11 @@ class Config:
         return [group for group in self.groups.values() if not group.released and group.owner == node]
 
     @property
-    def quorum_device_in_words(self) -> str:
+    def quorum_device_description(self) -> str:
         """What every node has to reach besides the other nodes, for messages; empty if there is nothing."""
         if self.quorum.on_disk:
             return "the quorum disk"
-        return "the witness" if self.witness.chosen else ""
+        return "the witness" if self.witness.configured else ""
 
     def node_name(self, node: NodeId | None) -> str:
         """The name of a node for people, also of one that is gone."""

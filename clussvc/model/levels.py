@@ -25,5 +25,5 @@ LEVEL_ON_THE_WIRE_MAX: Final = 3
 """The highest level that a node may announce in heartbeats to releases before 0.3.0. Later releases read levels up to
 34 (clussvc/native/heartbeat_core.h), which a node may announce once the cluster is at level 2."""
 
-FORM_OF_LEVEL: Final = (12, 13, 14)
+FORMAT_OF_LEVEL: Final = (12, 13, 14)
 """The newest format version of Raft log entries at each level."""

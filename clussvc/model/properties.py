@@ -17,10 +17,10 @@ from dataclasses import dataclass
 from typing import Literal
 
 from clussvc.model.config import FAILOVER_TYPE, PARALLEL_TYPE, Config, FenceDevice, Group, Network, Node, Resource
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_property, read_only_property, unknown_property
-from clussvc.model.resource_type import TypeDeclaration
-from clussvc.model.secrets import MARKS
+from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.security.secrets import SECRET_PROPERTIES
 from clussvc.model.settings import INSTANCES_MAX, PROFILES, PROPERTY_BYTES_MAX, QUARANTINE_THRESHOLD_MAX, Timing
 
 DWORD_MAX = 2**32 - 1
@@ -32,10 +32,10 @@ PROPERTY_NAME_LENGTH_MAX = 255
 PropertyKind = Literal["D", "S", "M"]
 """DWORD, string, multi-string: the letters that ``/prop`` prints."""
 
-Form = Literal["plain", "flag", "optional", "signed", "profile"]
+StorageForm = Literal["plain", "flag", "optional", "signed", "profile"]
 """How a value is stored: as it is; as a bool; as an int or None for -1; as an int that may be negative; as a Timing."""
 
-Stored = int | bool | str | tuple[str, ...] | Timing | None
+StoredValue = int | bool | str | tuple[str, ...] | Timing | None
 """What a field of the configuration may hold for a common property."""
 
 _NUMBER = re.compile(r"[+-]?(?:0[xX][0-9a-fA-F]{1,16}|[0-9]{1,20})")
@@ -56,7 +56,7 @@ class PropertyDef:
     also: tuple[int, ...] = ()
     """Further numbers that are allowed outside the range."""
     read_only: bool = False
-    form: Form = "plain"
+    form: StorageForm = "plain"
     choices: tuple[str, ...] = ()
     """The only texts that are allowed, if there are any."""
     level: int = 0
@@ -91,7 +91,7 @@ def _name(name: str = "Name") -> PropertyDef:
 
 _DESCRIPTION = PropertyDef(name="Description", kind="S", attribute="description", doc="A comment.")
 _SECRETS = PropertyDef(
-    name=MARKS,
+    name=SECRET_PROPERTIES,
     kind="M",
     attribute="secret_properties",
     default=(),
@@ -407,7 +407,7 @@ def find_property(kind: str, name: str) -> PropertyDef | None:
     return next((known for known in PROPERTIES[kind] if known.name.casefold() == wanted), None)
 
 
-def convert(definition: PropertyDef, value: PropertyValue) -> Stored | BadValue:
+def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadValue:
     """What the configuration stores for ``value``, or why it cannot be stored.
 
     A number may come as a decimal or 0x text, and a single text stands for a list of one; -1 is 4294967295.
@@ -438,7 +438,7 @@ def convert(definition: PropertyDef, value: PropertyValue) -> Stored | BadValue:
     return value
 
 
-def _convert_number(definition: PropertyDef, value: PropertyValue) -> Stored | BadValue:
+def _convert_number(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadValue:
     number = as_number(value)
     if number is None:
         return BadValue(why=f"{value!r} is not a number such as 10 or 0xa")
@@ -484,7 +484,7 @@ def _bytes_of(value: PropertyValue) -> int:
     return sum(len(text.encode("utf-8", "surrogatepass")) + 1 for text in texts)
 
 
-def shown(definition: PropertyDef, stored: Stored) -> PropertyValue:
+def display_value(definition: PropertyDef, stored: StoredValue) -> PropertyValue:
     """The value as a listing shows it: every number a DWORD, so that -1 and None are 4294967295."""
     if isinstance(stored, Timing):
         return stored.profile
@@ -496,15 +496,15 @@ def shown(definition: PropertyDef, stored: Stored) -> PropertyValue:
 
 
 def common_values(
-    thing: Config | Node | Group | Resource | FenceDevice | Network | TypeDeclaration,
+    obj: Config | Node | Group | Resource | FenceDevice | Network | TypeDeclaration,
 ) -> list[tuple[PropertyDef, PropertyValue]]:
     """All common properties of an object with their present values, in the order of a listing."""
-    return [(known, shown(known, getattr(thing, known.attribute))) for known in PROPERTIES[kind_of(thing)]]
+    return [(known, display_value(known, getattr(obj, known.attribute))) for known in PROPERTIES[kind_of(obj)]]
 
 
-def kind_of(thing: Config | Node | Group | Resource | FenceDevice | Network | TypeDeclaration) -> str:
+def kind_of(obj: Config | Node | Group | Resource | FenceDevice | Network | TypeDeclaration) -> str:
     """The word for the kind of an object: cluster, node, group, resource, fence, network or resourcetype."""
-    if isinstance(thing, Config):
+    if isinstance(obj, Config):
         return "cluster"
     kinds: dict[type, str] = {
         Node: "node",
@@ -514,18 +514,18 @@ def kind_of(thing: Config | Node | Group | Resource | FenceDevice | Network | Ty
         Network: "network",
         TypeDeclaration: "resourcetype",
     }
-    return kinds[type(thing)]
+    return kinds[type(obj)]
 
 
 def common_changes(
     kind: str, owner: str, values: Mapping[str, PropertyValue | None], *, level: int
-) -> dict[str, Stored] | Report:
+) -> dict[str, StoredValue] | Report:
     """The fields to replace for these common properties, or the first thing that is wrong with them.
 
     ``owner`` names the object in the refusal ("group 'SQL'"); a value of None resets to the default. Of two spellings
     of one property the last one counts. ``level`` is the functional level of the cluster.
     """
-    changes: dict[str, Stored] = {}
+    changes: dict[str, StoredValue] = {}
     for name, value in values.items():
         known = find_property(kind, name)
         if known is None or known.level > level:

@@ -61,7 +61,7 @@ class Quorum:
     become faster since; every node that was up had said that it acts by that one. 0 otherwise."""
 
     @property
-    def most_log_kb(self) -> int:
+    def log_capacity_kb(self) -> int:
         """The longest log that fits with an image as long into one of the eight areas of the disk."""
         return (self.sectors - AREAS_FROM_SECTOR) // AREAS * SECTOR_KB // 2
 

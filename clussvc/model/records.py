@@ -1,8 +1,8 @@
 """What is worth remembering: one line of the cluster's event history.
 
-Records that :func:`~clussvc.global_update.apply.apply` returns are the same on every node and are numbered by their
-place in the log, so a reader's cursor is valid on any node. Event numbers are the published ones of MSCS where one
-exists (1069: a resource failed, 1135: a node was removed, ...), and 0 otherwise.
+Records that :func:`~clussvc.global_update.apply.entry.apply` returns are the same on every node and are numbered by
+their place in the log, so a reader's cursor is valid on any node. Event numbers are the published ones of MSCS where
+one exists (1069: a resource failed, 1135: a node was removed, ...), and 0 otherwise.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Severity
 from clussvc.model.tags import tagged
 
@@ -104,7 +104,7 @@ class Selection:
     newest: bool = False
     """If there are more than asked for, the last ones and not the first."""
 
-    def takes(self, entry: HistoryEntry) -> bool:
+    def matches(self, entry: HistoryEntry) -> bool:
         """Whether it is one of them."""
         record = entry.record
         return (

@@ -84,7 +84,7 @@ def type_in_use(name: str, resources: Iterable[str]) -> Report:
     )
 
 
-def type_fixed(name: str) -> Report:
+def type_is_built_in(name: str) -> Report:
     """The type comes with the product."""
     return Report(
         code="type-fixed",
@@ -142,11 +142,11 @@ def unknown_property(owner: str, name: str, known: Iterable[str]) -> Report:
 
 def read_only_property(owner: str, name: str) -> Report:
     """The property cannot be set."""
-    way = _OTHER_WAYS.get(name, "It is shown for information only.")
-    return Report(code="read-only-property", status=5089, message=f"Property {name} of {owner} cannot be set. {way}")
+    remedy = _REMEDIES.get(name, "It is shown for information only.")
+    return Report(code="read-only-property", status=5089, message=f"Property {name} of {owner} cannot be set. {remedy}")
 
 
-_OTHER_WAYS = {
+_REMEDIES = {
     "Name": "Use /rename:NEW-NAME instead.",
     "Type": "Create a resource of the other type and delete this one.",
     "SeparateMonitor": "It is chosen with /separate when the resource is created.",
@@ -154,7 +154,7 @@ _OTHER_WAYS = {
 """What to do about a property that cannot be set."""
 
 
-def not_set_up(resource: str, problems: str) -> Report:
+def not_configured(resource: str, problems: str) -> Report:
     """A resource was to be brought online before its private properties were complete."""
     return Report(
         code="bad-property",
@@ -246,7 +246,7 @@ def node_is_down(node: str, because: str = "") -> Report:
     )
 
 
-def node_is_unfit(node: str, because: str) -> Report:
+def node_is_unhealthy(node: str, because: str) -> Report:
     """The node is Up, and could do nothing with what it is given."""
     message = f"Node {node} can take no groups now: {because}. Mend that, or choose another node."
     return Report(code="node-unfit", status=5050, message=message)
@@ -387,7 +387,7 @@ def needs_level(wanted: int, present: int) -> Report:
     )
 
 
-def level_stays(why: str) -> Report:
+def cannot_raise_level(why: str) -> Report:
     """The functional level cannot be raised now."""
     return Report(code="level-stays", status=1306, message=f"The functional level cannot be raised: {why}.")
 
@@ -429,7 +429,7 @@ def not_online(resource: str, state: str) -> Report:
     )
 
 
-def running_relation(resource: str) -> Report:
+def dependency_not_online(resource: str) -> Report:
     """The dependency would change what already runs."""
     return Report(
         code="resource-online",

@@ -47,7 +47,7 @@ class Timing:
         """The common silence after which a majority may declare a node down (rule R3)."""
         return self.silence_ms() + SELF_FENCE_MS
 
-    def quicker_than(self, other: Timing) -> bool:
+    def faster_than(self, other: Timing) -> bool:
         """Whether a lease, or the silence that is waited for, is shorter than by the other timing."""
         return self.lease_ms < other.lease_ms or self.silence_ms() < other.silence_ms()
 

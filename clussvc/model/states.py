@@ -57,7 +57,7 @@ class ResourceState(Enum):
 
 @unique
 class GroupState(Enum):
-    """Derived from the states of a group's resources; see :func:`clussvc.resources.aggregate.group_state`."""
+    """Derived from the states of a group's resources; see :func:`clussvc.resources.group_state.group_state`."""
 
     ONLINE = "Online"
     OFFLINE = "Offline"
@@ -122,8 +122,8 @@ class StateChangeReason(Enum):
     @property
     def number(self) -> int:
         """The published enumeration value; those that MSCS does not tell apart are 0, Unknown."""
-        place = list(StateChangeReason).index(self)
-        return place if place <= 5 else 0
+        position = list(StateChangeReason).index(self)
+        return position if position <= 5 else 0
 
 
 @unique
@@ -159,8 +159,8 @@ class NodePhase(Enum):
 
 
 @unique
-class Ailment(Enum):
-    """What keeps a node that runs from acting, by its own word; see :mod:`clussvc.membership.fitness`."""
+class HealthFault(Enum):
+    """What keeps a node that runs from acting, by its own word; see :mod:`clussvc.membership.node_health`."""
 
     NONE = "nothing"
     UNWRITABLE = "its data folder cannot be written"

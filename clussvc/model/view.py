@@ -22,7 +22,7 @@ class PeerView:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Trial:
+class NodeUptime:
     """How a node that is up has fared, as this one saw it."""
 
     up_ms: int
@@ -61,7 +61,7 @@ class LiveView:
     """Why this node does not reach the witness; empty: it does; None: nobody has looked yet, or there is none."""
     disk_trouble: str | None = None
     """The same for the quorum disk."""
-    trials: Mapping[NodeId, Trial] = field(default_factory=dict)
+    trials: Mapping[NodeId, NodeUptime] = field(default_factory=dict)
     """Of the nodes that are up."""
     note: str = ""
     """Why the node is not a member, in a sentence, if it is not."""

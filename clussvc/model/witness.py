@@ -20,6 +20,6 @@ class Witness:
     """The version of the voters for which the log has last allowed a decision."""
 
     @property
-    def chosen(self) -> bool:
+    def configured(self) -> bool:
         """Whether there is one."""
         return bool(self.path)

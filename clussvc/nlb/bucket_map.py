@@ -144,12 +144,12 @@ def from_bits(bits: Mapping[HostId, int], buckets: int) -> BucketMap:
     return tuple(owners)
 
 
-def moved(before: BucketMap, after: BucketMap) -> int:
+def moved_count(before: BucketMap, after: BucketMap) -> int:
     """How many buckets changed hands."""
     return sum(1 for old, new in zip(before, after, strict=True) if old != new)
 
 
-def counts(owners: BucketMap) -> Mapping[HostId, int]:
+def bucket_counts(owners: BucketMap) -> Mapping[HostId, int]:
     """How many buckets each owner has; those without any are not named."""
     found: dict[HostId, int] = {}
     for owner in owners:

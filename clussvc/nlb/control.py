@@ -22,7 +22,7 @@ from dataclasses import dataclass, field, replace
 from enum import Enum, unique
 from typing import TypeVar
 
-from clussvc.nlb.port_rule import PortRule, RuleScope
+from clussvc.nlb.config.port_rule import PortRule, RuleScope
 
 
 @unique
@@ -181,7 +181,7 @@ def command_rules(
             return wishes, ControlStatus.DRAINING
         case HostWish.STARTED:
             pass
-    meant = [rule for rule in rules if scope.means(rule)]
+    meant = [rule for rule in rules if scope.matches(rule)]
     if not meant:
         return wishes, ControlStatus.NOT_FOUND
     wanted = RuleWish(command)

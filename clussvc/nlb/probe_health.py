@@ -1,4 +1,5 @@
-"""Which rules of a host are served, by the answers to their probes: the pure machine behind :mod:`clussvc.nlb.probe`.
+"""Which rules of a host are served, by the answers to their probes: the pure machine behind
+:mod:`clussvc.nlb.config.probe`.
 
 | the server | becomes the other | after |
 |---|---|---|
@@ -18,12 +19,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from clussvc.nlb.port_rule import PortRule
-from clussvc.nlb.probe import Probe
+from clussvc.nlb.config.port_rule import PortRule
+from clussvc.nlb.config.probe import HealthProbe
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Change:
+class HealthChange:
     """A rule began or ceased to be served here."""
 
     title: str
@@ -35,7 +36,7 @@ class Change:
 @dataclass(slots=True, kw_only=True)
 class _Watched:
     rule: PortRule
-    probe: Probe
+    probe: HealthProbe
     answering: bool
     next_ms: int
     fresh: bool
@@ -83,7 +84,7 @@ class ProbeHealth:
         """The titles of the rules whose probe says that they are served here."""
         return frozenset(title for title, each in self._watched.items() if each.answering)
 
-    def trouble(self, title: str) -> str:
+    def failure(self, title: str) -> str:
         """Why the rule of that title is not served here; empty: it is, or has no probe."""
         each = self._watched.get(title)
         if each is None or each.answering:
@@ -108,7 +109,7 @@ class ProbeHealth:
             each.begun_ms, each.next_ms = now_ms, now_ms + each.probe.interval_ms
         return tuple(each.rule for each in due)
 
-    def expire(self, now_ms: int) -> tuple[tuple[str, ...], tuple[Change, ...]]:
+    def expire(self, now_ms: int) -> tuple[tuple[str, ...], tuple[HealthChange, ...]]:
         """The titles of the rules whose probe has taken too long and is to be given up, and what that changes."""
         late = [
             title
@@ -118,7 +119,7 @@ class ProbeHealth:
         changes = [self.finish(title, f"no answer within {self._watched[title].probe.limit_ms} ms") for title in late]
         return tuple(late), tuple(change for change in changes if change is not None)
 
-    def finish(self, title: str, why: str) -> Change | None:
+    def finish(self, title: str, why: str) -> HealthChange | None:
         """The probe of that rule has ended: empty, it was answered, or why not. What changes by that, if anything.
 
         Harmless for a rule of which no probe is under way.
@@ -138,4 +139,4 @@ class ProbeHealth:
         if each.in_a_row < enough and not first:
             return None
         each.answering, each.in_a_row = success, 0
-        return Change(title=title, answering=success, why=why)
+        return HealthChange(title=title, answering=success, why=why)

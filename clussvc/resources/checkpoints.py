@@ -14,16 +14,16 @@ from typing import Final
 
 from clussvc.model.config import Checkpoint, Config, Resource
 from clussvc.model.ids import NodeId, ResourceId
-from clussvc.model.monitoring import CheckpointSpec
+from clussvc.model.monitor_messages import CheckpointSpec
 from clussvc.model.settings import CHECKPOINT_BYTES_MAX, CHECKPOINT_BYTES_SUM_MAX, RESOURCE_CHECKPOINT_BYTES_MAX
 
 PATH_LENGTH_MAX: Final = 1_000
 PATHS_TOPIC: Final = "paths"
 """The inquiry that asks a node whether its files can be checkpoints."""
-_WINDOWS: Final = re.compile(r"(?i)[^/]*\\|hk(lm|cu|cr|u|cc|ey_)")
+_WINDOWS_PATH: Final = re.compile(r"(?i)[^/]*\\|hk(lm|cu|cr|u|cc|ey_)")
 """Registry keys, key containers, files with a drive."""
 
-_sorted: Final[list[tuple[Mapping[str, Checkpoint], Mapping[ResourceId, list[Checkpoint]]]]] = []
+_cache: Final[list[tuple[Mapping[str, Checkpoint], Mapping[ResourceId, list[Checkpoint]]]]] = []
 """Those of the configuration that was asked for last, by resource: thousands of resources may be told at once."""
 
 
@@ -37,14 +37,14 @@ def is_checkpoint(name: str, resource: ResourceId) -> bool:
     return name.startswith(f"{resource}:")
 
 
-def tidy_path(path: str) -> str:
+def normalize_path(path: str) -> str:
     """The path without trailing and repeated slashes."""
     return re.sub(r"/+(?=/)|(?<=[^/])/+$", "", path)
 
 
-def bad_path(path: str) -> str:
+def path_problem(path: str) -> str:
     """Why that can be no path that follows a resource, as the end of a sentence; empty: it can."""
-    if _WINDOWS.match(path):
+    if _WINDOWS_PATH.match(path):
         return "is of Windows; name the file or folder in which the program keeps its settings here, such as /etc/NAME"
     if not path.startswith("/") or len(path) > PATH_LENGTH_MAX or "\0" in path:
         return "is no absolute path of a file or folder"
@@ -56,12 +56,12 @@ def bad_path(path: str) -> str:
 
 def checkpoints_of(config: Config, resource: ResourceId) -> list[Checkpoint]:
     """All of a resource, in the order of their paths."""
-    if not _sorted or _sorted[0][0] is not config.checkpoints:
+    if not _cache or _cache[0][0] is not config.checkpoints:
         found: dict[ResourceId, list[Checkpoint]] = {}
         for each in sorted(config.checkpoints.values(), key=lambda each: each.path):
             found.setdefault(each.resource, []).append(each)
-        _sorted[:] = [(config.checkpoints, found)]
-    return _sorted[0][1].get(resource, [])
+        _cache[:] = [(config.checkpoints, found)]
+    return _cache[0][1].get(resource, [])
 
 
 def size_of(content: str) -> int:
@@ -74,7 +74,7 @@ def counted_size(config: Config, content: str) -> int:
     return size_of(content) if config.level >= 2 else len(content)
 
 
-def room_for(config: Config) -> dict[str, int]:
+def size_limits(config: Config) -> dict[str, int]:
     """How many compressed bytes each checkpoint may take while the others stay as they are."""
     sizes = {each.id: counted_size(config, each.content) for each in config.checkpoints.values()}
     by_resource: Counter[ResourceId] = Counter()
@@ -88,17 +88,17 @@ def room_for(config: Config) -> dict[str, int]:
     return room
 
 
-def unsaved(resource: Resource) -> dict[str, str]:
+def unsaved_warnings(resource: Resource) -> dict[str, str]:
     """The warnings about checkpoints whose latest files could not be saved, by the id of the checkpoint."""
     warnings = resource.warnings.items()
     return {key: text for key, text in warnings if is_checkpoint(key, resource.id) and text in resource.active_warnings}
 
 
-def told_to(config: Config, resource: ResourceId, node: NodeId) -> tuple[CheckpointSpec, ...]:
+def checkpoint_specs(config: Config, resource: ResourceId, node: NodeId) -> tuple[CheckpointSpec, ...]:
     """What the monitor of a node must know of them. What was saved there is not sent back."""
     if not config.checkpoints or not checkpoints_of(config, resource):
         return ()
-    room = room_for(config)
+    room = size_limits(config)
     return tuple(
         CheckpointSpec(
             id=each.id,

@@ -47,7 +47,7 @@ def is_optional(resource: Resource, provider: ResourceId) -> bool:
     return len({provider in each for each in resource.alternatives}) > 1
 
 
-def lacks(resource: Resource, missing: Container[ResourceId]) -> bool:
+def is_blocked_by(resource: Resource, missing: Container[ResourceId]) -> bool:
     """Whether it cannot run without these."""
     gone = [each for each in resource.depends_on if each in missing]
     if not gone or not resource.alternatives:
@@ -57,10 +57,12 @@ def lacks(resource: Resource, missing: Container[ResourceId]) -> bool:
     )
 
 
-def above(missing: set[ResourceId], resources: Sequence[Resource]) -> set[ResourceId]:
+def blocked_by(missing: set[ResourceId], resources: Sequence[Resource]) -> set[ResourceId]:
     """The resources that cannot run without these, however far below them they are."""
     found: set[ResourceId] = set()
-    while more := {each.id for each in resources if each.depends_on and each.id not in found and lacks(each, missing)}:
+    while more := {
+        each.id for each in resources if each.depends_on and each.id not in found and is_blocked_by(each, missing)
+    }:
         found, missing = found | more, missing | more
     return found
 

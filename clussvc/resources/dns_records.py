@@ -21,10 +21,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 
-MARK: Final = "clussvc="
-REVISION: Final = "revision="
+OWNER_PREFIX: Final = "clussvc="
+REVISION_PREFIX: Final = "revision="
 TEXT_MAX: Final = 255
 """Bytes of one text in a TXT record."""
 _LABEL: Final = re.compile(r"(?!\d+$)[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?")
@@ -37,13 +37,13 @@ _SERVER: Final = re.compile(r"(?:\[([0-9A-Fa-f:]+)\]|([0-9.]+)):(\d{1,5})")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Record:
+class DnsRecord:
     """One record, with names that end without a dot."""
 
     owner: str
     kind: str
     text: str
-    alone: bool = True
+    exclusive: bool = True
     """No other record of that kind stands there."""
 
 
@@ -65,31 +65,31 @@ class VirtualServer:
         return f"{self.name}.{self.suffix}".lower()
 
     @property
-    def mark(self) -> str:
+    def owner_text(self) -> str:
         """The text of the TXT record at the name."""
-        revision = (REVISION + self.revision,) if self.revision else ()
-        return " ".join(quoted(text) for text in (MARK + self.identity, *self.extras, *revision))
+        revision = (REVISION_PREFIX + self.revision,) if self.revision else ()
+        return " ".join(quoted(text) for text in (OWNER_PREFIX + self.identity, *self.extras, *revision))
 
     @property
     def aliases(self) -> list[str]:
         """The extras that are aliases."""
         return [extra for extra in self.extras if _LABEL.fullmatch(extra)]
 
-    def own_records(self) -> list[Record]:
+    def own_records(self) -> list[DnsRecord]:
         """Those at the name itself."""
-        found = [Record(owner=self.full_name, kind="TXT", text=self.mark)]
+        found = [DnsRecord(owner=self.full_name, kind="TXT", text=self.owner_text)]
         for address in self.addresses:
             kind = "A" if ipaddress.ip_address(address).version == 4 else "AAAA"
-            found.append(Record(owner=self.full_name, kind=kind, text=address, alone=False))
+            found.append(DnsRecord(owner=self.full_name, kind=kind, text=address, exclusive=False))
         return found
 
-    def records_of(self, extra: str) -> list[Record]:
+    def records_of(self, extra: str) -> list[DnsRecord]:
         """Those of one extra; none for a text that is no extra."""
         target = f"{self.full_name}."
         if (reverse := reverse_name(extra)) is not None:
-            return [Record(owner=reverse, kind="PTR", text=target)]
+            return [DnsRecord(owner=reverse, kind="PTR", text=target)]
         if _LABEL.fullmatch(extra):
-            return [Record(owner=f"{extra}.{self.suffix}".lower(), kind="CNAME", text=target)]
+            return [DnsRecord(owner=f"{extra}.{self.suffix}".lower(), kind="CNAME", text=target)]
         service = _SERVICE.fullmatch(extra)
         if service is None:
             return []
@@ -97,10 +97,10 @@ class VirtualServer:
         here = f"{self.name}.{everywhere}".lower()
         notes = " ".join(map(quoted, service[3].split())) or '""'
         return [
-            Record(owner=everywhere, kind="SRV", text=f"0 0 {int(service[2])} {target}", alone=False),
-            Record(owner=everywhere, kind="PTR", text=f"{here}.", alone=False),
-            Record(owner=here, kind="SRV", text=f"0 0 {int(service[2])} {target}"),
-            Record(owner=here, kind="TXT", text=notes),
+            DnsRecord(owner=everywhere, kind="SRV", text=f"0 0 {int(service[2])} {target}", exclusive=False),
+            DnsRecord(owner=everywhere, kind="PTR", text=f"{here}.", exclusive=False),
+            DnsRecord(owner=here, kind="SRV", text=f"0 0 {int(service[2])} {target}"),
+            DnsRecord(owner=here, kind="TXT", text=notes),
         ]
 
 
@@ -117,7 +117,7 @@ def quoted(text: str) -> str:
     return f'"{text}"'
 
 
-def read_server(text: str) -> tuple[str, int] | None:
+def parse_server(text: str) -> tuple[str, int] | None:
     """Address and port of a DNS server: ``192.0.2.53``, ``192.0.2.53:5353``, ``[2001:db8::53]:5353``; None: neither."""
     found = _SERVER.fullmatch(text.strip())
     address, port = (found[1] or found[2], int(found[3])) if found else (text.strip(), 53)
@@ -127,7 +127,7 @@ def read_server(text: str) -> tuple[str, int] | None:
         return None
 
 
-def read_key(text: str) -> tuple[str, str, str] | None:
+def parse_tsig_key(text: str) -> tuple[str, str, str] | None:
     """Algorithm, name and secret of a key that is written as nsupdate(1) takes it; None: it is not."""
     found = _KEY.fullmatch(text.strip())
     return (found[1] or "hmac-sha256", found[2], found[3]) if found else None
@@ -151,9 +151,9 @@ def check_names(values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
         if service is None or int(service[2]) > 65535 or len(text) > TEXT_MAX:
             problems.append(f"Services has {text!r}; write '_NAME._tcp PORT', with notes such as 'path=/shop' behind")
     problems += [
-        f"DnsServers has {text!r}; give an address, or ADDRESS:PORT" for text in servers if read_server(text) is None
+        f"DnsServers has {text!r}; give an address, or ADDRESS:PORT" for text in servers if parse_server(text) is None
     ]
-    if values.get("TsigKey") and read_key(str(values["TsigKey"])) is None:
+    if values.get("TsigKey") and parse_tsig_key(str(values["TsigKey"])) is None:
         problems.append("TsigKey is not written as NAME:SECRET or hmac-sha512:NAME:SECRET, with the secret in base64")
     if servers and not suffix:
         problems.append("DnsSuffix is missing: say in which domain the DNS servers are to have the name")

@@ -6,14 +6,14 @@ from collections.abc import Mapping
 
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
-from clussvc.model.monitoring import PropertyValue
-from clussvc.model.resource_type import RegisteredType, TypeDeclaration, check_kinds, missing_values
-from clussvc.resources.first_types import FIRST_TYPES, check_first
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.resource_type import RegisteredType, TypeDeclaration, check_kinds, missing_values
+from clussvc.resources.level0_types import LEVEL0_TYPES, check_level0
 
 
 def known_types(config: Config) -> Mapping[str, RegisteredType]:
     """All of them, by their names in folded case."""
-    return config.types or FIRST_TYPES
+    return config.types or LEVEL0_TYPES
 
 
 def find_type(config: Config, name: str) -> TypeDeclaration | None:
@@ -35,11 +35,11 @@ def check_private(config: Config, info: TypeDeclaration, values: Mapping[str, Pr
     was asked of it before the values came here, and is asked again before the resource comes online.
     """
     if not config.types:
-        return check_first(info, values)
+        return check_level0(info, values)
     return (*check_kinds(info, values), *missing_values(info, values))
 
 
-def lacks_type(config: Config, node: NodeId, resource: Resource) -> bool:
+def is_type_missing(config: Config, node: NodeId, resource: Resource) -> bool:
     """Whether the node is known not to have the type of a resource installed."""
     member = config.nodes.get(node)
     return member is not None and bool(member.lacking) and resource.type.casefold() in member.lacking

@@ -11,7 +11,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from clussvc.model.ids import RequestId, ResourceId
-from clussvc.model.monitoring import PropertyChanged, PropertyValue
+from clussvc.model.monitor_messages import PropertyChanged, PropertyValue
 
 CHANGES_MAX = 2_000
 """Properties that wait at once, of all resources together."""
@@ -32,7 +32,7 @@ class PropertyChanges:
 
     def __init__(self) -> None:
         self._waiting: dict[ResourceId, dict[str, PropertyValue | None]] = {}
-        self._under_way: dict[ResourceId, PropertyProposal] = {}
+        self._in_flight: dict[ResourceId, PropertyProposal] = {}
 
     def add(self, change: PropertyChanged) -> bool:
         """Take in a change; False when too many wait already."""
@@ -50,28 +50,28 @@ class PropertyChanges:
     def next(self, resource: ResourceId) -> PropertyProposal:
         """What to propose for this resource now: what is under way already, or else its oldest change. One at a time,
         since one that is refused must not take others with it."""
-        under_way = self._under_way.get(resource)
-        if under_way is not None:
-            return under_way
+        in_flight = self._in_flight.get(resource)
+        if in_flight is not None:
+            return in_flight
         name, value = next(iter(self._waiting[resource].items()))
         return PropertyProposal(resource=resource, name=name, value=value)
 
     def proposed(self, proposal: PropertyProposal, request: RequestId) -> None:
         """It is proposed under this id."""
-        self._under_way[proposal.resource] = replace(proposal, request=request)
+        self._in_flight[proposal.resource] = replace(proposal, request=request)
 
     @property
     def requests(self) -> list[RequestId]:
         """What is under way."""
-        return [proposal.request for proposal in self._under_way.values() if proposal.request is not None]
+        return [proposal.request for proposal in self._in_flight.values() if proposal.request is not None]
 
     def settled(self, request: RequestId) -> PropertyProposal | None:
         """The log has taken or refused what was proposed under this id, and this is what it was. A newer value of the
         same property goes on waiting. None: nothing was proposed under it."""
-        found = next((proposal for proposal in self._under_way.values() if proposal.request == request), None)
+        found = next((proposal for proposal in self._in_flight.values() if proposal.request == request), None)
         if found is None:
             return None
-        del self._under_way[found.resource]
+        del self._in_flight[found.resource]
         waiting = self._waiting[found.resource]
         if waiting[found.name] == found.value:
             del waiting[found.name]
@@ -82,4 +82,4 @@ class PropertyChanges:
     def forget(self, resource: ResourceId) -> None:
         """The resource was deleted."""
         self._waiting.pop(resource, None)
-        self._under_way.pop(resource, None)
+        self._in_flight.pop(resource, None)

@@ -23,19 +23,19 @@ DO_NOT_RESTART = 0
 RESTART_ONLY = 1
 RESTART_AND_FAIL_OVER = 2
 
-RESTART_PAUSES_MS = (0, 10, 40, 160, 640, 2_500, 10_000, 30_000)
+RESTART_BACKOFF_MS = (0, 10, 40, 160, 640, 2_500, 10_000, 30_000)
 """Before the restart after the first failure in a row, the second, and so on; the last one for all that follow."""
-RETRY_PAUSES_MS = (15_000, 30_000, 60_000, 120_000, 240_000, 480_000, 900_000)
+RETRY_BACKOFF_MS = (15_000, 30_000, 60_000, 120_000, 240_000, 480_000, 900_000)
 """The same before a resource that has given up is tried again, if RetryPeriodOnFailure is not set."""
 
-WELL_MS = 30_000
+STABLE_AFTER_MS = 30_000
 """A resource that was online for so long was well: its next failure is the first one in a row."""
-FORGOTTEN_MS = 3_600_000
+FAILURE_EXPIRY_MS = 3_600_000
 """Failures in a row are forgotten when there was none for so long, wherever the resource was meanwhile."""
 
 
 @unique
-class Verdict(Enum):
+class RestartVerdict(Enum):
     """What to do with a failed resource."""
 
     RESTART = "restart"
@@ -44,15 +44,15 @@ class Verdict(Enum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Decision:
+class RestartDecision:
     """A verdict with its reason."""
 
-    verdict: Verdict
+    verdict: RestartVerdict
     because: str
 
 
 @dataclass(slots=True)
-class Streak:
+class RestartBackoff:
     """Failures of one resource on one node in a row: it was neither well for a while between, nor stopped in order."""
 
     failures: int = 0
@@ -65,16 +65,16 @@ class Streak:
 
     def fail(self, now_ms: int, *, online_ms: int | None) -> None:
         """One more failure; ``online_ms`` is how long the resource had been online, None if it was not."""
-        well = online_ms is not None and online_ms >= WELL_MS
-        if well or now_ms - self.last_ms >= FORGOTTEN_MS:
+        stable = online_ms is not None and online_ms >= STABLE_AFTER_MS
+        if stable or now_ms - self.last_ms >= FAILURE_EXPIRY_MS:
             self.failures = self.retries = 0
         self.failures += 1
         self.last_ms, self.served_ms = now_ms, online_ms or 0
 
     @property
-    def pause_ms(self) -> int:
+    def delay_ms(self) -> int:
         """How long the restart after the newest failure has to wait."""
-        whole_ms = RESTART_PAUSES_MS[max(0, min(self.failures, len(RESTART_PAUSES_MS)) - 1)]
+        whole_ms = RESTART_BACKOFF_MS[max(0, min(self.failures, len(RESTART_BACKOFF_MS)) - 1)]
         return max(0, whole_ms - self.served_ms)
 
     def retry_ms(self, action: int, period_ms: int | None) -> int | None:
@@ -86,28 +86,30 @@ class Streak:
             return period_ms
         if action == DO_NOT_RESTART:
             return None
-        return RETRY_PAUSES_MS[min(self.retries, len(RETRY_PAUSES_MS) - 1)]
+        return RETRY_BACKOFF_MS[min(self.retries, len(RETRY_BACKOFF_MS) - 1)]
 
 
 def decide(
     *, action: int, threshold: int, period_ms: int, restarts_ms: Sequence[int], now_ms: int, alone: bool = False
-) -> Decision:
+) -> RestartDecision:
     """Decide after a failure at ``now_ms``; ``restarts_ms`` are the times of earlier restarts on this node.
 
     ``alone``: it is new or was just changed and cannot start, and others would suffer from a failover.
     """
     if action == DO_NOT_RESTART:
-        return Decision(verdict=Verdict.STAY_FAILED, because="its RestartAction is 0, do not restart")
+        return RestartDecision(verdict=RestartVerdict.STAY_FAILED, because="its RestartAction is 0, do not restart")
     recent = count_recent(restarts_ms, period_ms=period_ms, now_ms=now_ms)
     window = f"{recent} of {threshold} restarts used in the last {_duration(period_ms)}"
     if recent < threshold:
-        return Decision(verdict=Verdict.RESTART, because=f"{window}, so it is restarted in place")
+        return RestartDecision(verdict=RestartVerdict.RESTART, because=f"{window}, so it is restarted in place")
     if action == RESTART_AND_FAIL_OVER and alone:
         because = f"{window}; it has never run with its present properties, so the running group stays"
-        return Decision(verdict=Verdict.STAY_FAILED, because=because)
+        return RestartDecision(verdict=RestartVerdict.STAY_FAILED, because=because)
     if action == RESTART_AND_FAIL_OVER:
-        return Decision(verdict=Verdict.FAIL_OVER, because=f"{window}, so its group should fail over")
-    return Decision(verdict=Verdict.STAY_FAILED, because=f"{window}, and its RestartAction is 1, so the group stays")
+        return RestartDecision(verdict=RestartVerdict.FAIL_OVER, because=f"{window}, so its group should fail over")
+    return RestartDecision(
+        verdict=RestartVerdict.STAY_FAILED, because=f"{window}, and its RestartAction is 1, so the group stays"
+    )
 
 
 def count_recent(times_ms: Sequence[int], *, period_ms: int, now_ms: int) -> int:

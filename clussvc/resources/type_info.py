@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, fields
 
-from clussvc.model.monitoring import PropertyValue
-from clussvc.model.resource_type import (
-    Claim,
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.resource_type import (
+    ExclusiveClaim,
     PropertyInfo,
     TypeDeclaration,
     check_kinds,
@@ -20,7 +20,7 @@ from clussvc.model.resource_type import (
     missing_values,
 )
 
-__all__ = ["Claim", "PropertyInfo", "ResourceTypeInfo", "check_private", "complete_private", "declaration_of"]
+__all__ = ["ExclusiveClaim", "PropertyInfo", "ResourceTypeInfo", "check_private", "complete_private", "declaration_of"]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -33,8 +33,8 @@ class ResourceTypeInfo(TypeDeclaration):
 
 def declaration_of(info: TypeDeclaration, *, package: str = "") -> TypeDeclaration:
     """What goes into the log of it; ``package`` is the one that brings the type, empty for the product itself."""
-    said = {field.name: getattr(info, field.name) for field in fields(TypeDeclaration)}
-    return TypeDeclaration(**{**said, "package": package})
+    values_by_field = {field.name: getattr(info, field.name) for field in fields(TypeDeclaration)}
+    return TypeDeclaration(**{**values_by_field, "package": package})
 
 
 def check_private(info: ResourceTypeInfo, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:

@@ -1,7 +1,7 @@
 """Rules over the values of private properties that need more than a declaration to be said.
 
 Types ask them when an administrator sets values, and clusters of the first functional level when they apply them
-(:mod:`clussvc.resources.first_types`). Each answers with all that is wrong, in sentences.
+(:mod:`clussvc.resources.level0_types`). Each answers with all that is wrong, in sentences.
 """
 
 from __future__ import annotations
@@ -10,8 +10,8 @@ import ipaddress
 import re
 from collections.abc import Mapping
 
-from clussvc.model.monitoring import PropertyValue
-from clussvc.model.resource_type import DWORD_MAX
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.resource_type import DWORD_MAX
 
 
 def prefix_length(mask: str) -> int | None:

@@ -17,10 +17,10 @@ from pathlib import Path
 from typing import Any, Final
 from urllib.parse import unquote, urljoin, urlsplit
 
-from clussvc.model.log_lines import when
-from clussvc.model.notification import check_web_hook_url, mail_recipients, mail_relay
-from clussvc.model.text import harmless, read_text
-from clussvc.service.priority import give_priority_back
+from clussvc.model.service_log.lines import format_time
+from clussvc.model.user_input.notification import check_web_hook_url, mail_recipients, mail_relay
+from clussvc.model.user_input.text import read_text, sanitize
+from clussvc.service.priority import reset_priority
 
 PARTLY_DELIVERED: Final = 3
 """The exit status when some recipients got the mail. Another attempt would send it to them again."""
@@ -31,19 +31,19 @@ class PartlyDelivered(Exception):
     """The relay has refused some of the recipients."""
 
 
-def tell(hook: str, target: str, cluster: str, events: Sequence[Mapping[str, Any]], mail_server: str) -> None:
+def deliver(hook: str, target: str, cluster: str, events: Sequence[Mapping[str, Any]], mail_server: str) -> None:
     """Raises whatever goes wrong."""
-    text = "\n".join(harmless(f"{when(each['at_ms'])} {each['message']}", keep="") for each in events)
+    text = "\n".join(sanitize(f"{format_time(each['at_ms'])} {each['message']}", keep="") for each in events)
     data = json.dumps({"cluster": cluster, "text": text, "events": events}).encode()
     if hook == "NotifyProgram":
-        words, nowhere = shlex.split(target), subprocess.DEVNULL
-        if status := subprocess.run(words, input=data, stdout=nowhere, stderr=nowhere, check=False).returncode:
-            raise ValueError(f"{words[0]} ended with exit status {status}")
+        argv, nowhere = shlex.split(target), subprocess.DEVNULL
+        if status := subprocess.run(argv, input=data, stdout=nowhere, stderr=nowhere, check=False).returncode:
+            raise ValueError(f"{argv[0]} ended with exit status {status}")
     elif hook == "NotifyWebhook":
         _post(read_text(Path(target).read_bytes()).strip() if target.startswith("/") else target, data)
     else:
         more = f" (and {len(events) - 1} more)" if events[1:] else ""
-        _mail(mail_server, target, harmless(f"[{cluster}] {events[0]['message'][:150]}{more}", keep=""), text)
+        _mail(mail_server, target, sanitize(f"[{cluster}] {events[0]['message'][:150]}{more}", keep=""), text)
 
 
 def _post(url: str, data: bytes) -> None:
@@ -104,10 +104,10 @@ def _mail(server: str, to: str, subject: str, text: str) -> None:
 
 
 if __name__ == "__main__":
-    give_priority_back()
+    reset_priority()
     os.nice(5)
     try:
-        tell(**json.load(sys.stdin))
+        deliver(**json.load(sys.stdin))
     except Exception as error:  # noqa: BLE001 -- it is the answer
         print(str(error)[:500] or type(error).__name__, file=sys.stderr)
         sys.exit(PARTLY_DELIVERED if isinstance(error, PartlyDelivered) else 1)

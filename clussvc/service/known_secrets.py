@@ -12,9 +12,9 @@ from clussvc.global_update.secret_events import Secret, redacted, secrets_of_his
 from clussvc.global_update.secret_values import Holder, marked_names, texts_to_hide
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
-from clussvc.model.index import differing
+from clussvc.model.index import changed_keys
 from clussvc.model.records import HistoryEntry, Record, Selection
-from clussvc.model.redaction import Redactor
+from clussvc.model.security.redaction import Redactor
 
 FORMER_MAX: Final = 2_000
 """Former secrets that are remembered. A program keeps its old password until it is restarted, and may print it."""
@@ -26,7 +26,7 @@ T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
-class _Held:
+class _ObjectSecrets:
     """The secrets of one object."""
 
     name: str
@@ -42,23 +42,23 @@ class KnownSecrets:
         self._history = history
         self._lock, self._scanning = threading.Lock(), threading.Lock()
         self._config: Config | None = None
-        self._held: dict[tuple[str, object], _Held] = {}
+        self._held: dict[tuple[str, object], _ObjectSecrets] = {}
         self._former: dict[str, None] = {}
         self._of_history: tuple[set[str], set[Secret]] = set(), set()
         self._is_scanned = False
         self._current: tuple[Redactor, frozenset[Secret]] | None = None
 
-    def follow(self, config: Config) -> None:
+    def update_config(self, config: Config) -> None:
         """Take note of a new configuration. Only objects whose properties have changed are examined."""
         with self._lock:
             before, self._config = self._config, config
             old_sections = _sections(before) if before is not None else {}
             for kind, new in _sections(config).items():
                 old = old_sections.get(kind, {})
-                for key in differing(old, new):
+                for key in changed_keys(old, new):
                     if _inputs(old.get(key)) != _inputs(new.get(key)):
                         self._note(config, (kind, key), new.get(key))
-            if before is not None and (redeclared := {*differing(before.types, config.types)}):
+            if before is not None and (redeclared := {*changed_keys(before.types, config.types)}):
                 for key, resource in config.resources.items():
                     if resource.type.casefold() in redeclared:
                         self._note(config, ("resource", key), resource)
@@ -70,7 +70,7 @@ class KnownSecrets:
         texts = frozenset(texts_to_hide(config, holder) if holder else ())
         marks = marked_names(config, holder) if holder else frozenset()
         if holder and (texts or marks):
-            self._held[key] = _Held(holder.name, texts, marks)
+            self._held[key] = _ObjectSecrets(holder.name, texts, marks)
         if before == self._held.get(key):
             return
         self._current = None
@@ -108,7 +108,7 @@ class KnownSecrets:
                 former, marked = self._of_history
                 held = self._held.items()
                 marked = marked | {(kind, each.name, name) for (kind, _), each in held for name in each.marks}
-                values = former.union(self._former, *(each.texts for _, each in held)) - _public_words(self._config)
+                values = former.union(self._former, *(each.texts for _, each in held)) - _public_names(self._config)
                 names = {name for _, _, name in marked} | _declared_names(self._config)
                 self._current = Redactor(values, names), frozenset(marked)
             return self._current
@@ -169,7 +169,7 @@ def _declared_names(config: Config | None) -> set[str]:
     return {each.name for known in types for each in known.declaration.private if each.secret}
 
 
-def _public_words(config: Config | None) -> set[str]:
+def _public_names(config: Config | None) -> set[str]:
     """The names of all objects. Masking a password that equals one of them would give the password away."""
     sections = _sections(config).values() if config is not None else ()
     return {each.name for section in sections for each in section.values()}

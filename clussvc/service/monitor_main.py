@@ -16,15 +16,15 @@ import traceback
 from collections.abc import Sequence
 from pathlib import Path
 
-from clussvc.fencing.means import Means, parse_means, use_means
-from clussvc.resources.monitor.last_resort import LastResort
-from clussvc.resources.monitor.last_will import Service, execute_will
-from clussvc.resources.monitor.lease_word import LeaseWord
-from clussvc.resources.monitor.leftovers import note_empty
-from clussvc.resources.monitor.runner import Monitor
-from clussvc.resources.monitor.workers import STARTS_AT_ONCE
+from clussvc.fencing.self_fence import SelfFenceMethod, fence_self, parse_methods
+from clussvc.resources.monitor.calls.workers import STARTS_AT_ONCE
+from clussvc.resources.monitor.failsafe.dirty_marker import mark_clean
+from clussvc.resources.monitor.failsafe.last_will import ParentService, send_will
+from clussvc.resources.monitor.failsafe.lease_shm import SharedLease
+from clussvc.resources.monitor.failsafe.self_fence import SelfFenceTimer
+from clussvc.resources.monitor.runner import ResourceMonitor
 from clussvc.resources.types.catalogue import TypeCatalogue
-from clussvc.service.priority import give_priority_back
+from clussvc.service.priority import reset_priority
 
 
 def _parser() -> argparse.ArgumentParser:
@@ -48,8 +48,8 @@ def _parser() -> argparse.ArgumentParser:
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run a monitor until its service is gone. 0: nothing was left running; 3: something was."""
     options = _parser().parse_args(arguments)
-    service = Service()
-    give_priority_back()
+    service = ParentService()
+    reset_priority()
     faulthandler.enable(file=sys.stderr, all_threads=True)
     if os.readlink("/proc/self") != str(os.getpid()):
         print(
@@ -62,45 +62,47 @@ def main(arguments: Sequence[str] | None = None) -> int:
     signal.signal(signal.SIGINT, lambda *_: None)
     signal.signal(signal.SIGTERM, lambda *_: None)
     os.set_inheritable(options.fd, False)
-    lease_word = None
+    shared_lease = None
     if options.lease_fd is not None:
-        lease_word = LeaseWord(options.lease_fd)
+        shared_lease = SharedLease(options.lease_fd)
         os.close(options.lease_fd)
     run_folder: Path = options.run_folder.resolve()
     run_folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     catalogue = TypeCatalogue()
     with socket.socket(fileno=options.fd) as connection:
-        monitor = Monitor(
+        monitor = ResourceMonitor(
             connection,
             run_folder,
             catalogue,
-            lease_word=lease_word,
+            shared_lease=shared_lease,
             starts_at_once=options.parallel_starts,
-            last_resort=_last_resort(parse_means(options.self_fence), options.release_budget, lease_word),
+            self_fence=_make_self_fence(parse_methods(options.self_fence), options.release_budget, shared_lease),
             keys=lambda: _secrets(options.key_file) if options.key_file is not None else [b""],
         )
         try:
             status = monitor.run()
             if status == 0 and monitor.service_died and not monitor.seems_to_serve():
-                note_empty(run_folder.parent, run_folder.name)
-                execute_will(run_folder.parent, service)
+                mark_clean(run_folder.parent, run_folder.name)
+                send_will(run_folder.parent, service)
         except BaseException:  # noqa: BLE001 -- the process ends right below
             traceback.print_exc()
-            monitor.end_after_crash()
+            monitor.terminate_after_crash()
             status = 70
-    monitor.leave_no_trace()
+    monitor.remove_cgroups()
     # Threads that hang must not hold the process.
     sys.stderr.flush()
     os._exit(status)
 
 
 def _secrets(in_use: Path) -> list[bytes]:
-    from clussvc.comms.key_ring import secrets_beside  # Few monitors need it, and it is large.
+    from clussvc.comms.key_ring import all_secrets  # Few monitors need it, and it is large.
 
-    return secrets_beside(in_use)
+    return all_secrets(in_use)
 
 
-def _last_resort(means: tuple[Means, ...], budget_ms: int, word: LeaseWord | None) -> LastResort | None:
+def _make_self_fence(
+    means: tuple[SelfFenceMethod, ...], budget_ms: int, lease: SharedLease | None
+) -> SelfFenceTimer | None:
     """The end of this machine by the means of the node file; None if it has none. Feeding a watchdog is the service's,
     and a service that is gone feeds none."""
     means = tuple(each for each in means if each.kind != "watchdog")
@@ -109,10 +111,12 @@ def _last_resort(means: tuple[Means, ...], budget_ms: int, word: LeaseWord | Non
 
     def fence(why: str) -> None:
         print(f"the resource monitor ends this machine: {why}", file=sys.stderr, flush=True)
-        use_means(means, expire_watchdog=lambda: None, told=lambda one, what: print(f"{one}: {what}", file=sys.stderr))
+        fence_self(
+            means, expire_watchdog=lambda: None, report=lambda one, what: print(f"{one}: {what}", file=sys.stderr)
+        )
         sys.stderr.flush()
 
-    return LastResort(fence, lambda: (word.budget_ms if word is not None else 0) or budget_ms)
+    return SelfFenceTimer(fence, lambda: (lease.budget_ms if lease is not None else 0) or budget_ms)
 
 
 if __name__ == "__main__":

@@ -34,13 +34,13 @@ REALTIME_BELOW_MS = 200
 """With a shorter lease than this, the delays of an ordinary scheduler on a busy machine would end it."""
 
 
-def take_priority(lease_ms: int) -> tuple[str, ...]:
+def raise_priority(lease_ms: int) -> tuple[str, ...]:
     """Take what the system permits; the answer says, in sentences, what it does not permit and what follows.
 
     Must be called before other threads are started: they inherit it.
     """
     sys.setswitchinterval(SWITCH_S)
-    missing = list(_take(0, lease_ms))
+    missing = list(_set_priority(0, lease_ms))
     if os.getsid(0) == os.getpid():  # Somebody else's session, a shell's, is left as it is.
         with contextlib.suppress(OSError), open("/proc/self/autogroup", "w") as session:
             session.write(str(SESSION_NICE))
@@ -61,12 +61,12 @@ def change_priority(lease_ms: int) -> tuple[str, ...]:
             # The thread of the heartbeats has a higher one of its own, whatever the lease.
             if os.sched_getscheduler(thread) & ~os.SCHED_RESET_ON_FORK == os.SCHED_FIFO:
                 continue
-            if missing := _take(thread, lease_ms):
+            if missing := _set_priority(thread, lease_ms):
                 return missing
     return ()
 
 
-def _take(thread: int, lease_ms: int) -> tuple[str, ...]:
+def _set_priority(thread: int, lease_ms: int) -> tuple[str, ...]:
     try:
         if lease_ms < REALTIME_BELOW_MS:
             os.sched_setscheduler(thread, os.SCHED_RR, os.sched_param(SERVICE_PRIORITY))
@@ -84,7 +84,7 @@ def _take(thread: int, lease_ms: int) -> tuple[str, ...]:
     return ()
 
 
-def give_priority_back() -> None:
+def reset_priority() -> None:
     """Run as an ordinary process again, also for a kernel that lacks memory; for children of the service."""
     with contextlib.suppress(OSError), open("/proc/self/oom_score_adj", "w") as adjustment:
         adjustment.write("0")

@@ -18,19 +18,20 @@ from typing import Any
 import structlog
 
 from clussvc import codec
-from clussvc.actions import Action, Reply, StopService
-from clussvc.events import (
+from clussvc.core.actions import Action, Reply, StopService
+from clussvc.core.events import (
     CommandArrived,
     Committed,
     ConfigInstalled,
     Event,
-    HeartbeatsHeard,
+    HeartbeatsReceived,
     StopRequested,
     Tick,
-    gathered,
+    coalesce_reports,
 )
-from clussvc.global_update.update import Proposal, Update
-from clussvc.membership.heartbeat import Heard
+from clussvc.core.node import NodeCore
+from clussvc.global_update.updates import Proposal, Update
+from clussvc.membership.heartbeat import ReceivedHeartbeat
 from clussvc.model import reports
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -45,13 +46,12 @@ from clussvc.model.records import (
     Record,
     Selection,
 )
-from clussvc.model.redaction import Redactor
 from clussvc.model.reports import Report
+from clussvc.model.security.redaction import Redactor
 from clussvc.model.view import LiveView
-from clussvc.node import NodeCore
 from clussvc.ports import ConfigStore
+from clussvc.service.gc_scheduler import GcScheduler
 from clussvc.service.known_secrets import KnownSecrets
-from clussvc.service.spare_time import SpareTime
 from clussvc.service.tracing import Tracing
 
 BROKEN_INVARIANT = 70
@@ -82,8 +82,8 @@ SAVE_GAP_S_MAX = 1.0
 """After a long save the pause is longer, so that the copy leaves most of the interpreter to the log and the core."""
 
 SLOW_TURN_MS = 25
-GIVE_WAY_S = 0.5
-GIVE_WAY_S_MAX = 5.0
+YIELD_S = 0.5
+YIELD_S_MAX = 5.0
 """After a slow turn of the core nothing is saved for a moment, and after many in a row for so long at most."""
 
 SAVE_ATTEMPTS_MAX = 60
@@ -164,7 +164,7 @@ class HistoryWriter:
         self._pending: tuple[int, Config] | None = None
         self._entries: deque[HistoryEntry] = deque(maxlen=ENTRIES_WAITING_MAX)
         self._closing = False
-        self._calm_s = self._gathered_s = 0.0
+        self._yield_until_s = self._gathered_s = 0.0
         self._readers = 0
         self._last_cursor = self._added_cursor = self._wanted_cursor = store.last_cursor()
         self._thread = threading.Thread(target=self._run, name="store", daemon=True)
@@ -180,9 +180,9 @@ class HistoryWriter:
             self._entries.extend(entries)
             self._added_cursor = entries[-1].cursor if entries else self._added_cursor
 
-    def give_way(self) -> None:
+    def yield_to_core(self) -> None:
         """The core needs the interpreter more: the lease depends on it."""
-        self._calm_s = time.monotonic() + GIVE_WAY_S
+        self._yield_until_s = time.monotonic() + YIELD_S
 
     def catch_up(self) -> None:
         """Wait until what was added so far can be read: who has made a change finds it in the history."""
@@ -213,7 +213,7 @@ class HistoryWriter:
                 if self._pending is None:
                     return
                 self._changed.wait_for(lambda: self._readers or self._closing, self._gathered_s - time.monotonic())
-                self._wait_for_calm()
+                self._wait_while_yielding()
                 (index, config), entries = self._pending, list(self._entries)
                 self._pending = None
                 self._entries.clear()
@@ -230,10 +230,10 @@ class HistoryWriter:
                 gap_s = min(max(SAVE_GAP_S, 4 * (time.thread_time() - begun_s)), SAVE_GAP_S_MAX)
                 self._changed.wait_for(lambda: self._closing, gap_s)
 
-    def _wait_for_calm(self) -> None:
+    def _wait_while_yielding(self) -> None:
         """Unless somebody waits for what is to be written. Under the lock."""
-        latest_s = time.monotonic() + GIVE_WAY_S_MAX
-        while (left_s := min(self._calm_s, latest_s) - time.monotonic()) > 0:
+        latest_s = time.monotonic() + YIELD_S_MAX
+        while (left_s := min(self._yield_until_s, latest_s) - time.monotonic()) > 0:
             if self._changed.wait_for(lambda: self._closing or self._wanted_cursor > self._last_cursor, left_s):
                 return
 
@@ -262,7 +262,7 @@ class Runtime:
         clock: SystemClock,
         store: ConfigStore,
         log_record: Callable[[HistoryEntry], None],
-        take_heartbeats: Callable[[], tuple[Heard, ...]],
+        take_heartbeats: Callable[[], tuple[ReceivedHeartbeat, ...]],
     ) -> None:
         self._core = core
         self._take_heartbeats = take_heartbeats
@@ -271,45 +271,45 @@ class Runtime:
         self._store = store
         self._secrets = KnownSecrets(lambda only, limit: store.history(after=0, limit=limit, only=only))
         if core.config is not None:
-            self._secrets.follow(core.config)
+            self._secrets.update_config(core.config)
         self._writer = HistoryWriter(store, self.die, self._secrets.entry)
         self._log_record = log_record
         self._unlogged: deque[HistoryEntry] = deque(maxlen=ENTRIES_WAITING_MAX)
         self._tracing = Tracing()
-        self._perform: dict[type[Action], Callable[[Any], None]] = {}
+        self._handlers: dict[type[Action], Callable[[Any], None]] = {}
         self._stopped = threading.Event()
         self._view: LiveView = core.view(clock.now_ms())
         self._quorum_until_ms = 0
         self._applied = threading.Condition()
-        self._replies: dict[RequestId, _Waiting] = {}
+        self._replies: dict[RequestId, _PendingReply] = {}
         self._replies_lock = threading.Lock()
         self.stopped_because = ""
         self._late_max_ms = 0
         """How late a turn began at most, after the core's deadline, since somebody asked."""
 
-    def performs(self, performers: Mapping[type[Action], Callable[[Any], None]]) -> None:
+    def register_handlers(self, handlers: Mapping[type[Action], Callable[[Any], None]]) -> None:
         """Say which adapter performs which action; every action must have exactly one."""
-        self._perform = dict(performers) | {Reply: self._reply, StopService: self._stop}
+        self._handlers = dict(handlers) | {Reply: self._reply, StopService: self._stop}
 
     # --- the loop ---------------------------------------------------------------------------------------------------
 
     def run(self) -> None:
         """Run until the core says stop. Must be called from the thread that is to own the core."""
         events: list[Event] = [Tick()]
-        spare_time = SpareTime()
-        spare_time.begin(self._clock.now_ms())
+        gc_scheduler = GcScheduler()
+        gc_scheduler.begin(self._clock.now_ms())
         while not self._stopped.is_set():
-            for event in gathered(events):
+            for event in coalesce_reports(events):
                 if not self._stopped.is_set():
                     # What was heard meanwhile decides whether the lease still runs, so it comes before everything.
                     heard = self._take_heartbeats()
                     if heard:
-                        self._turn(HeartbeatsHeard(heard=heard))
+                        self._turn(HeartbeatsReceived(heard=heard))
                     if not (heard and isinstance(event, Tick)):
                         self._turn(event)
             if not self._unlogged:
                 self._between_turns()
-            spare_time.use(self._clock.now_ms(), idle=all(isinstance(event, Tick) for event in events))
+            gc_scheduler.collect_if_due(self._clock.now_ms(), idle=all(isinstance(event, Tick) for event in events))
             due_ms = self._core.deadline_ms
             wait_ms = 0 if self._unlogged else due_ms - self._clock.now_ms()
             events = self._inbox.take(timeout_s=max(0, wait_ms) / 1000) or [Tick()]
@@ -328,23 +328,23 @@ class Runtime:
         self._view = self._core.view(viewed_ms)
         self._quorum_until_ms = viewed_ms + self._view.quorum_lease_ms
         if isinstance(event, Committed | ConfigInstalled) and event.index > index:
-            self._remember(event)
+            self._handle_applied(event)
         self._log_some(LINES_PER_TURN_MAX)
         if self._core.index > index:
             with self._applied:
                 self._applied.notify_all()
-        self._tracing.turn(self._core.config, event, actions)
+        self._tracing.trace_turn(self._core.config, event, actions)
         for action in actions:
-            self._perform[type(action)](action)
+            self._handlers[type(action)](action)
         if self._clock.now_ms() - begun_ms >= SLOW_TURN_MS:
-            self._writer.give_way()
+            self._writer.yield_to_core()
 
     def _log_some(self, most: int) -> None:
         for _ in range(min(most, len(self._unlogged))):
             self._log_record(self._secrets.entry(self._unlogged.popleft()))
 
-    def _remember(self, event: Committed | ConfigInstalled) -> None:
-        self._secrets.follow(event.config)
+    def _handle_applied(self, event: Committed | ConfigInstalled) -> None:
+        self._secrets.update_config(event.config)
         entries: list[HistoryEntry] = []
         if isinstance(event, Committed):
             entries = [
@@ -414,7 +414,7 @@ class Runtime:
             codec.encode_proposal(proposal)
         except ClusterError as error:
             return Report(code=error.code, status=87, message=f"The change cannot be made: {error.message}.")
-        waiting = _Waiting()
+        waiting = _PendingReply()
         with self._replies_lock:
             if request in self._replies:
                 return reports.outcome_unknown("the same request is already under way")
@@ -466,7 +466,7 @@ class Runtime:
         self._inbox.put(StopRequested())
 
 
-class _Waiting:
+class _PendingReply:
     """A caller that waits for the outcome of its change."""
 
     def __init__(self) -> None:

@@ -17,16 +17,16 @@ from typing import Any, Final
 
 from clussvc import codec
 from clussvc.model.errors import ClusterError
-from clussvc.model.monitoring import PropertyValue
-from clussvc.model.probes import Probe
-from clussvc.model.resource_type import complete_private, missing_values
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.probes import ResourceProbe
+from clussvc.model.resources.resource_type import complete_private, missing_values
+from clussvc.resources.sdk.probing import run_probes
+from clussvc.resources.sdk.validation import call_check, call_ready
 from clussvc.resources.types.catalogue import TypeCatalogue, package_declarations
-from clussvc.resources.types.probing import run_probes
-from clussvc.resources.types.questions import ask_check, ask_ready
-from clussvc.resources.types.trial import ConfigCheck, has_checker, run_check
-from clussvc.service.priority import give_priority_back
+from clussvc.resources.types.config_check import ConfigCheck, has_checker, run_check
+from clussvc.service.priority import reset_priority
 
-PATIENT_NICE: Final = 5
+BACKGROUND_NICE: Final = 5
 """A third of an ordinary share. With less a busy machine answers too late, and a late answer means "not ready"."""
 
 
@@ -38,10 +38,10 @@ def answer(question: dict[str, Any]) -> dict[str, Any]:
     if question["ask"] == "ready":
         return {"problems": _unready(question["resources"], question["limit_s"])}
     if question["ask"] == "probe":
-        found_active = run_probes(codec.from_plain(list[Probe], question["probes"]), question["node"])
+        found_active = run_probes(codec.from_plain(list[ResourceProbe], question["probes"]), question["node"])
         return {"active": codec.to_plain(found_active)}
     if question["ask"] == "drill":
-        return {"found": [_drill(*each) for each in question["resources"]]}
+        return {"found": [_validate(*each) for each in question["resources"]]}
     values: Mapping[str, PropertyValue] = codec.from_plain(dict[str, PropertyValue], question["values"])
     try:
         found = TypeCatalogue().find(question["type"])
@@ -51,7 +51,7 @@ def answer(question: dict[str, Any]) -> dict[str, Any]:
             return {"problems": run_check(found, codec.from_plain(ConfigCheck, question["check"]))}
     except ClusterError as error:
         return {"error": [error.code, error.message]}
-    return {"problems": ask_check(found, values)}
+    return {"problems": call_check(found, values)}
 
 
 def _unready(resources: list[tuple[str, Any]], limit_s: float) -> list[tuple[str, ...]]:
@@ -62,10 +62,10 @@ def _unready(resources: list[tuple[str, Any]], limit_s: float) -> list[tuple[str
     for name, plain in resources:
         if name not in slow:
             began_s = time.monotonic()
-            said = _ready(catalogue, name, codec.from_plain(dict[str, PropertyValue], plain), limit_s)
+            result = _ready(catalogue, name, codec.from_plain(dict[str, PropertyValue], plain), limit_s)
             if time.monotonic() - began_s >= limit_s:
-                slow[name] = said
-        found.append(slow.get(name) or said)
+                slow[name] = result
+        found.append(slow.get(name) or result)
     return found
 
 
@@ -76,33 +76,33 @@ def _ready(catalogue: TypeCatalogue, name: str, values: Mapping[str, PropertyVal
         return (error.message,)
     if missing_values(of_type.info, values):
         return ()  # It comes online nowhere, whatever this node has.
-    return ask_ready(of_type, complete_private(of_type.info, values), round(limit_s * 1000)).problems
+    return call_ready(of_type, complete_private(of_type.info, values), round(limit_s * 1000)).problems
 
 
-def _drill(name: str, plain: Any, runs: bool) -> tuple[tuple[str, ...], str]:
+def _validate(name: str, plain: Any, runs: bool) -> tuple[tuple[str, ...], str]:
     try:
         of_type = TypeCatalogue().find(name)
     except ClusterError as error:
         return (error.message,), ""
     values = complete_private(of_type.info, codec.from_plain(dict[str, PropertyValue], plain))
-    if wrong := () if runs else missing_values(of_type.info, values) or ask_check(of_type, values):
+    if wrong := () if runs else missing_values(of_type.info, values) or call_check(of_type, values):
         return wrong, ""
-    said = ask_ready(of_type, values)
-    return () if runs else said.problems, said.fingerprint
+    result = call_ready(of_type, values)
+    return () if runs else result.problems, result.fingerprint
 
 
-def _make_way() -> None:
+def _lower_priority() -> None:
     """Where the kernel groups processes by session, the number of the group counts as well."""
-    os.nice(PATIENT_NICE)
+    os.nice(BACKGROUND_NICE)
     with contextlib.suppress(OSError):
-        Path("/proc/self/autogroup").write_text(str(PATIENT_NICE))
+        Path("/proc/self/autogroup").write_text(str(BACKGROUND_NICE))
 
 
 def main() -> int:
     """Answer until nobody asks any more."""
-    give_priority_back()
+    reset_priority()
     if "patient" in sys.argv[1:]:
-        _make_way()
+        _lower_priority()
     # What a type prints must not be taken for an answer.
     answers = os.fdopen(os.dup(1), "w", encoding="utf-8")
     os.dup2(2, 1)

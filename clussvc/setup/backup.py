@@ -12,12 +12,12 @@ from pathlib import Path
 from typing import Final
 
 from clussvc import codec
-from clussvc.comms.key_ring import HERITAGE
+from clussvc.comms.key_ring import HISTORY_FILES
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 
 FORMAT: Final = 1
-KEYS: Final = ("ca.pem", "ca.key", "heartbeat.key", *HERITAGE)
+KEYS: Final = ("ca.pem", "ca.key", "heartbeat.key", *HISTORY_FILES)
 PART_BYTES_MAX: Final = 256 << 20
 
 
@@ -31,7 +31,7 @@ class Backup:
     keys: Mapping[str, bytes]
 
 
-def packed(backup: Backup) -> bytes:
+def pack_backup(backup: Backup) -> bytes:
     """The file."""
     head = {"format": FORMAT, "cluster": backup.config.name, "index": backup.index, "at_ms": backup.at_ms}
     parts = {

@@ -34,38 +34,27 @@ from typing import Final
 
 from clussvc.configdb.store import SqliteConfigStore
 from clussvc.global_update.secret_values import shown_quorum_path
-from clussvc.linux.files import sync_folder, write_whole
+from clussvc.linux.files import sync_directory, write_atomically
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.model.monitoring import EverythingTerminated, MonitorDied, MonitorReport, TerminateEverything
+from clussvc.model.monitor_messages import EverythingTerminated, MonitorDied, MonitorReport, TerminateEverything
 from clussvc.quorum.majority import is_majority
-from clussvc.resources.monitor.host import MonitorHost
-from clussvc.resources.monitor.leftovers import monitor_folder, monitors_with_leftovers, note_empty
-from clussvc.setup.lifecycle import (
-    earlier_monitors,
-    end_monitors_of_earlier_life,
-    read_birth,
-    service_lock,
-)
-from clussvc.setup.memory import past_file
-from clussvc.setup.node_file import (
-    DEFAULT_DATA,
-    DEFAULT_FILE,
-    NodeFile,
-    cleanup_mark,
-    read_node_file,
-)
+from clussvc.resources.monitor.client.connection import MonitorClient
+from clussvc.resources.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, monitor_directory
+from clussvc.setup.bootstrap import kill_orphaned_monitors, orphaned_monitors, read_bootstrap, service_lock
+from clussvc.setup.node_config import DEFAULT_DATA, DEFAULT_FILE, NodeConfig, cleanup_marker, read_node_config
+from clussvc.setup.rollback_detection import high_water_file
 
 WAIT_S: Final = 10.0
 """How long monitors of a service that is gone may take to end by themselves."""
 WAIT_S_MAX: Final = 86_400.0
 TERMINATE_S: Final = 60.0
 """How long a monitor may take to terminate what was left. Each of its own steps takes a few seconds at most."""
-LOOK_S: Final = 0.1
+POLL_INTERVAL_S: Final = 0.1
 STOP_MS: Final = 5_000
 
-BIRTH: Final = "birth.json"
+BOOTSTRAP_FILE: Final = "birth.json"
 KEPT: Final = re.compile(r"service\.log.*|lock")
 """The service's own log tells what has happened, and holds no secret. The lock holds nothing: were it removed, another
 process could lock a new one while this clean-up still holds the old one."""
@@ -77,7 +66,7 @@ OWN: Final = re.compile(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Cleaned:
+class CleanupResult:
     """What a clean-up did."""
 
     node: str
@@ -104,7 +93,7 @@ def force_cleanup(
     name: str = "",
     wait_s: float = WAIT_S,
     reached: Callable[[str], None] = lambda step: None,
-) -> Cleaned:
+) -> CleanupResult:
     """Remove all that makes this machine a node; safe to repeat, and to be interrupted at any point.
 
     ``path`` is the node file. ``data`` names the data folder if that file is missing or unreadable. ``name``: only if
@@ -115,21 +104,21 @@ def force_cleanup(
     """
     plan = _plan(path, data)
     own_name = plan.node if plan is not None else ""
-    _refuse_another(name, own_name)
+    _refuse_other_node(name, own_name)
     if plan is None:
-        return Cleaned(node="", removed=(), remains=())
-    with _alone(plan):
-        _end_resources(plan.data / "run", wait_s)
+        return CleanupResult(node="", removed=(), remains=())
+    with _exclusive(plan):
+        _terminate_resources(plan.data / "run", wait_s)
         reached("resources")
         removed = tuple(_remove(path, plan, reached))
-    return Cleaned(node=plan.node, removed=removed, remains=(*plan.remains, *_left_here(plan)))
+    return CleanupResult(node=plan.node, removed=removed, remains=(*plan.remains, *_local_leftovers(plan)))
 
 
 # --- what is to be cleaned --------------------------------------------------------------------------------------------
 
 
 def _plan(path: Path, data: Path | None) -> _Plan | None:
-    mark = cleanup_mark(path)
+    mark = cleanup_marker(path)
     if mark.exists():
         return _read_mark(mark)
     if not path.exists():
@@ -139,7 +128,7 @@ def _plan(path: Path, data: Path | None) -> _Plan | None:
             return None
         return _Plan(node="", data=data.resolve(), socket=None, remains=(_UNKNOWN,))
     try:
-        file = read_node_file(path)
+        file = read_node_config(path)
     except ClusterError as error:
         if data is None:
             raise ClusterError(
@@ -150,7 +139,7 @@ def _plan(path: Path, data: Path | None) -> _Plan | None:
         return _Plan(node="", data=data.resolve(), socket=None, remains=(_UNKNOWN,))
     if data is not None and data.resolve() != file.data:
         raise ClusterError("data-unknown", f"{path} says that the data of this node is in {file.data}, not in {data}")
-    return _Plan(node=file.node, data=file.data, socket=file.socket, remains=tuple(_elsewhere(file)))
+    return _Plan(node=file.node, data=file.data, socket=file.socket, remains=tuple(_remote_leftovers(file)))
 
 
 def _read_mark(mark: Path) -> _Plan:
@@ -171,7 +160,7 @@ def _read_mark(mark: Path) -> _Plan:
         ) from error
 
 
-def _written(plan: _Plan) -> bytes:
+def _encode_plan(plan: _Plan) -> bytes:
     noted = {
         "node": plan.node,
         "data": str(plan.data),
@@ -181,7 +170,7 @@ def _written(plan: _Plan) -> bytes:
     return json.dumps(noted, indent=2).encode()
 
 
-def _refuse_another(wanted: str, own: str) -> None:
+def _refuse_other_node(wanted: str, own: str) -> None:
     here = own or platform.node().split(".")[0]
     if wanted and wanted.casefold() != here.casefold():
         whose = f"this machine is node {own}" if own else f"this machine is {here}, and does not know of such a node"
@@ -201,14 +190,14 @@ def _own_files(data: Path) -> list[Path]:
         return []
     except OSError as error:
         raise ClusterError("cleanup-failed", f"cannot read {data}: {error.strerror}") from error
-    return sorted(found, key=lambda entry: (entry.name != BIRTH, entry.name))
+    return sorted(found, key=lambda entry: (entry.name != BOOTSTRAP_FILE, entry.name))
 
 
 # --- nobody else, and nothing that runs -------------------------------------------------------------------------------
 
 
 @contextlib.contextmanager
-def _alone(plan: _Plan) -> Iterator[None]:
+def _exclusive(plan: _Plan) -> Iterator[None]:
     if not plan.data.is_dir():
         # Where there is no data there is no service either.
         yield
@@ -226,30 +215,30 @@ def _alone(plan: _Plan) -> Iterator[None]:
         ) from error
 
 
-def _end_resources(run: Path, wait_s: float) -> None:
+def _terminate_resources(run: Path, wait_s: float) -> None:
     """The monitors of a service that is gone terminate what they run and end. Who does not is killed, and what it has
     left is terminated by another one in its place, as at any start of the service.
 
     Raises ClusterError(``resources-left``).
     """
     deadline_s = time.monotonic() + wait_s
-    while earlier_monitors(run) and time.monotonic() < deadline_s:
-        time.sleep(LOOK_S)
-    end_monitors_of_earlier_life(run)
-    for monitor in monitors_with_leftovers(run):
-        if trouble := _terminated(monitor_folder(run, monitor)):
+    while orphaned_monitors(run) and time.monotonic() < deadline_s:
+        time.sleep(POLL_INTERVAL_S)
+    kill_orphaned_monitors(run)
+    for monitor in dirty_monitors(run):
+        if problem := _terminate_leftovers(monitor_directory(run, monitor)):
             raise ClusterError(
                 "resources-left",
-                f"resources that this node ran may still run on this machine ({trouble}), so nothing was removed. End"
+                f"resources that this node ran may still run on this machine ({problem}), so nothing was removed. End"
                 " them, or restart the machine, and repeat this",
             )
-        note_empty(run, monitor)
+        mark_clean(run, monitor)
 
 
-def _terminated(folder: Path) -> str:
+def _terminate_leftovers(directory: Path) -> str:
     """Terminate what a monitor with this folder has left; what could not be, in words."""
     reports: queue.SimpleQueue[MonitorReport] = queue.SimpleQueue()
-    host = MonitorHost((sys.executable, "-m", "clussvc.service.monitor_main"), folder, reports.put)
+    host = MonitorClient((sys.executable, "-m", "clussvc.service.monitor_main"), directory, reports.put)
     try:
         host.start()
         host.send(TerminateEverything(ticket=1, why="the node is cleaned up"))
@@ -273,28 +262,28 @@ def _terminated(folder: Path) -> str:
 
 def _remove(path: Path, plan: _Plan, reached: Callable[[str], None]) -> Iterator[Path]:
     """See the table of the module. Yields what was there and is gone."""
-    mark = cleanup_mark(path)
-    write_whole(mark, _written(plan), mode=0o600)
+    mark = cleanup_marker(path)
+    write_atomically(mark, _encode_plan(plan), mode=0o600)
     reached("mark")
-    if _gone(path):
+    if _remove_durably(path):
         yield path
     reached("node file")
     # Its place may hold what a write left that was interrupted.
-    _gone(path.with_name(f".{path.name}.new"))
+    _remove_durably(path.with_name(f".{path.name}.new"))
     for entry in _own_files(plan.data):
-        if _gone(entry):
+        if _remove_durably(entry):
             yield entry
         reached(entry.name)
     # It holds nothing of which anybody would want to hear.
-    _gone(past_file(plan.data))
-    if plan.socket is not None and _is_socket(plan.socket) and _gone(plan.socket):
+    _remove_durably(high_water_file(plan.data))
+    if plan.socket is not None and _is_socket(plan.socket) and _remove_durably(plan.socket):
         yield plan.socket
     reached("socket")
-    _gone(mark)
+    _remove_durably(mark)
     reached("mark removed")
 
 
-def _gone(path: Path) -> bool:
+def _remove_durably(path: Path) -> bool:
     """Remove a file or folder durably; False: it was not there."""
     try:
         if not os.path.lexists(path):
@@ -303,7 +292,7 @@ def _gone(path: Path) -> bool:
             shutil.rmtree(path)
         else:
             path.unlink()
-        sync_folder(path.parent)
+        sync_directory(path.parent)
     except OSError as error:
         raise ClusterError(
             "cleanup-failed",
@@ -327,7 +316,7 @@ _UNKNOWN: Final = (
 )
 
 
-def _elsewhere(file: NodeFile) -> Iterator[str]:
+def _remote_leftovers(file: NodeConfig) -> Iterator[str]:
     """What of the node is left elsewhere, as far as it knows."""
     config = _last_known(file)
     others = _others(file, config)
@@ -341,7 +330,7 @@ def _elsewhere(file: NodeFile) -> Iterator[str]:
             f" of them evict it: cluster node {file.node} /evict."
         )
         if config is not None:
-            yield from _too_few(config, NodeId(file.node_id))
+            yield from _majority_warning(config, NodeId(file.node_id))
     if config is None:
         return
     if config.quorum.on_disk:
@@ -350,11 +339,11 @@ def _elsewhere(file: NodeFile) -> Iterator[str]:
             f" The slot of {file.node} there keeps nobody"
             " from owning the disk" + ("." if others else "; another cluster takes the disk with /force.")
         )
-    if config.witness.chosen:
+    if config.witness.configured:
         yield f"In the folder of the witness, {config.witness.path}, nothing was changed."
 
 
-def _too_few(config: Config, own: NodeId) -> Iterator[str]:
+def _majority_warning(config: Config, own: NodeId) -> Iterator[str]:
     """Whether the others need this node's vote to do anything, as far as it knows."""
     others = config.voters - {own}
     if config.quorum.replicated and others and not is_majority(others, config.voters):
@@ -365,7 +354,7 @@ def _too_few(config: Config, own: NodeId) -> Iterator[str]:
         )
 
 
-def _last_known(file: NodeFile) -> Config | None:
+def _last_known(file: NodeConfig) -> Config | None:
     """What the copy of the configuration says; None if there is none, or it cannot be read."""
     if not file.database.exists():
         return None
@@ -379,18 +368,18 @@ def _last_known(file: NodeFile) -> Config | None:
     return None
 
 
-def _others(file: NodeFile, config: Config | None) -> list[str]:
+def _others(file: NodeConfig, config: Config | None) -> list[str]:
     if config is not None:
         return [node.name for number, node in sorted(config.nodes.items()) if number != file.node_id]
     with contextlib.suppress(ClusterError):
-        birth = read_birth(file)
+        bootstrap = read_bootstrap(file)
         # A node that has taken part in the log may have met others since then.
-        if not birth.log_made or len(birth.members) > 1:
-            return [name for number, (name, _, _) in sorted(birth.members.items()) if number != file.node_id]
+        if not bootstrap.log_made or len(bootstrap.members) > 1:
+            return [name for number, (name, _, _) in sorted(bootstrap.members.items()) if number != file.node_id]
     return ["Its other nodes"]
 
 
-def _left_here(plan: _Plan) -> Iterator[str]:
+def _local_leftovers(plan: _Plan) -> Iterator[str]:
     if not plan.data.is_dir():
         return
     left = sorted(entry.name for entry in plan.data.iterdir() if entry.name != "lock")

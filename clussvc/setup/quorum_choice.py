@@ -13,17 +13,17 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from clussvc.global_update.apply_quorum import check_quorum, set_quorum
-from clussvc.global_update.update import SetQuorum
+from clussvc.global_update.apply.quorum.change import check_quorum, set_quorum
+from clussvc.global_update.updates import SetQuorum
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import LOG_KB_RANGE, MAX_LOG_KB, Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.ports import QuorumDevice
-from clussvc.quorum.devices import candidates, create_file, device_opener, examine, is_of_a_type, open_device
-from clussvc.quorum.devices.facts import has_paths
-from clussvc.quorum_disk.layout import (
+from clussvc.quorum.devices import candidates, create_file, device_opener, examine, names_quorum_type, open_device
+from clussvc.quorum.devices.discovery import is_multipath
+from clussvc.quorum.disk.layout import (
     DISK_BYTES_MIN,
     FIRST_AREA_SECTOR,
     FIRST_SLOT_SECTOR,
@@ -33,7 +33,7 @@ from clussvc.quorum_disk.layout import (
     encode_superblock,
     used_sectors,
 )
-from clussvc.setup.node_file import NodeFile
+from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.quorum_suitability import check_free
 
 DEVICE_TIMEOUT_MS = 1_000
@@ -43,7 +43,7 @@ PREPARATION_TIMEOUT_MS = 15_000
 system that writes megabytes for others at the same moment may need more than a second."""
 NEW_FILE_BYTES = 4 * DISK_BYTES_MIN
 """Room for a log three times as long as the default, so that /maxlogsize can be raised."""
-WORDS = {
+KEYWORDS = {
     "majority": QuorumKind.MAJORITY,
     "mns": QuorumKind.MAJORITY,
     "majority node set": QuorumKind.MAJORITY,
@@ -54,7 +54,7 @@ AUTOMATIC = "auto"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Wanted:
+class QuorumRequest:
     """What an administrator asks for."""
 
     place: str = AUTOMATIC
@@ -66,12 +66,12 @@ class Wanted:
     """Overwrite what lies on the disk, and clear what others have reserved, if nobody can be seen to use it."""
 
 
-def initiator_name(file: NodeFile) -> str:
+def initiator_name(file: NodeConfig) -> str:
     """This node's name for iSCSI targets; reservations belong to it."""
     return f"iqn.2026-11.net.clussvc:{file.cluster_id[:12]}:{file.node_id}"
 
 
-def opener(file: NodeFile, quorum: Quorum) -> Callable[[], QuorumDevice]:
+def opener(file: NodeConfig, quorum: Quorum) -> Callable[[], QuorumDevice]:
     """How this node opens its quorum disk: where the node file says, or else, as after a change to another disk, under
     the name that the cluster knows."""
     timeout_ms = max(DEVICE_TIMEOUT_MS, quorum.hold_ms)
@@ -101,7 +101,7 @@ def opener(file: NodeFile, quorum: Quorum) -> Callable[[], QuorumDevice]:
 
 def standbys_can_read(quorum: Quorum) -> bool:
     """Whether a node can open the quorum disk while another owns it. Opening a quorum of a type would arbitrate."""
-    return quorum.on_disk and (quorum.device.startswith("iscsi:") or not is_of_a_type(quorum.device))
+    return quorum.on_disk and (quorum.device.startswith("iscsi:") or not names_quorum_type(quorum.device))
 
 
 def _is_another_disk(device: QuorumDevice, quorum: Quorum) -> bool:
@@ -116,8 +116,8 @@ def _is_another_disk(device: QuorumDevice, quorum: Quorum) -> bool:
 
 
 def choose(
-    wanted: Wanted,
-    file: NodeFile,
+    wanted: QuorumRequest,
+    file: NodeConfig,
     *,
     base_index: int = 0,
     generation: int = 0,
@@ -132,23 +132,23 @@ def choose(
 
     Raises ClusterError: ``device-unsuitable`` (with the reason and the way out; nothing was written), ``device-lost``.
     """
-    kind = WORDS.get(wanted.place.casefold())
+    kind = KEYWORDS.get(wanted.place.casefold())
     if kind is not None:
         return Quorum(kind=kind, generation=generation)
-    places = [wanted.place] if wanted.place.casefold() != AUTOMATIC else [facts.place for facts in candidates()]
+    places = [wanted.place] if wanted.place.casefold() != AUTOMATIC else [facts.path for facts in candidates()]
     for place in places:
         return prepare(wanted, place, file, base_index=base_index, generation=generation, present=present, pause=pause)
     return Quorum(kind=QuorumKind.LOCAL, generation=generation)
 
 
-def choose_on_running(wanted: Wanted, file: NodeFile, config: Config, *, base_index: int) -> Quorum:
+def choose_on_running(wanted: QuorumRequest, file: NodeConfig, config: Config, *, base_index: int) -> Quorum:
     """The next quorum of a running cluster, of which ``config`` is known here at ``base_index``.
 
     Raises ClusterError as :func:`choose`, or with the code of the refusal that such a change would meet.
     """
     present = config.quorum
     generation = present.generation + 1
-    kind = WORDS.get(wanted.place.casefold(), QuorumKind.DISK)
+    kind = KEYWORDS.get(wanted.place.casefold(), QuorumKind.DISK)
     example = Quorum(kind=kind, generation=generation)
     if kind is QuorumKind.DISK:
         least = DISK_BYTES_MIN // SECTOR_BYTES
@@ -162,9 +162,9 @@ def choose_on_running(wanted: Wanted, file: NodeFile, config: Config, *, base_in
 
 
 def prepare(
-    wanted: Wanted,
+    wanted: QuorumRequest,
     place: str,
-    file: NodeFile,
+    file: NodeConfig,
     *,
     base_index: int,
     generation: int,
@@ -195,9 +195,9 @@ def prepare(
 
 
 def _prepare_existing(
-    wanted: Wanted,
+    wanted: QuorumRequest,
     place: str,
-    file: NodeFile,
+    file: NodeConfig,
     base_index: int,
     generation: int,
     present: Quorum | None,
@@ -241,7 +241,7 @@ def _prepare_existing(
         device.close()
 
 
-def _quorum_of(block: Superblock, wanted: Wanted, place: str, device: QuorumDevice) -> Quorum:
+def _quorum_of(block: Superblock, wanted: QuorumRequest, place: str, device: QuorumDevice) -> Quorum:
     quorum = Quorum(
         kind=QuorumKind.DISK,
         device=place,
@@ -252,7 +252,7 @@ def _quorum_of(block: Superblock, wanted: Wanted, place: str, device: QuorumDevi
         hold_ms=wanted.hold_ms,
         generation=block.generation,
     )
-    quorum = replace(quorum, max_log_kb=wanted.max_log_kb or min(MAX_LOG_KB, quorum.most_log_kb))
+    quorum = replace(quorum, max_log_kb=wanted.max_log_kb or min(MAX_LOG_KB, quorum.log_capacity_kb))
     if bad := check_quorum(quorum):
         raise ClusterError("device-unsuitable", f"{place}: {bad.message}")
     return quorum
@@ -261,7 +261,7 @@ def _quorum_of(block: Superblock, wanted: Wanted, place: str, device: QuorumDevi
 def _can_reserve(place: str, device: QuorumDevice) -> bool:
     """Whether this machine can really register with the disk, which one that tells who is registered may refuse: some
     targets do not keep registrations over a loss of power, and Linux asks for nothing less."""
-    if not device.reservations or has_paths(place):
+    if not device.reservations or is_multipath(place):
         return False
     key = secrets.randbits(63) + 1
     try:
@@ -272,7 +272,7 @@ def _can_reserve(place: str, device: QuorumDevice) -> bool:
     return True
 
 
-def _own_block(device: QuorumDevice, file: NodeFile) -> Superblock | None:
+def _own_block(device: QuorumDevice, file: NodeConfig) -> Superblock | None:
     """The superblock, if this cluster has prepared the disk."""
     try:
         block = decode_superblock(device.read(0, 1))

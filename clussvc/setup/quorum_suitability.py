@@ -11,23 +11,23 @@ import time
 from collections.abc import Callable
 from dataclasses import replace
 
-from clussvc.global_update.disk.disk_thread import reservation_key
+from clussvc.consensus.disk.thread import reservation_key
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.ports import QuorumDevice, Registrants
 from clussvc.quorum.devices import DeviceFacts
-from clussvc.quorum_disk.layout import (
+from clussvc.quorum.disk.layout import (
     FIRST_AREA_SECTOR,
     FIRST_SLOT_SECTOR,
     SECTOR_BYTES,
     SLOT_SECTORS,
-    Slot,
+    NodeSlot,
     Superblock,
     decode_slots,
     decode_superblock,
 )
 
-LOOKED_AT_SECTORS = 32
+INSPECTED_SECTORS = 32
 """So much at the beginning of a disk must be empty: whatever systems keep there of what lies on it."""
 WATCHED_SECTORS = FIRST_AREA_SECTOR
 """So much is compared to see whether somebody writes: the slots of a cluster, the beginning of anything else."""
@@ -51,10 +51,10 @@ def check_free(
 
     Raises ClusterError(``device-unsuitable``) with the reason and the way out, or ``device-lost``.
     """
-    against = [*_content(place, facts, device, cluster_id), *_reserved(place, device, cluster_id, node)]
-    if against and not force:
-        raise ClusterError("device-unsuitable", " ".join(against))
-    if against:
+    objections = [*_content(place, facts, device, cluster_id), *_reserved(place, device, cluster_id, node)]
+    if objections and not force:
+        raise ClusterError("device-unsuitable", " ".join(objections))
+    if objections:
         _refuse_if_in_use(place, device, pause)
     _clear_registrations(device, cluster_id, node, force=force)
 
@@ -76,8 +76,8 @@ def _content(place: str, facts: DeviceFacts, device: QuorumDevice, cluster_id: s
         # Whoever used it has another quorum now.
         return []
     if block is not None:
-        return [_whose(place, block, cluster_id)]
-    if not facts.signature and any(device.read(0, LOOKED_AT_SECTORS)):
+        return [_describe_owner(place, block, cluster_id)]
+    if not facts.signature and any(device.read(0, INSPECTED_SECTORS)):
         # Not every kind of data is known by a signature, and nobody looks for one on iSCSI disks.
         facts = replace(facts, signature="data")
     if facts.signature:
@@ -85,7 +85,7 @@ def _content(place: str, facts: DeviceFacts, device: QuorumDevice, cluster_id: s
     return []
 
 
-def _whose(place: str, block: Superblock, cluster_id: str) -> str:
+def _describe_owner(place: str, block: Superblock, cluster_id: str) -> str:
     if block.cluster == cluster_id:
         return (
             f"{place} is a quorum disk of this very cluster, prepared for its quorum number {block.generation}. If it"
@@ -156,24 +156,24 @@ def _clear_registrations(device: QuorumDevice, cluster_id: str, node: NodeId, *,
 
 
 def _refuse_if_in_use(place: str, device: QuorumDevice, pause: Callable[[float], None]) -> None:
-    before, registrants = _sight(device)
+    before, registrants = _sample(device)
     pause(_watch_ms(before) / 1000)
-    after, registrants_then = _sight(device)
+    after, registrants_then = _sample(device)
     if before == after and registrants == registrants_then:
         return
     raise ClusterError(
         "device-unsuitable",
-        f"{place} is in use at this moment: {_who_moves(before, after)}. Not even /force overwrites a disk that"
+        f"{place} is in use at this moment: {_describe_activity(before, after)}. Not even /force overwrites a disk that"
         " somebody works with: stop that cluster or program, or choose another disk",
     )
 
 
-def _sight(device: QuorumDevice) -> tuple[bytes, Registrants | None]:
+def _sample(device: QuorumDevice) -> tuple[bytes, Registrants | None]:
     count = min(WATCHED_SECTORS, device.sectors)
     return device.read(0, count), device.registrants() if device.reservations else None
 
 
-def _slots(content: bytes) -> tuple[Superblock | None, dict[NodeId, Slot]]:
+def _slots(content: bytes) -> tuple[Superblock | None, dict[NodeId, NodeSlot]]:
     try:
         block = decode_superblock(content[:SECTOR_BYTES])
     except ClusterError:
@@ -189,7 +189,7 @@ def _watch_ms(content: bytes) -> int:
     return max([WATCH_MS, *(slot.hold_ms + slot.hold_ms // 10 for slot in slots.values() if slot.held)])
 
 
-def _who_moves(before: bytes, after: bytes) -> str:
+def _describe_activity(before: bytes, after: bytes) -> str:
     block, slots = _slots(after)
     _, slots_before = _slots(before)
     moving = [str(node) for node, slot in slots.items() if slots_before.get(node) != slot]

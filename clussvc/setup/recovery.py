@@ -10,22 +10,22 @@ import contextlib
 from dataclasses import replace
 from pathlib import Path
 
-from clussvc.comms.asking import authorities_of
-from clussvc.comms.authority import Authority, KeyPair, new_signing_request, same_name
-from clussvc.global_update.apply_node import node_down
-from clussvc.global_update.outcome import Done
-from clussvc.global_update.update import NodeDown
+from clussvc.comms.authority import Authority, KeyPair, new_signing_request, same_subject
+from clussvc.comms.request import fetch_authorities
+from clussvc.global_update.apply.nodes import node_down
+from clussvc.global_update.result import Accepted
+from clussvc.global_update.updates import NodeDown
 from clussvc.model.config import Config, Node
 from clussvc.model.errors import ClusterError
-from clussvc.model.state_properties import survives_recovery
+from clussvc.model.resources.state_properties import survives_recovery
 from clussvc.setup.backup import Backup
-from clussvc.setup.forced_start import Stored, begin_alone
-from clussvc.setup.lifecycle import Birth, raise_boot, refuse_second_cluster, write_keys
-from clussvc.setup.node_file import NodeFile, write_node_file
-from clussvc.setup.own_addresses import check_own
+from clussvc.setup.bootstrap import Bootstrap, raise_boot, refuse_second_cluster, write_keys
+from clussvc.setup.forced_start import StoredState, begin_alone
+from clussvc.setup.local_addresses import check_local_addresses
+from clussvc.setup.node_config import NodeConfig, write_node_config
 
 
-def recover(path: Path, backup: Backup, *, data: Path, socket: Path, self_fence: tuple[str, ...]) -> NodeFile:
+def recover(path: Path, backup: Backup, *, data: Path, socket: Path, self_fence: tuple[str, ...]) -> NodeConfig:
     """Raises ClusterError: ``already-a-node``, ``bad-address``, ``cluster-lives``."""
     config = backup.config
     refuse_second_cluster(path, data, config.name)
@@ -33,15 +33,15 @@ def recover(path: Path, backup: Backup, *, data: Path, socket: Path, self_fence:
     authority = KeyPair(certificate=backup.keys["ca.pem"], key=backup.keys["ca.key"])
     for other in config.nodes.values():
         if any(
-            same_name(each, authority.certificate)
-            for each in authorities_of((one, other.port) for one in other.addresses)
+            same_subject(each, authority.certificate)
+            for each in fetch_authorities((one, other.port) for one in other.addresses)
         ):
             raise ClusterError(
                 "cluster-lives",
                 f"{other.name} runs, and knows more than the backup. There: 'cluster node {node.name} /evict' and"
                 f" 'cluster /addnodes:{node.name}'; without a majority start it with --forcequorum first",
             )
-    file = NodeFile(
+    file = NodeConfig(
         cluster=config.name,
         cluster_id=config.cluster,
         node=node.name,
@@ -61,22 +61,22 @@ def recover(path: Path, backup: Backup, *, data: Path, socket: Path, self_fence:
     # The boot number is the time of day, and the log admits only a later one than the backup has.
     raise_boot(file, node.boot)
     members = {int(each.id): (each.name, each.addresses, each.port) for each in config.nodes.values()}
-    birth = Birth(profile=config.timing.profile, members=members, joining=False, found=None)
+    birth = Bootstrap(profile=config.timing.profile, members=members, joining=False, found=None)
     begin_alone(
         file,
         birth,
-        Stored(
-            term=0, entry=backup.index, index=backup.index, config=_at_rest(_all_stopped(without_stale_state(config)))
+        StoredState(
+            term=0, entry=backup.index, index=backup.index, config=_quiesced(_all_stopped(without_stale_state(config)))
         ),
     )
-    write_node_file(path, file)
+    write_node_config(path, file)
     return file
 
 
 def _of_this_machine(config: Config) -> Node:
     for node in config.nodes.values():
         with contextlib.suppress(ClusterError):
-            check_own(node.addresses, on_loopback=True)
+            check_local_addresses(node.addresses, on_loopback=True)
             return node
     known = "; ".join(f"{each.name}: {', '.join(each.addresses)}" for each in config.nodes.values())
     raise ClusterError("bad-address", f"give this machine the addresses of one of the nodes of the backup ({known})")
@@ -93,7 +93,7 @@ def _all_stopped(config: Config) -> Config:
             stopped=True,
         )
         result = node_down(config, stopped, 0)
-        assert isinstance(result, Done), result
+        assert isinstance(result, Accepted), result
         config = result.config
     return replace(config, nodes={key: replace(each, quarantined_until_ms=0) for key, each in config.nodes.items()})
 
@@ -107,7 +107,7 @@ def without_stale_state(config: Config) -> Config:
     return replace(config, resources=resources)
 
 
-def _at_rest(config: Config) -> Config:
+def _quiesced(config: Config) -> Config:
     """Nothing starts before somebody has looked at the data, no old token works, and no node has the files."""
     return replace(
         config,

@@ -10,9 +10,9 @@ from clussvc.admin.client import CERTIFICATE_FILES, certificate_end, certificate
 from clussvc.model.errors import ClusterError
 from cluster_cli import render
 from cluster_cli.commands import common, upkeep
+from cluster_cli.grammar.syntax import Invocation, split_list
 from cluster_cli.render import Screen
 from cluster_cli.session import Failed, Session
-from cluster_cli.syntax import Invocation, split_list
 
 TOKEN_VALID_S = 3_600
 TOKENS_MAX = 16
@@ -46,7 +46,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return _version(session)
         case "console":
             made = session.call("Insight", "console_link")
-            session.remark(f"It works once, within five minutes. The certificate has the SHA-256 {made['fingerprint']}")
+            session.note(f"It works once, within five minutes. The certificate has the SHA-256 {made['fingerprint']}")
             return Screen(text=made["link"], data=made)
         case "sessions" | "endsession":
             from cluster_cli.commands import sessions
@@ -97,7 +97,7 @@ def _status(session: Session) -> Screen:
 
 
 def _until(ends: dict[str, str]) -> str:
-    return "until " + ", ".join(f"{day} ({whose})" for whose, day in ends.items())
+    return "until " + ", ".join(f"{day} ({holder})" for holder, day in ends.items())
 
 
 def _version(session: Session) -> Screen:
@@ -180,7 +180,7 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
             ("Guarded by", guard),
             ("Hold", f"{data['hold_ms']} ms ({'set' if data['hold_is_set'] else 'by the timing profile'})"),
             ("Owner", data["coordinator"] or "(none known)"),
-            *(_seen_by(data) if data["type"] == "Physical Disk" else []),
+            *(_device_access(data) if data["type"] == "Physical Disk" else []),
         ]
     else:
         lines += [
@@ -207,17 +207,17 @@ def _tie_breakers(data: Any) -> list[tuple[str, object]]:
         lines += [
             ("Witness", data["witness"]),
             ("Witness state", state),
-            *_seen_by(data),
+            *_device_access(data),
         ]
     return lines
 
 
-def _seen_by(data: Any) -> list[tuple[str, object]]:
+def _device_access(data: Any) -> list[tuple[str, object]]:
     """Whether each node reaches the disk or witness. A node of an earlier release reports only on its own witness."""
-    troubles = data.get("seen_by", {data["asked_node"]: data["witness_trouble"]} if data["witness"] else {})
+    problems = data.get("seen_by", {data["asked_node"]: data["witness_trouble"]} if data["witness"] else {})
     return [
-        (f"Seen by {node}", "not checked" if trouble is None else trouble or "reached")
-        for node, trouble in troubles.items()
+        (f"Seen by {node}", "not checked" if problem is None else problem or "reached")
+        for node, problem in problems.items()
     ]
 
 
@@ -231,8 +231,8 @@ def _list(session: Session) -> Screen:
             raise
     base = certificate_folder("x").parent if not os.environ.get("CLUSSVC_CERTS") else Path(os.environ["CLUSSVC_CERTS"])
     if base.is_dir():
-        folders = sorted(path for path in base.iterdir() if (path / CERTIFICATE_FILES["addresses"]).is_file())
-        found.extend({"name": path.name, "through": str(path), "until": certificate_end(path)} for path in folders)
+        directories = sorted(path for path in base.iterdir() if (path / CERTIFICATE_FILES["addresses"]).is_file())
+        found.extend({"name": path.name, "through": str(path), "until": certificate_end(path)} for path in directories)
     lines = [
         f"{one['name']:<20} {one['through']}" + (f" (until {one['until']})" if one.get("until") else "")
         for one in found
@@ -240,14 +240,14 @@ def _list(session: Session) -> Screen:
     return Screen(text=render.titled("Listing clusters that can be reached from here:", lines), data=found)
 
 
-def _place(invocation: Invocation) -> list[str]:
+def _node_arguments(invocation: Invocation) -> list[str]:
     """How this machine takes part, for the service's own command line."""
     words: list[str] = []
     address = invocation.argument("ipaddress")
     if address:
         first, *more = split_list(address) or ("",)
         # cluster.exe gives mask and connection as well; here the system knows the mask, and the network by its address.
-        for one in (first, *filter(_is_meant_as_address, more)):
+        for one in (first, *filter(_is_address, more)):
             words += ["--address", one]
     for option in ("node", "port", "profile"):
         value = invocation.argument(option)
@@ -256,7 +256,7 @@ def _place(invocation: Invocation) -> list[str]:
     return words
 
 
-def _is_meant_as_address(text: str) -> bool:
+def _is_address(text: str) -> bool:
     """A further address of this machine, rather than a mask or the name of a connection."""
     dotted = text.count(".") == 3 and all(part.strip().isdecimal() for part in text.split("."))
     return (dotted and not text.strip().startswith("255.")) or ":" in text
@@ -272,7 +272,7 @@ def _create(invocation: Invocation, session: Session) -> Screen:
         return founding.create(invocation, session, name)
     if not invocation.argument("ipaddress"):
         raise Failed(87, "/create needs /ipaddr:IP, the address of this machine for the other nodes.", "bad-argument")
-    words = ["create", "--cluster", name, *_place(invocation), *["--quorum=local"] * invocation.has("minimum")]
+    words = ["create", "--cluster", name, *_node_arguments(invocation), *["--quorum=local"] * invocation.has("minimum")]
     for option, meant in (("quorumresource", "--quorum"), ("maxlogsize", "--max-log-size")):
         value = invocation.argument(option)
         if value:
@@ -286,7 +286,7 @@ def _join(invocation: Invocation, token: str) -> Screen:
     if invocation.has("profile"):
         raise Failed(87, "/profile belongs to /create; a node that joins uses the cluster's timing.", "bad-argument")
     named = ["--cluster", invocation.cluster] if invocation.cluster else []
-    return _service(["join", token, *named, *_place(invocation)], "join", "this machine")
+    return _service(["join", token, *named, *_node_arguments(invocation)], "join", "this machine")
 
 
 def _service(words: list[str], what: str, whom: str) -> Screen:

@@ -8,11 +8,11 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.secrets import MARKS
+from clussvc.model.security.secrets import SECRET_PROPERTIES
 from cluster_cli import polling, render, secret_options
+from cluster_cli.grammar.syntax import Assignment, Invocation, Option
 from cluster_cli.render import Screen
-from cluster_cli.session import STATUS_PENDING, STATUS_RESOURCE_FAILED, Failed, Progress, Session, wait_limit
-from cluster_cli.syntax import Assignment, Invocation, Option
+from cluster_cli.session import STATUS_PENDING, STATUS_RESOURCE_FAILED, Failed, Session, WaitState, wait_limit
 
 OBJECT_OF_KIND = {
     "cluster": "Cluster",
@@ -46,17 +46,17 @@ def service_program(words: Sequence[str], *, quiet: bool = False) -> list[str]:
         capture_output=quiet,
     )
     if finished.returncode:
-        said = (finished.stderr or "").strip().removeprefix("clussvc: ")
+        stderr = (finished.stderr or "").strip().removeprefix("clussvc: ")
         raise Failed(
             finished.returncode if finished.returncode > 0 else 1,
-            said
+            stderr
             or f"'clussvc {words[0]}' did not succeed (exit code {finished.returncode}); its message stands above.",
             f"{words[0]}-failed",
         )
     return (finished.stdout or "").splitlines()
 
 
-def sent(assignments: Iterable[Assignment]) -> list[dict[str, Any]]:
+def wire_assignments(assignments: Iterable[Assignment]) -> list[dict[str, Any]]:
     """Assignments as the service takes them."""
     return [{"name": one.name, "text": one.text, "parts": list(one.parts), "format": one.format} for one in assignments]
 
@@ -79,15 +79,15 @@ def properties(
         lines = [line for line in lines if line["object"] in selected]
     title_name = str(session.call("Cluster", "version")["cluster"]) if kind == "cluster" else invocation.name or ""
     word = "private properties" if private else "properties"
-    whom = f"'{title_name}'" if title_name else f"all {render.KIND_WORDS[kind]}s"
-    text = render.titled(f"Listing {word} for {whom}:", render.property_lines(kind, lines, title_name))
+    subject = f"'{title_name}'" if title_name else f"all {render.KIND_NAMES[kind]}s"
+    text = render.titled(f"Listing {word} for {subject}:", render.property_lines(kind, lines, title_name))
     return Screen(text=text, data=lines)
 
 
 def change(option: Option, session: Session, served: str, name: tuple[str | None, ...], *, private: bool) -> Screen:
     """Set or reset what the option names."""
     method = "set_private" if private else "set_properties"
-    session.change(served, method, *name, sent(option.assignments), list(option.names))
+    session.change(served, method, *name, wire_assignments(option.assignments), list(option.names))
     changed = [one.name for one in option.assignments] or list(option.names)
     return Screen(text="", data={"changed": changed})
 
@@ -96,32 +96,34 @@ def _change_secrets(
     option: Option, session: Session, served: str, name: tuple[str | None, ...], marks: list[str]
 ) -> Screen:
     """Mark private properties and set them in one step, so that no event shows a value before its mark."""
-    present = next(line["value"] for line in session.call(served, "properties", *name) if line["name"] == MARKS)
+    present = next(
+        line["value"] for line in session.call(served, "properties", *name) if line["name"] == SECRET_PROPERTIES
+    )
     changes: list[Sequence[Any]] = [
-        (served, "set_properties", *name, sent([secret_options.marks_assignment([*present, *marks])]), [])
+        (served, "set_properties", *name, wire_assignments([secret_options.marks_assignment([*present, *marks])]), [])
     ]
     if option.assignments or option.names:
-        changes.append((served, "set_private", *name, sent(option.assignments), list(option.names)))
+        changes.append((served, "set_private", *name, wire_assignments(option.assignments), list(option.names)))
     session.change_many(changes)
     return Screen(text="", data={"changed": [*dict.fromkeys((*(one.name for one in option.assignments), *marks))]})
 
 
-def limit_of(invocation: Invocation, default_s: float | None) -> float | None:
+def wait_timeout(invocation: Invocation, default_s: float | None) -> float | None:
     """The limit of this command's wait."""
     return wait_limit(invocation.argument("wait"), given=invocation.has("wait"), default_s=default_s)
 
 
-def settled(
+def wait_and_show(
     session: Session, operation: str, about: str | Sequence[str], show: Callable[[], Screen], limit_s: float | None
 ) -> Screen:
     """Wait for the end of an operation (see ``Cluster.progress``) with one object or with several, then show them; the
     status is 0, 997 (goes on) or 5038 (failed)."""
-    return ended(*outcome(session, operation, about, limit_s), show())
+    return with_outcome(*wait_for_outcome(session, operation, about, limit_s), show())
 
 
-def outcome(
+def wait_for_outcome(
     session: Session, operation: str, about: str | Sequence[str], limit_s: float | None
-) -> tuple[Progress, str]:
+) -> tuple[WaitState, str]:
     """How far it is at the end of the wait, with a sentence for the case that it is not done."""
     alone = isinstance(about, str)
     try:
@@ -129,28 +131,28 @@ def outcome(
     except ClusterError as problem:
         if problem.code != "older-release":
             raise
-        return watched(session, polling.looking(session, operation, about), limit_s)
-    why = answer["why"] if alone else polling.several(operation.split()[1], answer["open"], answer["of"])
-    return Progress(answer["progress"]), why
+        return poll_for_outcome(session, polling.make_poll(session, operation, about), limit_s)
+    why = answer["why"] if alone else polling.describe_pending(operation.split()[1], answer["open"], answer["of"])
+    return WaitState(answer["progress"]), why
 
 
-def watched(session: Session, look: polling.Look, limit_s: float | None) -> tuple[Progress, str]:
+def poll_for_outcome(session: Session, poll: polling.Poll, limit_s: float | None) -> tuple[WaitState, str]:
     """The same for what only repeated looks can tell."""
     why = ""
 
-    def observe() -> Progress:
+    def observe() -> WaitState:
         nonlocal why
-        progress, why = look()
+        progress, why = poll()
         return progress
 
     return session.wait(observe, limit_s), why
 
 
-def ended(progress: Progress, why: str, screen: Screen) -> Screen:
+def with_outcome(progress: WaitState, why: str, screen: Screen) -> Screen:
     """The screen at the end of a wait, with what became of the operation if it is not done."""
-    if progress is Progress.DONE:
+    if progress is WaitState.DONE:
         return screen
-    if progress is Progress.FAILED:
+    if progress is WaitState.FAILED:
         status, message = STATUS_RESOURCE_FAILED, why
     else:
         status, message = STATUS_PENDING, f"{why} The operation goes on; this command waits no longer."

@@ -14,9 +14,9 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from cluster_cli import differences, documents, history_time, render
 from cluster_cli.commands import insight
+from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
 from cluster_cli.session import Failed, Session, report_of_error
-from cluster_cli.syntax import Invocation
 
 NOTHING_CHANGED: Final = 259
 """ERROR_NO_MORE_ITEMS; the exit code is 3."""
@@ -36,7 +36,7 @@ CONTEXT_EVENTS: Final = 200
 def export(invocation: Invocation, session: Session) -> Screen:
     """Write it into a file, or show it."""
     document = session.call("Configuration", "export")
-    text = documents.written(document)
+    text = documents.to_yaml(document)
     name = invocation.argument("export")
     if not name or name == "-":
         return Screen(text=text.rstrip("\n"), data=document)
@@ -47,18 +47,20 @@ def export(invocation: Invocation, session: Session) -> Screen:
 def apply(invocation: Invocation, session: Session) -> Screen:
     """Show the difference, and make it if that is wanted."""
     name = invocation.argument("apply") or ""
-    return _make(invocation, session, documents.read(name), invocation.has("prune"))
+    return _apply_document(invocation, session, documents.read(name), invocation.has("prune"))
 
 
 def restore(invocation: Invocation, session: Session) -> Screen:
     """Go back to what the configuration was at an event, at a time, or in a backup."""
     text = invocation.argument("restore") or ""
     if not text.isdecimal() and ("/" in text or text.endswith(".zip") or Path(text).is_file()):
-        return _make(invocation, session, _of_backup(Path(text).expanduser(), session), invocation.has("prune"))
+        return _apply_document(
+            invocation, session, _backup_document(Path(text).expanduser(), session), invocation.has("prune")
+        )
     if invocation.has("prune"):
-        session.remark("/prune was not needed: going back to an event always deletes what was created later.")
-    cursor = int(text) if text.isdecimal() else _cursor_at(session, insight.moment(invocation, "restore"), text)
-    return _make(invocation, session, {}, False, cursor)
+        session.note("/prune was not needed: going back to an event always deletes what was created later.")
+    cursor = int(text) if text.isdecimal() else _cursor_at(session, insight.time_argument(invocation, "restore"), text)
+    return _apply_document(invocation, session, {}, False, cursor)
 
 
 def _cursor_at(session: Session, at_ms: int, text: str) -> int:
@@ -83,41 +85,41 @@ def _cursor_at(session: Session, at_ms: int, text: str) -> int:
     if event is None:
         raise Failed(87, f"The history of this node does not reach back to {text}.", "bad-argument")
     if event["cursor"] != early[-1]["cursor"]:
-        session.remark(
+        session.note(
             f"Some events were stamped by a wrong clock. By their order, {text} is at event {event['cursor']}."
         )
     return int(event["cursor"])
 
 
-def _of_backup(path: Path, session: Session) -> Any:
+def _backup_document(path: Path, session: Session) -> Any:
     from clussvc.admin.document import with_secrets
-    from clussvc.admin.restoring import document_of_backup
+    from clussvc.admin.restore.restoring import document_of_backup
     from clussvc.setup.backup import read_backup
 
     config = read_backup(path).config
     if config.cluster != session.call("Cluster", "status")["id"]:
-        way = "Use /recover on an empty machine, or /export there and /apply here"
-        raise Failed(13, f"{path} is of another cluster ({config.name}); nothing was changed. {way}.", "bad-backup")
+        remedy = "Use /recover on an empty machine, or /export there and /apply here"
+        raise Failed(13, f"{path} is of another cluster ({config.name}); nothing was changed. {remedy}.", "bad-backup")
     # Nodes before 0.3.0 refuse the section that marks the document of a backup.
     recent = session.call("Cluster", "version").get("level_max", 0) >= 2
     return document_of_backup(config) if recent else with_secrets(config)
 
 
-def _make(invocation: Invocation, session: Session, *wanted: Any) -> Screen:
+def _apply_document(invocation: Invocation, session: Session, *wanted: Any) -> Screen:
     """Make the cluster what is wanted, in one step of the log as far as it fits into one."""
     found = session.call("Configuration", "compare", *wanted)
     data = {"changed": found["changed"], "values": found["values"]}
     for note in found["notes"]:
-        session.remark(note)
+        session.note(note)
     data |= {"notes": found["notes"]} if found["notes"] else {}
     if not found["changed"]:
         return Screen(text="Nothing has to be changed.", data=data, status=NOTHING_CHANGED)
     text = "\n".join(differences.lines(found["values"]))
     if session.whatif:
-        return _supposed(found)
+        return _what_if_screen(found)
     if not invocation.has("yes"):
         session.progress(f"{render.printable(text)}\n")
-        if session.json or not _agreed():
+        if session.json or not _confirmed():
             raise Failed(CANCELLED, "Nothing was changed. Add /yes to make this change.", "not-confirmed")
         text = ""
     _apply_steps(session, found, *wanted)
@@ -137,7 +139,7 @@ def _apply_steps(session: Session, found: Mapping[str, Any], document: Any, *how
                 if found["steps"] <= 1:
                     return
             except CommandRefused as refused:
-                if time.monotonic() - since_s >= _patience_s(refused.report):
+                if time.monotonic() - since_s >= _retry_timeout_s(refused.report):
                     raise
                 time.sleep(RETRY_S)
             if done >= STEPS_MAX:
@@ -155,31 +157,31 @@ def _apply_steps(session: Session, found: Mapping[str, Any], document: Any, *how
         raise CommandRefused(replace(report, message=message)) from problem
 
 
-def _patience_s(refusal: Report) -> float:
+def _retry_timeout_s(refusal: Report) -> float:
     """For how long a refused step is repeated, because it waits for what the step before has started."""
     if refusal.status != GROUP_NOT_READY:
         return 0.0
     return INSTANCES_STOP_S if "(Group.delete " in refusal.message else PLACEMENT_S
 
 
-def supposed(session: Session) -> Screen:
+def what_if(session: Session) -> Screen:
     """What the changes of a command would mean."""
-    found = session.suppose()
+    found = session.preview()
     for note in found["notes"]:
-        session.remark(note)
-    return _supposed(found)
+        session.note(note)
+    return _what_if_screen(found)
 
 
-def _supposed(found: Mapping[str, Any]) -> Screen:
+def _what_if_screen(found: Mapping[str, Any]) -> Screen:
     """What would change, and what would follow from it."""
     if not found["changed"]:
         return Screen(text="Nothing would be changed.", data=found)
     values = [*differences.lines(found["values"])]
     head = ["Nothing was changed. What would change:", "", *values] if values else ["Nothing was changed."]
-    return Screen(text="\n".join(head) + f"\n\n{insight.followed(found['what_if']).lstrip()}", data=found)
+    return Screen(text="\n".join(head) + f"\n\n{insight.describe_consequences(found['what_if']).lstrip()}", data=found)
 
 
-def _agreed() -> bool:
+def _confirmed() -> bool:
     """Whether somebody at a terminal says yes."""
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         return False

@@ -9,13 +9,13 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from clussvc.model.log_lines import when
+from clussvc.model.service_log.lines import format_time
 from cluster_cli import documents, drawings
-from cluster_cli.commands.insight import moment
+from cluster_cli.commands.insight import time_argument
 from cluster_cli.drawings import Rows, text
+from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
 from cluster_cli.session import Session
-from cluster_cli.syntax import Invocation
 
 STYLE: Final = Path(__file__).parents[1] / "console" / "pages" / "style.css"
 NOT_VALID: Final = 13
@@ -31,12 +31,15 @@ def run(invocation: Invocation, session: Session) -> Screen:
     elif invocation.object == "validate":
         title, found = "Validation", session.call("Insight", "validate", list(invocation.words))
     else:
-        title, found = "Diagnosis", session.call("Insight", "diagnose", moment(invocation, "since"))
+        title, found = "Diagnosis", session.call("Insight", "diagnose", time_argument(invocation, "since"))
     if file := invocation.argument("report"):
         documents.write(
-            file, _page(title, "this machine", found, {}) if invocation.has("nodes") else page(session, title, found)
+            file,
+            _render_page(title, "this machine", found, {})
+            if invocation.has("nodes")
+            else report_page(session, title, found),
         )
-        session.remark(f"The report was written to {file}.")
+        session.note(f"The report was written to {file}.")
     status = NOT_VALID if any(each["level"] == "fail" for each in found) else 0
     return Screen(text="\n".join([*lines(found), "", summary(found)]).lstrip(), data=found, status=status)
 
@@ -59,7 +62,7 @@ def summary(found: Rows) -> str:
     )
 
 
-def page(session: Session, title: str, found: Rows) -> str:
+def report_page(session: Session, title: str, found: Rows) -> str:
     """With pictures of the cluster."""
     status, resources = session.call("Cluster", "status"), session.call("Insight", "dependencies")
     pictures = {
@@ -68,10 +71,10 @@ def page(session: Session, title: str, found: Rows) -> str:
     }
     for group, own in itertools.groupby(sorted(resources, key=lambda one: one["group"]), lambda one: one["group"]):
         pictures[f"Group {group}"] = drawings.dependencies(list(own))
-    return _page(f"{title} of {status['name']}", status["node"], found, pictures)
+    return _render_page(f"{title} of {status['name']}", status["node"], found, pictures)
 
 
-def _page(title: str, seen_by: str, found: Rows, pictures: dict[str, str]) -> str:
+def _render_page(title: str, seen_by: str, found: Rows, pictures: dict[str, str]) -> str:
     rows = "".join(
         f'<tr><td><span class="pill {text(each["level"])}">{text(each["level"])}</span><td>{text(each["area"])}'
         f'<td>{text(each["text"])}<div class="quiet">{text(each["remedy"])}</div>'
@@ -82,7 +85,7 @@ def _page(title: str, seen_by: str, found: Rows, pictures: dict[str, str]) -> st
         '<!doctype html><html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">'
         "<meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'\">"
         f"<title>{head}</title><style>{STYLE.read_text()}</style><main><h1>{head}</h1>"
-        f"<p>{summary(found)} Seen by {text(seen_by)} at {when(time.time_ns() // 1_000_000)}.</p>"
+        f"<p>{summary(found)} Seen by {text(seen_by)} at {format_time(time.time_ns() // 1_000_000)}.</p>"
         + (f"<section><table><tr><th>Level<th>Area<th>Finding{rows}</table></section>" if rows else "")
         + "".join(f"<section><h2>{text(name)}</h2>{picture}</section>" for name, picture in pictures.items() if picture)
         + "</main></html>\n"

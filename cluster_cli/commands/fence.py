@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from cluster_cli import render
 from cluster_cli.commands import common
+from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
 from cluster_cli.session import Failed, Session
-from cluster_cli.syntax import Invocation
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
@@ -16,8 +16,8 @@ def run(invocation: Invocation, session: Session) -> Screen:
     match action.name:
         case "status":
             screen = _table(session, invocation.name, invocation.argument("node"), invocation.argument("agent"))
-            whom = f"fence device '{screen.data[0]['name']}'" if name and screen.data else "all fence devices"
-            return Screen(text=render.titled(f"Listing {whom}:", [screen.text]), data=screen.data)
+            subject = f"fence device '{screen.data[0]['name']}'" if name and screen.data else "all fence devices"
+            return Screen(text=render.titled(f"Listing {subject}:", [screen.text]), data=screen.data)
         case "properties" | "privproperties":
             return common.properties(invocation, session, "fence")
         case "create":
@@ -45,17 +45,17 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
         name,
         node,
         agent,
-        common.sent(common_.assignments) if common_ else [],
-        common.sent(private.assignments) if private else [],
+        common.wire_assignments(common_.assignments) if common_ else [],
+        common.wire_assignments(private.assignments) if private else [],
     )
-    _tell_completed(session, name, len(private.assignments) if private else 0)
+    _note_added_parameter(session, name, len(private.assignments) if private else 0)
     return _table(session, name)
 
 
-def _tell_completed(session: Session, name: str, typed: int) -> None:
+def _note_added_parameter(session: Session, name: str, typed: int) -> None:
     """Say which parameter was added, if one was: the name of the node, for an agent that has to find its machine."""
     for line in session.call("Fence", "private", name)[typed:]:
-        session.remark(
+        session.note(
             f"The agent finds the machine by {line['name']}={line['value']}, the name of the node, since nothing else"
             f" was given; 'cluster fence \"{name}\" /test' tells whether the device knows it"
         )

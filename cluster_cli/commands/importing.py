@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from clussvc.model.text import read_text
+from clussvc.model.user_input.text import read_text
 from cluster_cli import pacemaker
+from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
 from cluster_cli.session import Failed, Session
-from cluster_cli.syntax import Invocation
 
 FILE_BYTES_MAX = 16 << 20
 
@@ -29,7 +29,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
     except ValueError as error:
         raise Failed(87, f"{invocation.name} cannot be used: {error}.", "bad-argument") from error
     lines = [*found.lines(), *found.fencing_lines()]
-    if not found.homes:
+    if not found.groups:
         lines.append("Nothing of it can be made here.")
     elif invocation.has("yes"):
         session.change_many([*found.changes()])

@@ -12,10 +12,10 @@ from datetime import UTC, datetime
 from typing import Any
 
 from cluster_cli import render
-from cluster_cli.objects import OBJECT_WORDS
+from cluster_cli.grammar.objects import OBJECT_WORDS
+from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
 from cluster_cli.session import Failed, Session
-from cluster_cli.syntax import Invocation
 
 EVENTS_SHOWN = 50
 ABOUT = {"last": "outage", "changes": "changes", "refusals": "refusals"}
@@ -45,7 +45,7 @@ def _explain(invocation: Invocation, session: Session) -> Screen:
     abouts = [about for option, about in ABOUT.items() if invocation.has(option)]
     if (kinds and not kind) or abouts[1:] or (invocation.has("node") and (abouts or invocation.has("at"))):
         raise Failed(87, "Ask one question about one thing; names with blanks need quotes.", "bad-argument")
-    asked = "".join(abouts), moment(invocation, "at"), invocation.argument("node") or ""
+    asked = "".join(abouts), time_argument(invocation, "at"), invocation.argument("node") or ""
     if name and not any(asked) and not session.has_insight:
         return explain(session, name)
     data = session.call("Insight", "explain", name, *asked, kind)
@@ -54,14 +54,14 @@ def _explain(invocation: Invocation, session: Session) -> Screen:
     return Screen(text=paragraphs([], data["parts"]).lstrip("\n"), data=data)
 
 
-def explain(session: Session, name: str, trouble: Sequence[str] = ()) -> Screen:
+def explain(session: Session, name: str, problems: Sequence[str] = ()) -> Screen:
     """Why a group is where it is."""
     data = session.call("Group", "explain", name)
     places = ("Nodes, in the order in which it looks at them:", [one["words"] for one in data["candidates"]])
     first = [line for line in (data["owner"], data["because"], data["next"]) if line]
     return Screen(
-        text=paragraphs(first, [("", list(trouble)), places, ("Policies:", data["policies"])]),
-        data={**data, **({"trouble": trouble} if trouble else {})},
+        text=paragraphs(first, [("", list(problems)), places, ("Policies:", data["policies"])]),
+        data={**data, **({"trouble": problems} if problems else {})},
     )
 
 
@@ -83,7 +83,7 @@ def _simulate(invocation: Invocation, session: Session) -> Screen:
         return _any(session, words[1].lower())
     event = {"move": "moveto"}.get(words[2].lower(), words[2].lower())
     data = session.call("Cluster", "what_if", kind, event, words[1], words[3] if len(words) > 3 else None)
-    return Screen(text=supposed(data), data=data)
+    return Screen(text=describe_simulation(data), data=data)
 
 
 def _any(session: Session, kind: str) -> Screen:
@@ -94,12 +94,12 @@ def _any(session: Session, kind: str) -> Screen:
     return Screen(text=paragraphs([f"Not every {kind} may fail:"], [("", data["because"])]), data=data)
 
 
-def supposed(data: Mapping[str, Any]) -> str:
+def describe_simulation(data: Mapping[str, Any]) -> str:
     """What would happen, who would own what, and what nobody could help."""
-    return f"Suppose: {data['event']}\n{data['quorum']}\n{followed(data)}"
+    return f"Suppose: {data['event']}\n{data['quorum']}\n{describe_consequences(data)}"
 
 
-def followed(data: Mapping[str, Any]) -> str:
+def describe_consequences(data: Mapping[str, Any]) -> str:
     """What would happen, and who would own what."""
     changes = [f"{one['group']}: {one['before'] or '(none)'} -> {one['after'] or '(none)'}" for one in data["changes"]]
     return paragraphs(
@@ -127,7 +127,7 @@ def paragraphs(first: list[str], parts: Iterable[tuple[str, list[str]]]) -> str:
 
 def _validate_timing(invocation: Invocation, session: Session) -> Screen:
     """Measure for a while how late heartbeats are, and say which timing profile bears that."""
-    seconds = number(invocation, "seconds", MEASURED_S)
+    seconds = number_argument(invocation, "seconds", MEASURED_S)
     if not 1 <= seconds <= MEASURED_S_MAX:
         raise Failed(87, f"/seconds:{seconds} must lie in 1..{MEASURED_S_MAX}.", "bad-argument")
     session.call("Cluster", "measure_timing")
@@ -154,21 +154,21 @@ def _validate_timing(invocation: Invocation, session: Session) -> Screen:
 
 
 def _events(invocation: Invocation, session: Session) -> Screen:
-    limit = number(invocation, "limit", EVENTS_SHOWN)
+    limit = number_argument(invocation, "limit", EVENTS_SHOWN)
     if not 1 <= limit <= EVENTS_MAX:
         raise Failed(87, f"/limit:{limit} must lie in 1..{EVENTS_MAX}.", "bad-argument")
     only = _selection(invocation)
     if invocation.has("after"):
-        events, cursor = session.client.events(number(invocation, "after", 0), limit=limit, only=only)
+        events, cursor = session.client.events(number_argument(invocation, "after", 0), limit=limit, only=only)
         if len(events) == limit and session.client.events(cursor, limit=1, only=only)[0]:
-            session.remark(f"The list ends at the limit of {limit}. Continue with /after:{cursor}.")
+            session.note(f"The list ends at the limit of {limit}. Continue with /after:{cursor}.")
     else:
         asked = min(limit + 1, EVENTS_MAX)
         answer = session.call("EventStream", "newest", asked, **({"only": only} if only else {}))
         events, cursor = answer["events"][-limit:], answer["cursor"]
         if len(answer["events"]) == asked:
             remedy = f"Raise /limit (at most {EVENTS_MAX}), or read from the oldest with /after:0."
-            session.remark(f"The list shows only the newest events, up to the limit of {limit}. {remedy}")
+            session.note(f"The list shows only the newest events, up to the limit of {limit}. {remedy}")
     if invocation.has("follow"):
         _follow(session, events, cursor, only)
     lines = [render.event_line(event) for event in events]
@@ -192,11 +192,11 @@ def _selection(invocation: Invocation) -> dict[str, Any]:
     """Which events are wanted, as the service takes it; empty: all."""
     named = {"object": "object", "who": "by", "kind": "kind"}
     only: dict[str, Any] = {field: invocation.argument(option) for field, option in named.items()}
-    only |= {f"{option}_ms": moment(invocation, option) for option in ("since", "until")}
+    only |= {f"{option}_ms": time_argument(invocation, option) for option in ("since", "until")}
     return {field: value for field, value in only.items() if value}
 
 
-def moment(invocation: Invocation, option: str) -> int:
+def time_argument(invocation: Invocation, option: str) -> int:
     """A time in milliseconds since 1970; 0: none was given."""
     text = (invocation.argument(option) or "").strip()
     if not text:
@@ -209,11 +209,11 @@ def moment(invocation: Invocation, option: str) -> int:
             today = datetime.fromisoformat(f"{datetime.now(UTC):%Y-%m-%d} {'0' * (text[1] == ':')}{text}")
             at_s, now_s = (today if today.tzinfo else today.replace(tzinfo=UTC)).timestamp(), time.time()
             return round(1_000 * (now_s - (now_s - at_s) % 86_400))
-        said = datetime.fromisoformat(text)
-        return int((said if said.tzinfo else said.replace(tzinfo=UTC)).timestamp() * 1_000)
+        parsed = datetime.fromisoformat(text)
+        return int((parsed if parsed.tzinfo else parsed.replace(tzinfo=UTC)).timestamp() * 1_000)
     except (ValueError, OverflowError) as error:
-        way = "write 2026-12-31, '2026-12-31 23:59' (UTC), or 90m, 12h, 7d for so long ago"
-        raise Failed(87, f"/{option}:{text} is no time; {way}.", "bad-argument") from error
+        remedy = "write 2026-12-31, '2026-12-31 23:59' (UTC), or 90m, 12h, 7d for so long ago"
+        raise Failed(87, f"/{option}:{text} is no time; {remedy}.", "bad-argument") from error
 
 
 def _follow(session: Session, events: list[dict[str, Any]], cursor: int, only: dict[str, Any]) -> None:
@@ -229,7 +229,7 @@ def _follow(session: Session, events: list[dict[str, Any]], cursor: int, only: d
         show(event)
 
 
-def number(invocation: Invocation, option: str, default: int) -> int:
+def number_argument(invocation: Invocation, option: str, default: int) -> int:
     """What was given with an option."""
     argument = invocation.argument(option)
     if argument is None:

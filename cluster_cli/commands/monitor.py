@@ -8,24 +8,24 @@ import sys
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
 from cluster_cli.commands.insight import explain
+from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.monitor.feed import Feed
-from cluster_cli.monitor.picture import plain
+from cluster_cli.monitor.layout import plain
 from cluster_cli.render import Screen
 from cluster_cli.session import Session
-from cluster_cli.syntax import Invocation
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
     """Show the page until somebody leaves it; where there is no terminal, show it once."""
     live = not session.json and not invocation.has("once") and sys.stdin.isatty() and sys.stdout.isatty()
-    if live and os.environ.get("TERM", "dumb") != "dumb" and _shown_live(session):
+    if live and os.environ.get("TERM", "dumb") != "dumb" and _run_live(session):
         return Screen(text="", data=None)
-    seen = Feed(session).seen()
+    seen = Feed(session).snapshot()
     data = {**seen.status, "page": seen.page, "events": seen.events}
     return Screen(text="\n".join(plain(seen)), data=data)
 
 
-def _shown_live(session: Session) -> bool:
+def _run_live(session: Session) -> bool:
     """False: the terminal cannot do it."""
     import curses
 

@@ -9,9 +9,9 @@ import subprocess
 from clussvc.model.errors import ClusterError
 from cluster_cli import render
 from cluster_cli.commands import common, network, restarting, upkeep
+from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Progress, Session
-from cluster_cli.syntax import Invocation
+from cluster_cli.session import Failed, Session, WaitState
 
 DRAIN_S = 20.0
 START_COMMAND = "clussvc run"
@@ -29,14 +29,14 @@ def run(invocation: Invocation, session: Session) -> Screen:
         case "status" | "pause" if invocation.has("drain"):
             return _drain(invocation, session)
         case "pause":
-            session.progress(f"Pausing node '{_known(session, name)}'...\n")
+            session.progress(f"Pausing node '{_node_name(session, name)}'...\n")
             session.change("Node", "pause", name)
-            return _table(session, _known(session, name))
+            return _table(session, _node_name(session, name))
         case "resume":
-            session.progress(f"Resuming node '{_known(session, name)}'...\n")
-            _let_drain_end(invocation, session)
+            session.progress(f"Resuming node '{_node_name(session, name)}'...\n")
+            _wait_for_drain(invocation, session)
             session.change("Node", "resume", name)
-            return _table(session, _known(session, name))
+            return _table(session, _node_name(session, name))
         case "hold":
             return upkeep.hold(invocation, session)
         case "start":
@@ -44,9 +44,9 @@ def run(invocation: Invocation, session: Session) -> Screen:
         case "stop":
             return _stop(invocation, session)
         case "restart":
-            return restarting.restart(_known(session, name), session)
+            return restarting.restart(_node_name(session, name), session)
         case "evict":
-            known = _known(session, name)
+            known = _node_name(session, name)
             session.progress(f"Evicting node '{known}'...")
             session.change("Node", "evict", known)
             return common.done(f"Node '{known}' leaves the cluster as soon as the nodes that are up agree.")
@@ -56,14 +56,14 @@ def run(invocation: Invocation, session: Session) -> Screen:
             session.change("Node", "confirm_down", name)
             return _table(session, name)
         case "fence":
-            session.progress(f"Fencing node '{_known(session, name)}'...\n")
+            session.progress(f"Fencing node '{_node_name(session, name)}'...\n")
             session.change("Node", "fence", name)
             return _table(session, name)
         case "clearquarantine":
             session.change("Node", "clear_quarantine", name)
             return _table(session, name)
         case "listinterfaces":
-            return network.interfaces(session, _known(session, name))
+            return network.interfaces(session, _node_name(session, name))
     raise Failed(87, f"/{action.name} is not done by 'cluster node'.", "bad-argument")
 
 
@@ -72,14 +72,14 @@ def status(session: Session, name: str | None) -> Screen:
     screen = _table(session, name)
     for node in screen.data:
         for shortcoming in node.get("shortcomings", ()):
-            session.remark(f"On node {node['name']} {shortcoming}.")
+            session.note(f"On node {node['name']} {shortcoming}.")
         for note in node.get("notes", ()):
-            session.remark(f"{note}.")
-    whom = f"node '{screen.data[0]['name']}'" if name else "all available nodes"
-    return Screen(text=render.titled(f"Listing status for {whom}:", [screen.text]), data=screen.data)
+            session.note(f"{note}.")
+    subject = f"node '{screen.data[0]['name']}'" if name else "all available nodes"
+    return Screen(text=render.titled(f"Listing status for {subject}:", [screen.text]), data=screen.data)
 
 
-def _known(session: Session, name: str | None) -> str:
+def _node_name(session: Session, name: str | None) -> str:
     """The name of the node that is meant; a missing one means the node that answers."""
     return name or str(session.call("Node", "local")["name"])
 
@@ -91,23 +91,26 @@ def _table(session: Session, name: str | None) -> Screen:
 
 
 def _drain(invocation: Invocation, session: Session) -> Screen:
-    name = _known(session, invocation.name)
+    name = _node_name(session, invocation.name)
     session.progress(f"Pausing node '{name}' and moving its groups to other nodes...\n")
     for one in session.call("Node", "stuck", name):
-        session.remark(f"Group '{one['group']}' stays: {one['because']}.")
+        session.note(f"Group '{one['group']}' stays: {one['because']}.")
     session.change("Node", "drain", name)
     if not invocation.has("wait"):
         return _table(session, name)
-    progress, why = common.outcome(session, "node drain", name, common.limit_of(invocation, None))
-    return common.ended(progress, why, _table(session, name))
+    progress, why = common.wait_for_outcome(session, "node drain", name, common.wait_timeout(invocation, None))
+    return common.with_outcome(progress, why, _table(session, name))
 
 
-def _let_drain_end(invocation: Invocation, session: Session) -> None:
+def _wait_for_drain(invocation: Invocation, session: Session) -> None:
     """A move cannot be taken back, so what is still leaving would stay away."""
-    name = _known(session, invocation.name)
+    name = _node_name(session, invocation.name)
     if not session.call("Node", "status", name)[0].get("drained"):
         return
-    if common.outcome(session, "node drain", name, common.limit_of(invocation, DRAIN_S))[0] is Progress.PENDING:
+    if (
+        common.wait_for_outcome(session, "node drain", name, common.wait_timeout(invocation, DRAIN_S))[0]
+        is WaitState.PENDING
+    ):
         raise Failed(5023, f"Groups are still leaving '{name}'; add /wait, so that they come back.", "still-draining")
 
 
@@ -121,13 +124,13 @@ def _stop(invocation: Invocation, session: Session) -> Screen:
     mine = name.casefold() == local.casefold()
 
     try:
-        progress, why = common.outcome(session, "node stop", name, common.limit_of(invocation, None))
+        progress, why = common.wait_for_outcome(session, "node stop", name, common.wait_timeout(invocation, None))
     except ClusterError as problem:
         if not mine or problem.code not in ("connection-lost", "service-not-running", "cannot-connect"):
             raise
-        progress, why = Progress.DONE, ""  # The service that we asked was the one to stop.
-    ended = "has stopped" if progress is Progress.DONE else "is stopping"
-    return common.ended(progress, why, common.done(f"The cluster service on node '{name}' {ended}."))
+        progress, why = WaitState.DONE, ""  # The service that we asked was the one to stop.
+    ended = "has stopped" if progress is WaitState.DONE else "is stopping"
+    return common.with_outcome(progress, why, common.done(f"The cluster service on node '{name}' {ended}."))
 
 
 def _start(invocation: Invocation, session: Session) -> Screen:
@@ -159,18 +162,18 @@ def _start(invocation: Invocation, session: Session) -> Screen:
     if not invocation.has("wait"):
         return common.done("The cluster service was started.")
 
-    def look() -> tuple[Progress, str]:
+    def poll() -> tuple[WaitState, str]:
         try:
             node = session.call("Node", "local")
         except ClusterError as problem:
             if problem.code not in ("connection-lost", "service-not-running"):
                 raise
-            return Progress.PENDING, "The cluster service does not answer yet."
+            return WaitState.PENDING, "The cluster service does not answer yet."
         up = node["state"] in ("Up", "Paused")
-        return (Progress.DONE if up else Progress.PENDING), f"Node '{node['name']}' is {node['state']}."
+        return (WaitState.DONE if up else WaitState.PENDING), f"Node '{node['name']}' is {node['state']}."
 
-    progress, why = common.watched(session, look, common.limit_of(invocation, None))
-    return common.ended(progress, why, _table(session, None))
+    progress, why = common.poll_for_outcome(session, poll, common.wait_timeout(invocation, None))
+    return common.with_outcome(progress, why, _table(session, None))
 
 
 def _force_cleanup(invocation: Invocation, session: Session) -> Screen:
@@ -194,7 +197,7 @@ def _force_cleanup(invocation: Invocation, session: Session) -> Screen:
             f" cluster node {running} /stop; to have the cluster forget a node, /evict it.",
             "node-already-up",
         )
-    limit_s = common.limit_of(invocation, common.WAIT_FOR_MONITORS_S)
+    limit_s = common.wait_timeout(invocation, common.WAIT_FOR_MONITORS_S)
     words = ["forcecleanup", "--wait", f"{common.WAIT_S_MAX if limit_s is None else limit_s:g}"]
     if invocation.name:
         words += ["--node", invocation.name]

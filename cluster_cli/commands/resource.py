@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from clussvc.model.alternatives import read_expression
 from clussvc.model.errors import ClusterError
+from clussvc.model.resources.dependency_expression import parse_expression
 from cluster_cli import render
 from cluster_cli.commands import common
+from cluster_cli.grammar.syntax import Assignment, Invocation, split_list
 from cluster_cli.render import Screen
 from cluster_cli.session import Failed, Session
-from cluster_cli.syntax import Assignment, Invocation, split_list
 
 WAIT_S = 10.0
 """How long online and offline wait without ``/wait`` (cluster.exe)."""
@@ -51,9 +51,9 @@ def run(invocation: Invocation, session: Session) -> Screen:
             session.change("Resource", "fail", name)
             return _table(session, name)
         case "maintenance":
-            return _maintain(session, name, argument or "on")
+            return _set_maintenance(session, name, argument or "on")
         case "forceleader":
-            return _force_leader(session, name, argument, sure=invocation.has("yes"))
+            return _force_primary(session, name, argument, confirmed=invocation.has("yes"))
         case "listdependencies":
             return _dependencies(session, name)
         case "adddependency":
@@ -114,24 +114,26 @@ def status(
     )
     for one in (row for shown in screen.data for row in shown["instances"] or (shown,)):
         if one["state"] == "Failed" and one["detail"]:
-            session.remark(f"Resource '{one['name']}' failed on {one['node']}: {one['detail']}.")
+            session.note(f"Resource '{one['name']}' failed on {one['node']}: {one['detail']}.")
         if failure := one.get("reload_failure"):
-            session.remark(f"Resource '{one['name']}' {failure}.")
+            session.note(f"Resource '{one['name']}' {failure}.")
         for warning in one.get("warnings", ()):
-            session.remark(f"Resource '{one['name']}' on {one['node']} warns: {warning.rstrip('.')}.")
+            session.note(f"Resource '{one['name']}' on {one['node']} warns: {warning.rstrip('.')}.")
         if one.get("maintenance"):
-            session.remark(
+            session.note(
                 f"Resource '{one['name']}' is in maintenance: while it is online its failures count for nothing."
             )
-        if able := one.get("in_step"):
-            session.remark(f"In step with '{one['name']}', and able to lead it: {', '.join(able)}.")
+        if in_sync := one.get("in_step"):
+            session.note(f"In step with '{one['name']}', and able to lead it: {', '.join(in_sync)}.")
         if name and (position := one.get("position")):
-            session.remark(f"A node is promoted only if its data reach {_position(position)}.")
-        for copy in one.get("copies", ()) if name else ():
-            session.remark(f"The copy on {copy['node']} {copy['words'] or 'has the fitness ' + str(copy['fitness'])}.")
-    whom = f"resource '{screen.data[0]['name']}'" if name and screen.data else "all available resources"
+            session.note(f"A node is promoted only if its data reach {_position(position)}.")
+        for replica in one.get("copies", ()) if name else ():
+            session.note(
+                f"The copy on {replica['node']} {replica['words'] or 'has the fitness ' + str(replica['fitness'])}."
+            )
+    subject = f"resource '{screen.data[0]['name']}'" if name and screen.data else "all available resources"
     where = f" on node '{node}'" if node else ""
-    return Screen(text=render.titled(f"Listing status for {whom}{where}:", [screen.text]), data=screen.data)
+    return Screen(text=render.titled(f"Listing status for {subject}{where}:", [screen.text]), data=screen.data)
 
 
 def _create(invocation: Invocation, session: Session, name: str) -> Screen:
@@ -148,50 +150,50 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
         type_,
         group,
         invocation.has("separate"),
-        common.sent(common_.assignments) if common_ else [],
-        common.sent(private.assignments) if private else [],
+        common.wire_assignments(common_.assignments) if common_ else [],
+        common.wire_assignments(private.assignments) if private else [],
     )
     return _table(session, name)
 
 
-def _maintain(session: Session, name: str, wanted: str) -> Screen:
+def _set_maintenance(session: Session, name: str, wanted: str) -> Screen:
     if wanted.casefold() not in ("on", "off"):
         raise Failed(87, f"/maintenance takes 'on' or 'off', not '{wanted}'.", "bad-argument")
     value = str(int(wanted.casefold() == "on"))
-    mode = common.sent([Assignment(name="MaintenanceMode", text=value, parts=(value,))])
+    mode = common.wire_assignments([Assignment(name="MaintenanceMode", text=value, parts=(value,))])
     session.change("Resource", "set_properties", name, mode, [])
     return status(session, name, None)
 
 
-def _force_leader(session: Session, name: str, node: str, *, sure: bool) -> Screen:
+def _force_primary(session: Session, name: str, node: str, *, confirmed: bool) -> Screen:
     """Say before what it may cost."""
     (one,) = session.call("Resource", "status", name)
-    able = one.get("in_step", [])
+    in_sync = one.get("in_step", [])
     awaited = [each for each in one.get("awaited", ()) if each.casefold() != node.casefold()]
-    if awaited and not sure:
+    if awaited and not confirmed:
         raise Failed(
             87,
             f"The quorum was forced, and {', '.join(awaited)} may have commits that {node} lacks. They are discarded if"
             f" {node} is promoted. Start the copies on those nodes if you can. If not, add /yes.",
             "may-lose-commits",
         )
-    if able and node.casefold() not in (each.casefold() for each in able) and not sure:
+    if in_sync and node.casefold() not in (each.casefold() for each in in_sync) and not confirmed:
         raise Failed(
             87,
             f"The copy on {node} was not in step: it lacks what was committed since it last was, for good if it leads."
-            f"{_loss(one.get('copies', ()), able, node)}"
-            f" Recorded as in step: {', '.join(able)}. Use one of these if it has the right data. If not, add /yes.",
+            f"{_describe_loss(one.get('copies', ()), in_sync, node)}"
+            f" Recorded as in step: {', '.join(in_sync)}. Use one of these if it has the right data. If not, add /yes.",
             "may-lose-commits",
         )
     stale = any(each["node"].casefold() == node.casefold() and each["fitness"] < 0 for each in one.get("copies", ()))
-    if stale and not able and not sure:
+    if stale and not in_sync and not confirmed:
         raise Failed(
             87,
             f"The copy on {node} has a negative or missing promotion score, so its data may be stale, and what it lacks"
             " is lost if it is promoted. Bring back a node with current data if you can. If not, add /yes.",
             "may-lose-commits",
         )
-    if able and one.get("position") and one["node"] and one["state"] != "Online" and not sure:
+    if in_sync and one.get("position") and one["node"] and one["state"] != "Online" and not confirmed:
         raise Failed(
             87,
             f"The data on {node} would be promoted without a check that they reach the recorded position"
@@ -208,13 +210,13 @@ def _position(position: Mapping[str, Any]) -> str:
     return f"timeline {position['timeline']}, WAL position {high:X}/{low:X}"
 
 
-def _loss(copies: Sequence[Mapping[str, Any]], able: Sequence[str], node: str) -> str:
+def _describe_loss(replicas: Sequence[Mapping[str, Any]], in_sync: Sequence[str], node: str) -> str:
     """How much that is by the last word of the leader, and whether another copy has more."""
-    known = sorted((each for each in copies if each["until_ms"]), key=lambda each: -each["fitness"])
+    known = sorted((each for each in replicas if each["until_ms"]), key=lambda each: -each["fitness"])
     chosen = next((each for each in known if each["node"].casefold() == node.casefold()), None)
     if chosen is None:
         return " How much that is, is not known."
-    newest, best = known[0], next(each for each in known if each["node"] not in able)
+    newest, best = known[0], next(each for each in known if each["node"] not in in_sync)
     return (
         f" That is everything since {render.utc(chosen['until_ms'])} UTC: when the leader told it last,"
         f" {(newest['until_ms'] - chosen['until_ms']) / 1000:.0f} s"
@@ -223,7 +225,7 @@ def _loss(copies: Sequence[Mapping[str, Any]], able: Sequence[str], node: str) -
 
 
 def _transition(invocation: Invocation, session: Session, name: str) -> Screen:
-    limit_s = common.limit_of(invocation, WAIT_S)
+    limit_s = common.wait_timeout(invocation, WAIT_S)
     wanted = "Online" if invocation.action.name == "online" else "Offline"
     if wanted == "Online":
         session.progress(f"Bringing resource '{name}' online...\n")
@@ -232,12 +234,14 @@ def _transition(invocation: Invocation, session: Session, name: str) -> Screen:
         session.progress(f"Taking resource '{name}' offline...\n")
         session.change("Resource", "offline", name)
 
-    return common.settled(session, f"resource {invocation.action.name}", name, lambda: _table(session, name), limit_s)
+    return common.wait_and_show(
+        session, f"resource {invocation.action.name}", name, lambda: _table(session, name), limit_s
+    )
 
 
 def _set_dependencies(session: Session, name: str, expression: str) -> Screen:
     try:
-        sets = read_expression(expression)
+        sets = parse_expression(expression)
     except ClusterError as error:
         raise Failed(87, error.message, error.code) from error
     wanted = {common.single(session.call("Resource", "status", one))["name"] for one in set().union(*sets)}

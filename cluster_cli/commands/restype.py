@@ -6,9 +6,9 @@ import json
 
 from cluster_cli import render
 from cluster_cli.commands import common
+from cluster_cli.grammar.syntax import Invocation, Option
 from cluster_cli.render import Screen
 from cluster_cli.session import STATUS_RESOURCE_FAILED, Failed, Session
-from cluster_cli.syntax import Invocation, Option
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
@@ -29,7 +29,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
         case "create":
             intervals = [_interval(invocation, each) for each in ("looksalive", "isalive")]
             if invocation.has("dllname"):
-                session.remark("A resource type is found by its name, so /dllname was not needed.")
+                session.note("A resource type is found by its name, so /dllname was not needed.")
             session.progress(f"Creating resource type '{name}'...\n")
             session.change("ResourceType", "create", name, *intervals, invocation.argument("type") or "")
             return _list(session, name)
@@ -38,21 +38,21 @@ def run(invocation: Invocation, session: Session) -> Screen:
             session.change("ResourceType", "delete", name)
             return common.done("")
         case "check":
-            return _try_out(session, name, action)
+            return _test_resource(session, name, action)
     raise Failed(87, f"/{action.name} is not done by 'cluster resourcetype'.", "bad-argument")
 
 
-def _try_out(session: Session, name: str, action: Option) -> Screen:
+def _test_resource(session: Session, name: str, action: Option) -> Screen:
     """Only this machine is asked: it need not be a node."""
     session.progress(f"Running a resource of type '{name}' through its life on this machine...\n")
     given = [f"{one.name}={one.text}" for one in action.assignments]
     outcome = json.loads(common.service_program(["trial", "--", name, action.argument or "", *given], quiet=True)[-1])
-    lines = render.TRIAL.lines(
+    lines = render.RESOURCE_TEST.lines(
         (step["name"], f"{step['took_ms']} ms", step["trouble"] or "well") for step in outcome["steps"]
     )
     verdict = "A cluster would run it." if outcome["good"] else "A cluster would have trouble with it."
-    said = ["", "It said:", *(f"  {line}" for line in outcome["said"])] if outcome["said"] else []
-    text = "\n".join([*lines, "", verdict, *outcome["remarks"], *said])
+    output = ["", "It said:", *(f"  {line}" for line in outcome["said"])] if outcome["said"] else []
+    text = "\n".join([*lines, "", verdict, *outcome["remarks"], *output])
     return Screen(text=text, data=outcome, status=0 if outcome["good"] else STATUS_RESOURCE_FAILED)
 
 
@@ -66,8 +66,8 @@ def _interval(invocation: Invocation, option: str) -> int | None:
 def _list(session: Session, name: str | None) -> Screen:
     types = session.call("ResourceType", "types", name)
     lines = render.RESOURCE_TYPES.lines((one["name"], one["class"], one["description"]) for one in types)
-    whom = f"resource type '{types[0]['name']}'" if name else "all resource types"
-    return Screen(text=render.titled(f"Listing {whom}:", lines), data=types)
+    subject = f"resource type '{types[0]['name']}'" if name else "all resource types"
+    return Screen(text=render.titled(f"Listing {subject}:", lines), data=types)
 
 
 def _properties(session: Session, name: str | None) -> Screen:
@@ -90,6 +90,6 @@ def _properties(session: Session, name: str | None) -> Screen:
             ("M", "RequiredDependencies", "required_dependencies", True),
         )
     ]
-    whom = f"'{types[0]['name']}'" if name else "all resource types"
-    text = render.titled(f"Listing properties for {whom}:", render.property_lines("resourcetype", lines, ""))
+    subject = f"'{types[0]['name']}'" if name else "all resource types"
+    text = render.titled(f"Listing properties for {subject}:", render.property_lines("resourcetype", lines, ""))
     return Screen(text=text, data=lines)

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from cluster_cli import render
+from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
 from cluster_cli.session import Failed, Session
-from cluster_cli.syntax import Invocation
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
@@ -27,7 +27,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
 
 def _screen(session: Session, title: str, found: Mapping[str, Any]) -> Screen:
     for node in found["unreachable"]:
-        session.remark(f"{node} is unreachable or has an earlier release; its sessions are not included.")
+        session.note(f"{node} is unreachable or has an earlier release; its sessions are not included.")
     rows = (
         (*(each[key] for key in ("id", "who", "role", "node", "address", "method")), render.utc(each["began_ms"]))
         for each in found["sessions"]

@@ -14,12 +14,12 @@ from functools import partial
 from typing import Any, Final
 
 from cluster_cli import render
-from cluster_cli.commands.insight import number
+from cluster_cli.commands.insight import number_argument
+from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Column, Screen, Table
 from cluster_cli.session import STATUS_RESOURCE_FAILED, Failed, Session
-from cluster_cli.syntax import Invocation
 
-STEP_LIMIT_S: Final = 300
+STEP_TIMEOUT_S: Final = 300
 REPORT: Final = Table(
     columns=tuple(
         Column(header=h, width=w) for h, w in (("Group", 20), ("Step", 30), ("Times", 5), ("Median", 9), ("Longest", 9))
@@ -29,7 +29,7 @@ REPORT: Final = Table(
 
 def run(invocation: Invocation, session: Session) -> Screen:
     """Every step at least once, and then until the time is over."""
-    seconds = number(invocation, "seconds", 60 * number(invocation, "minutes", 1))
+    seconds = number_argument(invocation, "seconds", 60 * number_argument(invocation, "minutes", 1))
     groups = [session.call("Group", "status", name)[0] for name in invocation.words]
     if not groups or any(each["state"] != "Online" or each["instances"] for each in groups):
         raise Failed(
@@ -42,33 +42,33 @@ def run(invocation: Invocation, session: Session) -> Screen:
     session.reason = session.reason or "stress test"
     steps = [(each["name"], *step) for each in groups for step in _steps(session, each["name"], each["node"])]
     took: defaultdict[tuple[str, str], list[float]] = defaultdict(list)
-    trouble, until_s = "", time.monotonic() + seconds
+    problem, until_s = "", time.monotonic() + seconds
     for count, (group, step, act) in enumerate(itertools.cycle(steps)):
-        if trouble or (count and not count % len(steps) and time.monotonic() >= until_s):
+        if problem or (count and not count % len(steps) and time.monotonic() >= until_s):
             break
         began_s = time.monotonic()
-        if why := act() or _why_not(session, "group online", group):
-            trouble = f"{group}, {step}: {why}"
+        if why := act() or _wait_for_success(session, "group online", group):
+            problem = f"{group}, {step}: {why}"
         else:
             took[group, step].append(time.monotonic() - began_s)
             session.change("Group", "clear_failures", group)
     rows = [(*key, len(s), f"{statistics.median(s):.2f} s", f"{max(s):.2f} s") for key, s in took.items()]
-    data = {"steps": [{"group": g, "step": step, "seconds": s} for (g, step), s in took.items()], "trouble": trouble}
-    text = render.titled(trouble or "Everything came back each time, and is where it was.", REPORT.lines(rows))
-    return Screen(text=text, data=data, status=STATUS_RESOURCE_FAILED if trouble else 0)
+    data = {"steps": [{"group": g, "step": step, "seconds": s} for (g, step), s in took.items()], "trouble": problem}
+    text = render.titled(problem or "Everything came back each time, and is where it was.", REPORT.lines(rows))
+    return Screen(text=text, data=data, status=STATUS_RESOURCE_FAILED if problem else 0)
 
 
-def _steps(session: Session, group: str, home: str) -> Iterator[tuple[str, Any]]:
+def _steps(session: Session, group: str, original: str) -> Iterator[tuple[str, Any]]:
     for resource in session.call("Insight", "dependencies", group):
         yield f"fail {resource['name']}", partial(_fail, session, resource["name"])
     yield "offline and online", partial(_restart, session, group)
     able = [each["node"] for each in session.call("Group", "explain", group)["candidates"] if each["able"]]
-    for node in (*(each for each in able if each != home), home):
+    for node in (*(each for each in able if each != original), original):
         yield f"move to {node}", partial(_move, session, group, node)
 
 
 def _fail(session: Session, resource: str) -> str:
-    cursor, until_s = session.call("EventStream", "newest", 1)["cursor"], time.monotonic() + STEP_LIMIT_S
+    cursor, until_s = session.call("EventStream", "newest", 1)["cursor"], time.monotonic() + STEP_TIMEOUT_S
     session.change("Resource", "fail", resource)
     while time.monotonic() < until_s:
         events, cursor = session.client.events(
@@ -82,7 +82,7 @@ def _fail(session: Session, resource: str) -> str:
 def _restart(session: Session, group: str) -> str:
     session.change("Group", "offline", group)
     try:
-        return _why_not(session, "group offline", group)
+        return _wait_for_success(session, "group offline", group)
     finally:
         session.close()  # After Ctrl-C an answer may still be on its way.
         session.change("Group", "online", group)
@@ -90,10 +90,10 @@ def _restart(session: Session, group: str) -> str:
 
 def _move(session: Session, group: str, node: str) -> str:
     session.change("Group", "move", group, node)
-    why, there = _why_not(session, "group move", group), session.call("Group", "status", group)[0]["node"]
+    why, there = _wait_for_success(session, "group move", group), session.call("Group", "status", group)[0]["node"]
     return why or ("" if there == node else f"it did not stay there, and is on {there}")
 
 
-def _why_not(session: Session, operation: str, group: str) -> str:
-    ended = session.client.wait_for(operation, group, limit_s=STEP_LIMIT_S)
-    return "" if ended["progress"] == "done" else str(ended["why"] or f"not done within {STEP_LIMIT_S} s")
+def _wait_for_success(session: Session, operation: str, group: str) -> str:
+    ended = session.client.wait_for(operation, group, limit_s=STEP_TIMEOUT_S)
+    return "" if ended["progress"] == "done" else str(ended["why"] or f"not done within {STEP_TIMEOUT_S} s")

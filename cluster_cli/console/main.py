@@ -1,4 +1,4 @@
-"""Serves the console over HTTPS. It is started and told everything by :mod:`clussvc.service.console_keeper`.
+"""Serves the console over HTTPS. It is started and told everything by :mod:`clussvc.service.workers.console`.
 
 A page proves who it is by a header that it sets itself, so no other site can act with a visitor's rights.
 """
@@ -23,14 +23,14 @@ from typing import Any, Final
 
 from clussvc.admin.client import CommandRefused
 from clussvc.admin.roles import LINK_S, SESSION_S, caller_by_certificate
-from clussvc.linux.connection_table import ConnectionTable, Slot, shut_down
+from clussvc.linux.connection_table import ConnectionSlot, ConnectionTable, shut_down
 from clussvc.model.errors import ClusterError
-from clussvc.tls import load_keys, server_side
-from cluster_cli.console import desk
-from cluster_cli.console.doors import Pass, Passes
+from clussvc.tls import load_keys, server_context
+from cluster_cli.console import api
 from cluster_cli.console.passwords import TooManyAttempts, by_password, is_still_allowed
+from cluster_cli.console.tokens import Grant, TokenStore
+from cluster_cli.grammar.syntax import SyntaxProblem
 from cluster_cli.session import Failed
-from cluster_cli.syntax import SyntaxProblem
 
 PAGES: Final = Path(__file__).with_name("pages")
 KINDS: Final = {".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml"}
@@ -42,14 +42,14 @@ HEADERS: Final = {
     "Cache-Control": "no-store",
 }
 CONNECTIONS_MAX: Final = 128
-QUESTIONS_MAX: Final = 20
+REQUESTS_MAX: Final = 20
 """At once; each takes some of the connections that the service has for commands."""
-QUESTIONS_OF_ONE_MAX: Final = 12
+REQUESTS_PER_USER_MAX: Final = 12
 BACKLOG: Final = 256
 RECHECK_S: Final = 30
 """How often PAM is asked whether the account of a session may still be used."""
 BODY_BYTES_MAX: Final = 1 << 20
-SILENCE_S: Final = 20
+IDLE_TIMEOUT_S: Final = 20
 UNUSED_S: Final = 3_600
 """One that was started for a link ends after that."""
 
@@ -68,7 +68,7 @@ class Console:
 
     def __init__(self, settings: Mapping[str, Any]) -> None:
         self._settings = settings
-        self.links, self.visits = Passes(LINK_S), Passes(SESSION_S)
+        self.links, self.sessions = TokenStore(LINK_S), TokenStore(SESSION_S)
         self.used_s = time.monotonic()
         self.pages = {f"/{each.name}": each for each in PAGES.iterdir()} | {"/": PAGES / "index.html"}
         self.connections = ConnectionTable(CONNECTIONS_MAX)
@@ -100,7 +100,7 @@ class Console:
 
     def _context(self) -> ssl.SSLContext:
         """For each connection, since certificates are renewed."""
-        context, keys = server_side(require_client=False), self._settings["keys"]
+        context, keys = server_context(require_client=False), self._settings["keys"]
         key = None if self._settings["ConsoleCertificate"] else Path(keys, "node.key")
         load_keys(context, Path(keys, "ca.pem"), self._certificate, key, for_people=True)
         return context
@@ -108,50 +108,50 @@ class Console:
     def _accept(self) -> None:
         while True:
             try:
-                threading.Thread(target=self._attend, args=self._listener.accept(), daemon=True).start()
+                threading.Thread(target=self._serve_connection, args=self._listener.accept(), daemon=True).start()
             except (OSError, RuntimeError):
                 if self._listener.fileno() < 0:
                     return
                 time.sleep(0.1)
 
-    def _attend(self, plain: socket.socket, client: Any) -> None:
+    def _serve_connection(self, plain: socket.socket, client: Any) -> None:
         # The second handle is needed because TLS takes the descriptor away from the first.
         with plain, contextlib.suppress(OSError), plain.dup() as handle:
             slot = self.connections.admit(client[0], lambda: shut_down(handle))
             if slot is None:
                 return
             try:
-                plain.settimeout(SILENCE_S)
+                plain.settimeout(IDLE_TIMEOUT_S)
                 if plain.recv(1, socket.MSG_PEEK):
                     with self._context().wrap_socket(plain, server_side=True) as secure:
                         _Request(secure, client, self, slot)
             finally:
                 self.connections.release(slot)
 
-    def enter(self, said: Mapping[str, Any], connection: ssl.SSLSocket, address: str) -> Answer:
+    def sign_in(self, body: Mapping[str, Any], connection: ssl.SSLSocket, address: str) -> Answer:
         """Begin a session."""
-        with_password = self._takes_passwords and "account" in said and "ticket" not in said
+        with_password = self._takes_passwords and "account" in body and "ticket" not in body
         try:
-            if "ticket" in said:
-                proof = self._by_link(str(said["ticket"]), address)
+            if "ticket" in body:
+                proof = self._by_link(str(body["ticket"]), address)
             elif with_password:
-                proof = self._by_password(str(said["account"]), str(said["password"]), address)
+                proof = self._by_password(str(body["account"]), str(body["password"]), address)
             else:
                 proof = self._by_certificate(connection)
             if isinstance(proof, str):
-                return self._shut_out(proof)
+                return self._unauthorized(proof)
             begun = self._call("sign_in", address, **proof)
         except TooManyAttempts:
-            return self._shut_out("Too many sign-ins from your address are under way; try again in a moment.")
+            return self._unauthorized("Too many sign-ins from your address are under way; try again in a moment.")
         except CommandRefused as refused:
-            return self._shut_out(refused.report.message)
+            return self._unauthorized(refused.report.message)
         except ClusterError as error:
-            return self._shut_out(error.message)
-        word = self.visits.give(Pass(begun["session"], begun["who"], by_password=with_password))
-        return 200, {"ok": {"pass": word, "who": begun["who"], "role": begun["role"]}}
+            return self._unauthorized(error.message)
+        token = self.sessions.issue(Grant(begun["session"], begun["who"], by_password=with_password))
+        return 200, {"ok": {"pass": token, "who": begun["who"], "role": begun["role"]}}
 
     def _by_link(self, ticket: str, address: str) -> Proof:
-        if link := self.links.whose(ticket, use_up=True):
+        if link := self.links.lookup(ticket, use_up=True):
             return {"link": link.id}
         self._report_refusal(address, None)
         return "This link was used, or is too old."
@@ -167,10 +167,10 @@ class Console:
         caller = caller_by_certificate(connection.getpeercert(), self._settings["cluster"])
         if caller.role is None:
             return ""
-        from clussvc.admin.own_certificate import end_ms_of, key_of
+        from clussvc.admin.own_certificate import expiry_ms_of, key_of
 
         shown = ssl.DER_cert_to_PEM_cert(connection.getpeercert(binary_form=True) or b"")
-        return {"who": caller.who, "role": caller.role.word, "key": key_of(shown), "ends_ms": end_ms_of(shown)}
+        return {"who": caller.who, "role": caller.role.word, "key": key_of(shown), "ends_ms": expiry_ms_of(shown)}
 
     def _report_refusal(self, address: str, account: str | None) -> None:
         """Report one at a time, so that strangers cannot take the service's connections or its processor."""
@@ -179,44 +179,44 @@ class Console:
             time.sleep(REPORT_GAP_S)
 
     def _call(self, method: str, *args: Any, **kwargs: Any) -> Any:
-        return desk.call_service(self._settings["socket"], method, *args, **kwargs)
+        return api.call_service(self._settings["socket"], method, *args, **kwargs)
 
     @property
     def _takes_passwords(self) -> bool:
         return bool(self._settings["ConsolePasswords"] == "1")
 
-    def _shut_out(self, why: str) -> Answer:
+    def _unauthorized(self, why: str) -> Answer:
         return 401, {"error": why, "passwords": self._takes_passwords}
 
-    def ask(self, word: str, address: str, asked: Mapping[str, Any]) -> Answer:
+    def handle_request(self, token: str, address: str, request: Mapping[str, Any]) -> Answer:
         """Answer a request within a session."""
-        visit = self.visits.whose(word, use_up="leave" in asked)
-        if visit is None:
-            return self._shut_out(ENDED)
+        session = self.sessions.lookup(token, use_up="leave" in request)
+        if session is None:
+            return self._unauthorized(ENDED)
         self.used_s = time.monotonic()
         try:
-            if visit.by_password and self.used_s >= visit.checked_s + RECHECK_S:
-                if is_still_allowed(visit.who, address):
-                    visit.checked_s = self.used_s
+            if session.by_password and self.used_s >= session.checked_s + RECHECK_S:
+                if is_still_allowed(session.who, address):
+                    session.checked_s = self.used_s
                 else:
-                    asked = {"leave": self.visits.whose(word, use_up=True)}
-            with self._turn_of(visit.who):
-                answer = desk.answer(self._settings["socket"], visit.id, address, asked)
+                    request = {"leave": self.sessions.lookup(token, use_up=True)}
+            with self._request_slot(session.who):
+                answer = api.answer(self._settings["socket"], session.id, address, request)
         except (TimeoutError, TooManyAttempts):
             return 503, {"error": "Too many pages are open on this node; use another."}
         except (CommandRefused, Failed) as refused:
-            ended = refused.report.code == "session-ended" or "leave" in asked
-            return self._shut_out(ENDED) if ended else (200, {"error": refused.report.message})
+            ended = refused.report.code == "session-ended" or "leave" in request
+            return self._unauthorized(ENDED) if ended else (200, {"error": refused.report.message})
         except (ClusterError, SyntaxProblem) as error:
             return 200, {"error": error.message}
-        return self._shut_out(ENDED) if "leave" in asked else (200, {"ok": answer})
+        return self._unauthorized(ENDED) if "leave" in request else (200, {"ok": answer})
 
     @contextlib.contextmanager
-    def _turn_of(self, who: str) -> Iterator[None]:
+    def _request_slot(self, who: str) -> Iterator[None]:
         """Wait until a further request may go to the service. Raises TimeoutError."""
 
         def has_room() -> bool:
-            return self._asking.total() < QUESTIONS_MAX and self._asking[who] < QUESTIONS_OF_ONE_MAX
+            return self._asking.total() < REQUESTS_MAX and self._asking[who] < REQUESTS_PER_USER_MAX
 
         with self._asking_changed:
             if not self._asking_changed.wait_for(has_room, 10):
@@ -234,7 +234,7 @@ class _Request(BaseHTTPRequestHandler):
     server: Any
     protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
 
-    def __init__(self, connection: ssl.SSLSocket, client: Any, console: Console, slot: Slot) -> None:
+    def __init__(self, connection: ssl.SSLSocket, client: Any, console: Console, slot: ConnectionSlot) -> None:
         self._slot = slot
         super().__init__(connection, client, console)  # type: ignore[arg-type]  # it is no socketserver
 
@@ -255,14 +255,14 @@ class _Request(BaseHTTPRequestHandler):
         if not 0 <= length <= BODY_BYTES_MAX:
             return 413, {"error": "The request is too long."}
         console: Console = self.server
-        said = {**json.loads(self.rfile.read(length))}
+        body = {**json.loads(self.rfile.read(length))}
         if self.headers["Origin"] != f"https://{self.headers['Host']}":
             return 403, {"error": "Only the pages of the console may ask it."}
-        address, word = self.client_address[0], self.headers.get("Authorization", "").removeprefix("Bearer ")
+        address, token = self.client_address[0], self.headers.get("Authorization", "").removeprefix("Bearer ")
         with console.connections.busy(self._slot):
             if self.path == "/enter":
-                return console.enter(said, self.connection, address)
-            return console.ask(word, address, said)
+                return console.sign_in(body, self.connection, address)
+            return console.handle_request(token, address, body)
 
     def _send(self, status: int, kind: str, body: bytes) -> None:
         self.send_response_only(status)
@@ -296,9 +296,9 @@ def main() -> None:
     print("{}", flush=True)
     while settings["stays"] or time.monotonic() < console.used_s + UNUSED_S:
         if select.select([sys.stdin], [], [], 60)[0]:
-            if not (said := json.loads(sys.stdin.readline() or "{}")):
+            if not (body := json.loads(sys.stdin.readline() or "{}")):
                 return
-            console.links.give(Pass(said["link"], said["who"]), said["ticket"])
+            console.links.issue(Grant(body["link"], body["who"]), body["ticket"])
             console.used_s = time.monotonic()
             print(json.dumps(console.served()), flush=True)
 

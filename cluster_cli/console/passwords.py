@@ -34,7 +34,7 @@ class TooManyAttempts(Exception):
     """The attempt was not checked, because too many of the same caller are under way."""
 
 
-class _Turns:
+class _FairLimiter:
     """Lets a bounded number of threads in for each key, in the order of their arrival."""
 
     def __init__(self, at_once: int) -> None:
@@ -64,8 +64,8 @@ class _Turns:
                 self._changed.notify_all()
 
 
-_of_account: Final = _Turns(1)
-_of_address: Final = _Turns(PER_ADDRESS_MAX)
+_account_limiter: Final = _FairLimiter(1)
+_address_limiter: Final = _FairLimiter(PER_ADDRESS_MAX)
 
 
 def by_password(account: str, password: str, address: str) -> Caller | None:
@@ -73,8 +73,8 @@ def by_password(account: str, password: str, address: str) -> Caller | None:
 
     A failure delays only further attempts from the same address. Raises TooManyAttempts.
     """
-    with _of_account.take((address, account)), _of_address.take(address):
-        name = _ask_pam(account, password, address) if password and "\0" not in account + password else None
+    with _account_limiter.take((address, account)), _address_limiter.take(address):
+        name = _check_with_pam(account, password, address) if password and "\0" not in account + password else None
         with contextlib.suppress(KeyError):
             found = pwd.getpwnam(name or "")
             caller = caller_by_uid(found.pw_uid, found.pw_gid)
@@ -86,10 +86,10 @@ def by_password(account: str, password: str, address: str) -> Caller | None:
 
 def is_still_allowed(account: str, address: str) -> bool:
     """Whether PAM's account rules still admit an account that has signed in. Raises TooManyAttempts."""
-    return _ask_pam(account, None, address) is not None
+    return _check_with_pam(account, None, address) is not None
 
 
-def _ask_pam(account: str, password: str | None, address: str) -> str | None:
+def _check_with_pam(account: str, password: str | None, address: str) -> str | None:
     """The account's name according to PAM, or None if it is refused. Without a password only the account is checked."""
     import pamela
 

@@ -11,16 +11,16 @@ from typing import Any, cast
 
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
-from cluster_cli.monitor.picture import Seen
+from cluster_cli.monitor.layout import MonitorData
 from cluster_cli.session import Session
 
 LINES = 200
 EVENTS_KEPT = 50
 WAIT_MS = 5_000
 """A question for events is held open for so long."""
-GATHER_S = 0.1
+COALESCE_S = 0.1
 """What happens together is shown together."""
-RESPITE = 10
+PAUSE_FACTOR = 10
 """In a large cluster the page takes long to make; it is asked for after so many times as long."""
 RETRY_S = 1.0
 RENEW_S = 60.0
@@ -40,9 +40,9 @@ class Feed:
         self._cursor: int = newest["cursor"]
         self._status: Mapping[str, Any] = {"index": -1}
         self._answered_s = 0.0
-        self._trouble = ""
+        self._problem = ""
         self._lock = threading.Lock()
-        self._ask()
+        self._refresh()
         self._read, self._write = os.pipe()
         os.set_blocking(self._read, False)
         os.set_blocking(self._write, False)
@@ -62,33 +62,35 @@ class Feed:
         with contextlib.suppress(BlockingIOError):  # It is already.
             os.write(self._write, b"!")
 
-    def seen(self) -> Seen:
+    def snapshot(self) -> MonitorData:
         """The newest answer."""
         with contextlib.suppress(BlockingIOError):  # Nobody called.
             os.read(self._read, 4_096)
         with self._lock:
             age_s = time.monotonic() - self._answered_s
-            return Seen(status=self._status, page=self._page, events=self._events, age_s=age_s, trouble=self._trouble)
+            return MonitorData(
+                status=self._status, page=self._page, events=self._events, age_s=age_s, problem=self._problem
+            )
 
     def _run(self) -> None:
         while True:
             try:
                 events, cursor = self._session.client.events(self._cursor, wait_ms=WAIT_MS)
                 if events:
-                    time.sleep(GATHER_S)
+                    time.sleep(COALESCE_S)
                     with self._lock:
                         self._events, self._cursor = [*self._events, *events][-EVENTS_KEPT:], cursor
                 began_s = time.monotonic()
-                if self._ask() or events:
+                if self._refresh() or events:
                     self.wake()
-                    time.sleep((time.monotonic() - began_s) * RESPITE)
+                    time.sleep((time.monotonic() - began_s) * PAUSE_FACTOR)
             except (ClusterError, CommandRefused) as problem:
                 with self._lock:
-                    self._trouble = str(problem)
+                    self._problem = str(problem)
                 self.wake()
                 time.sleep(RETRY_S)
 
-    def _ask(self) -> bool:
+    def _refresh(self) -> bool:
         """Whether something is not as it was."""
         due = time.monotonic() > self._paged_s + RENEW_S
         try:
@@ -99,8 +101,8 @@ class Feed:
         # The lease is another one every time.
         shown = {key: value for key, value in answer.items() if key != "quorum_lease_ms"}
         with self._lock:
-            changed = page is not None or shown != self._status or bool(self._trouble)
-            self._status, self._trouble, self._answered_s = shown, "", time.monotonic()
+            changed = page is not None or shown != self._status or bool(self._problem)
+            self._status, self._problem, self._answered_s = shown, "", time.monotonic()
             if page is not None:
                 self._page, self._paged_s = cast("Mapping[str, Any]", page), self._answered_s
         return changed

@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from cluster_cli.monitor.feed import Feed
-from cluster_cli.monitor.picture import FRESH_S, Chosen, Row, Seen, Style, page
+from cluster_cli.monitor.layout import FRESH_S, Cursor, MonitorData, Row, Style, page
 
 TICK_S = 1.0
 """How often the age of an old answer is told."""
@@ -27,8 +27,8 @@ class Terminal:
     def __init__(self, feed: Feed, explain: Callable[[str], str]) -> None:
         self._feed = feed
         self._explain = explain
-        self._chosen = Chosen()
-        self._seen: Seen = feed.seen()
+        self._cursor = Cursor()
+        self._data: MonitorData = feed.snapshot()
 
     def run(self) -> None:
         """Until somebody leaves. Raises curses.error where the terminal cannot do it."""
@@ -41,9 +41,9 @@ class Terminal:
         # Without a handler of ours the size would be looked at with the next key only.
         signal.signal(signal.SIGWINCH, lambda *_: self._feed.wake())
         while True:
-            self._seen = self._feed.seen()
+            self._data = self._feed.snapshot()
             self._draw(window, styles)
-            left_s = FRESH_S - self._seen.age_s
+            left_s = FRESH_S - self._data.age_s
             select.select([sys.stdin, self._feed], [], [], left_s if left_s > 0 else TICK_S)
             while (key := window.getch()) != curses.ERR:
                 if not self._press(key):
@@ -55,16 +55,16 @@ class Terminal:
             curses.resizeterm(rows, columns)
         window.erase()
         # The last column stays empty: behind its last row a terminal would scroll.
-        for number, row in enumerate(page(self._seen, self._chosen, columns=columns - 1, rows=rows)):
+        for number, row in enumerate(page(self._data, self._cursor, columns=columns - 1, rows=rows)):
             _write(window, number, row, styles)
         window.refresh()
 
     def _press(self, key: int) -> bool:
         """Whether to go on."""
-        chosen, lines = self._chosen, self._seen.page["lines"]
+        cursor, lines = self._cursor, self._data.page["lines"]
         if key in (ord("q"), ESCAPE):
-            leaving = not chosen.text
-            chosen.text = []
+            leaving = not cursor.text
+            cursor.text = []
             return not leaving
         steps = {
             curses.KEY_UP: -1,
@@ -73,19 +73,19 @@ class Terminal:
             ord("j"): 1,
             curses.KEY_PPAGE: -10,
             curses.KEY_NPAGE: 10,
-            curses.KEY_HOME: -len(lines) - len(chosen.text),
-            curses.KEY_END: len(lines) + len(chosen.text),
+            curses.KEY_HOME: -len(lines) - len(cursor.text),
+            curses.KEY_END: len(lines) + len(cursor.text),
         }
-        if key in steps and chosen.text:
-            chosen.text_line = min(max(0, chosen.text_line + steps[key]), len(chosen.text) - 1)
+        if key in steps and cursor.text:
+            cursor.text_line = min(max(0, cursor.text_line + steps[key]), len(cursor.text) - 1)
         elif key in steps:
-            chosen.line = min(max(0, chosen.line + steps[key]), max(0, len(lines) - 1))
+            cursor.line = min(max(0, cursor.line + steps[key]), max(0, len(lines) - 1))
         elif key in (curses.KEY_LEFT, curses.KEY_RIGHT):
             step = 1 if key == curses.KEY_RIGHT else -1
-            chosen.node = min(max(0, chosen.node + step), len(self._seen.page["nodes"]) - 1)
-        elif key in (ord("\n"), ord("\r"), curses.KEY_ENTER, ord("e")) and chosen.line < len(lines):
-            chosen.text = self._explain(lines[chosen.line]["group"]).split("\n")
-            chosen.text_line = 0
+            cursor.node = min(max(0, cursor.node + step), len(self._data.page["nodes"]) - 1)
+        elif key in (ord("\n"), ord("\r"), curses.KEY_ENTER, ord("e")) and cursor.line < len(lines):
+            cursor.text = self._explain(lines[cursor.line]["group"]).split("\n")
+            cursor.text_line = 0
         return True
 
 
@@ -104,7 +104,7 @@ def _styles() -> dict[Style, int]:
         Style.GOOD: curses.A_BOLD,
         Style.BAD: curses.A_BOLD,
         Style.FAINT: curses.A_NORMAL,
-        Style.CHOSEN: curses.A_REVERSE,
+        Style.SELECTED: curses.A_REVERSE,
     }
     if not curses.has_colors():
         return found

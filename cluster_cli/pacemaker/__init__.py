@@ -7,17 +7,17 @@ cluster: out come the changes to ask for.
 from __future__ import annotations
 
 from cluster_cli.pacemaker.cib import read_cib
-from cluster_cli.pacemaker.constraints import constrain
+from cluster_cli.pacemaker.constraints import translate_constraints
 from cluster_cli.pacemaker.fencing import translate_fencing
-from cluster_cli.pacemaker.plan import Plan
-from cluster_cli.pacemaker.resources import take_resources
+from cluster_cli.pacemaker.plan import ImportPlan
+from cluster_cli.pacemaker.resources import translate_resources
 
 
-def translate(text: str) -> Plan:
+def translate(text: str) -> ImportPlan:
     """Understand a CIB. Raises Failed."""
-    cib, plan = read_cib(text), Plan()
-    take_resources(cib, plan)
-    constrain(cib, plan)
+    cib, plan = read_cib(text), ImportPlan()
+    translate_resources(cib, plan)
+    translate_constraints(cib, plan)
     translate_fencing(cib, plan)
-    plan.left_out += cib.beyond_resources()
+    plan.untranslated += cib.untranslated_sections()
     return plan

@@ -44,8 +44,8 @@ class Cib:
     def children(self, element: Element | None, tag: str) -> Iterator[Element]:
         """Those of a kind; for one that only refers to another, that other one."""
         for each in () if element is None else element.iterfind(tag):
-            meant = self.named(each.get("id-ref"))
-            yield each if meant is None else meant
+            target = self.named(each.get("id-ref"))
+            yield each if target is None else target
 
     def values(self, element: Element | None, tag: str) -> dict[str, str]:
         """What its sets of that kind say, but for those with a rule. The set with the highest score counts."""
@@ -60,13 +60,13 @@ class Cib:
         sets = (*self.children(element, "instance_attributes"), *self.children(element, "meta_attributes"))
         return any(each.find("rule") is not None for each in sets)
 
-    def beyond_resources(self) -> Iterator[str]:
+    def untranslated_sections(self) -> Iterator[str]:
         """Sentences on what else it says."""
-        if said := [f"{name}={text}" for name, text in self.properties.items() if name not in _BOOKKEEPING]:
-            yield f"properties of the cluster ({' '.join(said)}): see 'cluster /quorum' and 'cluster /prop'"
-        for section, way in _SECTIONS.items():
+        if settings := [f"{name}={text}" for name, text in self.properties.items() if name not in _BOOKKEEPING]:
+            yield f"properties of the cluster ({' '.join(settings)}): see 'cluster /quorum' and 'cluster /prop'"
+        for section, remedy in _SECTIONS.items():
             if self.root.find(f"{section}/*") is not None:
-                yield f"{section}: {way}"
+                yield f"{section}: {remedy}"
         for section in ("rsc_defaults", "op_defaults"):
             if self.has_rules(self.root.find(section)):
                 yield f"{section}: those with a rule"
@@ -96,7 +96,7 @@ def score_of(text: str) -> int | None:
     return -size if found[1] == "-" else size
 
 
-def added(one: int, other: int) -> int:
+def add_scores(one: int, other: int) -> int:
     """Two scores; "must not" wins over everything."""
     return -INFINITY if -INFINITY in (one, other) else max(1 - INFINITY, min(one + other, INFINITY))
 

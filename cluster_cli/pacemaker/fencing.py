@@ -12,15 +12,15 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 from xml.etree.ElementTree import Element
 
-from clussvc.model.secrets import is_secret_parameter, masked_value
+from clussvc.model.security.secrets import is_secret_parameter, masked_value
 from cluster_cli.pacemaker.cib import Cib, is_true, score_of, time_ms
-from cluster_cli.pacemaker.plan import Plan, Stonith
+from cluster_cli.pacemaker.plan import ImportPlan, Stonith
 
 _NOT_FOR_AGENTS: Final = frozenset({"action", "priority", "provides", "stonith-timeout"})
 _UNVERIFIABLE: Final = frozenset({"fence_kdump", "fence_ovh", "fence_rcd_serial"})
 
 
-def translate_fencing(cib: Cib, plan: Plan) -> None:
+def translate_fencing(cib: Cib, plan: ImportPlan) -> None:
     """Fill in the fencing commands and notes of the plan."""
     topology = _topology(cib, plan)
     listed = [node for device in plan.stonith.values() for node in _hosts(device.parameters)]
@@ -30,7 +30,7 @@ def translate_fencing(cib: Cib, plan: Plan) -> None:
         for number, names in enumerate(levels, 1):
             if bad := [name for name in names if not _is_usable(plan.stonith.get(name))]:
                 why = f"{', '.join(bad)} cannot be used here, and the rest alone would not fence the node"
-                plan.left_out.append(f"fencing level {number} of {node} ({', '.join(names)}): {why}")
+                plan.untranslated.append(f"fencing level {number} of {node} ({', '.join(names)}): {why}")
             else:
                 plan.fence_commands += _commands(cib, [plan.stonith[name] for name in names], node, number)
     if plan.stonith and not (cib.nodes or topology or listed):
@@ -50,7 +50,7 @@ def translate_fencing(cib: Cib, plan: Plan) -> None:
         )
 
 
-def _topology(cib: Cib, plan: Plan) -> dict[str, list[list[str]]]:
+def _topology(cib: Cib, plan: ImportPlan) -> dict[str, list[list[str]]]:
     """The levels of each node in order. A level for its name beats one for a pattern, and that one for an attribute."""
     found: dict[str, list[list[str]]] = {}
     entries = sorted(cib.root.iterfind("fencing-topology/*"), key=lambda each: score_of(each.get("index", "")) or 0)
@@ -59,7 +59,7 @@ def _topology(cib: Cib, plan: Plan) -> dict[str, list[list[str]]]:
         for entry in (each for each in entries if kind in each.attrib):
             nodes = _targets(cib, entry, kind)
             if not nodes:
-                plan.left_out.append(f"fencing-level {entry.get('id', '')}: its {kind} matches no known node")
+                plan.untranslated.append(f"fencing-level {entry.get('id', '')}: its {kind} matches no known node")
             for node in (each for each in nodes if each not in decided):
                 found.setdefault(node, []).append([name.strip() for name in entry.get("devices", "").split(",")])
     return found

@@ -17,8 +17,8 @@ from dataclasses import dataclass, field, fields
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
+from cluster_cli.grammar.syntax import split_list
 from cluster_cli.session import Failed
-from cluster_cli.syntax import split_list
 
 SHIPPED: Final = Path(__file__).parent
 SCRIPTS: Final = SHIPPED.parents[1] / "resource_scripts"
@@ -26,7 +26,7 @@ ADDED: Final = Path("/etc/clussvc/templates")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Value:
+class TemplateValue:
     """Something that the administrator says."""
 
     help: str
@@ -37,7 +37,7 @@ class Value:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Part:
+class TemplateResource:
     """One resource."""
 
     name: str
@@ -53,7 +53,7 @@ class Part:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class MoreGroup:
+class TemplateGroup:
     """A group beside the one that the administrator names, or the properties of that one."""
 
     name: str
@@ -70,53 +70,53 @@ class Template:
 
     name: str
     description: str
-    values: Mapping[str, Value]
-    resources: tuple[Part, ...]
-    groups: tuple[MoreGroup, ...] = ()
+    values: Mapping[str, TemplateValue]
+    resources: tuple[TemplateResource, ...]
+    groups: tuple[TemplateGroup, ...] = ()
 
-    def resources_for(self, group: str, said: Mapping[str, str]) -> list[tuple[Any, ...]]:
+    def resources_for(self, group: str, given: Mapping[str, str]) -> list[tuple[Any, ...]]:
         """The changes that fill the new group of that name, and make those that it needs beside it.
 
         Raises Failed with all that is wrong with the values.
         """
-        known = self._complete(group, said)
+        known = self._complete(group, given)
         groups: list[tuple[Any, ...]] = []
         wanted: list[tuple[Any, ...]] = []
         for more in (each for each in self.groups if not each.when or known[each.when]):
-            common = [_assigned(each, _filled(str(text), known)) for each, text in more.common.items()]
-            name = _filled(more.name, known)
+            common = [_assigned(each, _substituted(str(text), known)) for each, text in more.common.items()]
+            name = _substituted(more.name, known)
             groups += [("Group", "create", name, None)] if name != group else []
             groups.append(("Group", "set_properties", name, common, []))
             wanted += [("Group", "online", name, None)] if more.online else []
         parts = [part for part in self.resources if not part.when or known[part.when]]
-        names = {_filled(part.name, known) for part in parts}
+        names = {_substituted(part.name, known) for part in parts}
         made: list[tuple[Any, ...]] = []
         links: list[tuple[Any, ...]] = []
         for part in parts:
-            name = _filled(part.name, known)
-            private = [_assigned(each, _filled(str(text), known)) for each, text in part.private.items()]
-            common = [_assigned(each, _filled(str(text), known)) for each, text in part.common.items()]
-            home = _filled(part.group, known)
+            name = _substituted(part.name, known)
+            private = [_assigned(each, _substituted(str(text), known)) for each, text in part.private.items()]
+            common = [_assigned(each, _substituted(str(text), known)) for each, text in part.common.items()]
+            home = _substituted(part.group, known)
             made.append(("Resource", "create", name, part.type, home, False, common, private))
-            needs = (_filled(each, known) for each in part.needs)
+            needs = (_substituted(each, known) for each in part.needs)
             links += [("Resource", "add_dependency", name, each) for each in needs if each in names]
         return groups + made + links + wanted
 
-    def _complete(self, group: str, said: Mapping[str, str]) -> dict[str, str]:
+    def _complete(self, group: str, given: Mapping[str, str]) -> dict[str, str]:
         """All values, and what follows from them."""
-        problems = [f"it knows no value {name!r}" for name in said if name not in self.values]
+        problems = [f"it knows no value {name!r}" for name in given if name not in self.values]
         known = {"group": group, "scripts": str(SCRIPTS)}
         for name, value in self.values.items():
-            text = said.get(name, "") or value.default
+            text = given.get(name, "") or value.default
             if value.kind == "secret" and not text:
                 text = secrets.token_urlsafe(24)
             if text is None:
                 problems.append(f"{name}=... is missing ({value.help})")
                 continue
-            known[name] = text = _filled(text, known)
+            known[name] = text = _substituted(text, known)
             if value.kind == "address":
                 try:
-                    known |= _of_address(name, text)
+                    known |= _address_values(name, text)
                 except ValueError as error:
                     problems.append(f"{name}={text}: {error}")
         if problems:
@@ -125,7 +125,7 @@ class Template:
         return known
 
 
-T = TypeVar("T", Value, Part, MoreGroup)
+T = TypeVar("T", TemplateValue, TemplateResource, TemplateGroup)
 
 
 def find(name: str) -> Template:
@@ -139,7 +139,7 @@ def find(name: str) -> Template:
     return _read(paths[name.casefold()])
 
 
-def every() -> Iterator[Template]:
+def all_templates() -> Iterator[Template]:
     """All templates in the order of their names."""
     return (_read(path) for _, path in sorted(_paths().items()))
 
@@ -155,9 +155,9 @@ def _read(path: Path) -> Template:
         template = Template(
             name=path.stem.casefold(),
             description=str(content["description"]),
-            values={name: _made(Value, said) for name, said in content.get("values", {}).items()},
-            resources=tuple(_made(Part, said) for said in content["resources"]),
-            groups=tuple(_made(MoreGroup, said) for said in content.get("groups", ())),
+            values={name: _from_table(TemplateValue, given) for name, given in content.get("values", {}).items()},
+            resources=tuple(_from_table(TemplateResource, given) for given in content["resources"]),
+            groups=tuple(_from_table(TemplateGroup, given) for given in content.get("groups", ())),
         )
         _check(template)
     except KeyError as error:
@@ -179,11 +179,11 @@ def _content(path: Path) -> dict[str, Any]:
     return content
 
 
-def _made(of: type[T], said: Mapping[str, Any]) -> T:
+def _from_table(of: type[T], given: Mapping[str, Any]) -> T:
     names = [each.name for each in fields(of)]
-    if unknown := said.keys() - names:
+    if unknown := given.keys() - names:
         raise ValueError(f"{sorted(unknown)[0]!r} is none of: {', '.join(names)}")
-    return of(**said)
+    return of(**given)
 
 
 def _check(template: Template) -> None:
@@ -191,25 +191,25 @@ def _check(template: Template) -> None:
     known = {"group", "scripts", *template.values}
     for name, value in template.values.items():
         if value.kind == "address":
-            known |= _of_address(name, "192.0.2.1/24").keys()
+            known |= _address_values(name, "192.0.2.1/24").keys()
     for more in template.groups:
         if more.when and more.when not in known:
             raise ValueError(f"{more.name!r} uses {more.when!r}, which is none of its values")
     for part in template.resources:
         texts = (part.name, part.group, *part.needs, *map(str, part.private.values()), f"{{{part.when or 'group'}}}")
-        for found in _PLACE.findall(" ".join(texts)):
+        for found in _PLACEHOLDER.findall(" ".join(texts)):
             if found not in known:
                 raise ValueError(f"{part.name!r} uses {found!r}, which is none of its values")
 
 
-_PLACE: Final = re.compile(r"\{([\w.]+)\}")
+_PLACEHOLDER: Final = re.compile(r"\{([\w.]+)\}")
 
 
-def _filled(text: str, known: Mapping[str, str]) -> str:
-    return _PLACE.sub(lambda found: known.get(found[1], found[0]), text)
+def _substituted(text: str, known: Mapping[str, str]) -> str:
+    return _PLACEHOLDER.sub(lambda found: known.get(found[1], found[0]), text)
 
 
-def _of_address(name: str, text: str) -> dict[str, str]:
+def _address_values(name: str, text: str) -> dict[str, str]:
     """The host, the length of the prefix, and which of the two kinds it is; all empty for no address."""
     if not text:
         return {f"{name}.{part}": "" for part in ("host", "prefix", "ipv4", "ipv6")} | {f"{name}.given": "0"}

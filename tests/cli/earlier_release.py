@@ -5,8 +5,8 @@ from __future__ import annotations
 from contextlib import AbstractContextManager
 from unittest.mock import patch
 
-from clussvc.admin import objects
-from clussvc.admin.servants.cluster import ClusterServant
+from clussvc.admin.handlers import registry
+from clussvc.admin.handlers.cluster import ClusterServant
 
 
 class EarlierCluster(ClusterServant):
@@ -17,4 +17,4 @@ class EarlierCluster(ClusterServant):
 
 def earlier_release() -> AbstractContextManager[object]:
     """Nodes that are asked meanwhile are of an earlier release."""
-    return patch.dict(objects.SERVANTS, {"Cluster": EarlierCluster})  # type: ignore[arg-type]
+    return patch.dict(registry.HANDLERS, {"Cluster": EarlierCluster})  # type: ignore[arg-type]

@@ -18,23 +18,23 @@ from typing import Any
 
 from clussvc.admin.console_sessions import ConsoleSessions
 from clussvc.fencing.agents import AgentMetadata
-from clussvc.global_update.apply import apply
-from clussvc.global_update.eligibility import why_not
-from clussvc.global_update.forms import sayable
-from clussvc.global_update.update import (
+from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.checks.eligibility import check_can_own
+from clussvc.global_update.format_versions import author_at_level
+from clussvc.global_update.updates import (
     AddJoinToken,
     AdmitNode,
     AssignGroup,
-    FoundCluster,
+    CreateCluster,
     GroupReleased,
     NodeDown,
     NodeUp,
     Proposal,
     ReportInterfaces,
-    ReportStandings,
+    ReportReplicaStatus,
     ReportStates,
     ResourceStatus,
-    SetCopies,
+    SetSyncSet,
     SetVoter,
     Update,
 )
@@ -42,20 +42,20 @@ from clussvc.membership.regroup import next_eviction
 from clussvc.membership.timing_advice import TimingMeasured
 from clussvc.model import reports
 from clussvc.model.config import Config, FenceDevice, Group, Interface
-from clussvc.model.copies import Standing
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
-from clussvc.model.redaction import Redactor
 from clussvc.model.reports import Report
-from clussvc.model.resource_type import Claim, PropertyInfo, TypeDeclaration
+from clussvc.model.resources.replicas import ReplicaStatus
+from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo, TypeDeclaration
+from clussvc.model.security.redaction import Redactor
 from clussvc.model.states import MoveCause, NodePhase, ResourceState
 from clussvc.model.view import LiveView, PeerView
 from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations
-from clussvc.resources.types.trial import run_check
+from clussvc.resources.types.config_check import run_check
 from clussvc.service.known_secrets import KnownSecrets
 
 START_MS = 1_767_225_600_000
@@ -72,7 +72,7 @@ def marker(name: str, package: str) -> TypeDeclaration:
             PropertyInfo(name="Path", kind="S", required=True),
             PropertyInfo(name="Password", kind="S", secret=True),
         ),
-        claims=(Claim(kind="disk", properties=("Path",)),),
+        claims=(ExclusiveClaim(kind="disk", properties=("Path",)),),
         package=package,
     )
 
@@ -167,7 +167,7 @@ class FakeAccess:
         }
 
     def redactor(self) -> Redactor:
-        self._secrets.follow(self.config())
+        self._secrets.update_config(self.config())
         return self._secrets.redactor
 
     def backup(self):
@@ -214,8 +214,8 @@ class FakeAccess:
             self.executed.append((update, request))
             if not self.quorum:
                 return reports.no_quorum("NODE1", "1 of 2 votes needed")
-            refusal = self._propose(update, request, sayable(self._config, author))
-            self._sessions.follow(self.config(), None if refusal else update)
+            refusal = self._propose(update, request, author_at_level(self._config, author))
+            self._sessions.on_config(self.config(), None if refusal else update)
             if refusal is None and not self.hold:
                 self.settle()
             if self.unknown_outcomes:
@@ -225,7 +225,7 @@ class FakeAccess:
 
     def history(self, *, after: int, limit: int, wait_ms: int = 0, only: Selection = EVERYTHING) -> list[HistoryEntry]:
         def found() -> list[HistoryEntry]:
-            taken = [entry for entry in self._history if entry.cursor > after and only.takes(entry)]
+            taken = [entry for entry in self._history if entry.cursor > after and only.matches(entry)]
             return taken[-limit:] if only.newest else taken[:limit]
 
         with self._news:
@@ -371,14 +371,14 @@ class FakeAccess:
         assert group.owned is not None
         for term, told in ((0, None), (resource.term + 1, nodes)):
             ids = None if told is None else tuple(one.id for one in self.config().nodes.values() if one.name in told)
-            said = SetCopies(resource=resource.id, node=group.owned, epoch=group.epoch, term=term, nodes=ids)
+            said = SetSyncSet(resource=resource.id, node=group.owned, epoch=group.epoch, term=term, nodes=ids)
             assert self._propose(said) is None
         ahead = {one.name: one.name in nodes for one in self.config().nodes.values()}
         standings = tuple(
-            Standing(node=node, fitness=1_000 + 65_536 * whole, until_ms=1_700_000_000_000 + 42_000 * whole)
+            ReplicaStatus(node=node, fitness=1_000 + 65_536 * whole, until_ms=1_700_000_000_000 + 42_000 * whole)
             for node, whole in ahead.items()
         )
-        assert self._propose(ReportStandings(resource=resource.id, node=group.owned, standings=standings)) is None
+        assert self._propose(ReportReplicaStatus(resource=resource.id, node=group.owned, standings=standings)) is None
 
     def add_network(self) -> None:
         """Every node has an address on one more network."""
@@ -428,7 +428,7 @@ class FakeAccess:
     def _found(self, name: str) -> None:
         group = GroupId("cluster-group")
         self._must(
-            FoundCluster(
+            CreateCluster(
                 name=name,
                 timing_profile="lan",
                 node_name=NODES[0],
@@ -510,7 +510,9 @@ class FakeAccess:
     def _target(self, group: Group) -> NodeId | None:
         config = self.config()
         able = [
-            node.id for node in config.nodes.values() if not group.parallel and why_not(config, group, node.id) is None
+            node.id
+            for node in config.nodes.values()
+            if not group.parallel and check_can_own(config, group, node.id) is None
         ]
         if group.move is not None and group.move.to in able:
             return group.move.to

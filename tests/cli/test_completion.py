@@ -12,7 +12,7 @@ import pytest
 
 from clussvc.admin.server import AdminServer
 from cluster_cli.completion import candidates
-from laboratory.lab import REPOSITORY, eventually
+from cluster_cli.lab.lab import REPOSITORY, eventually
 from tests.cli.fake_access import FakeAccess
 
 FILES = REPOSITORY / "packaging" / "completion"

@@ -9,8 +9,8 @@ import pytest
 
 from clussvc.admin.server import AdminServer
 from cluster_cli import nlb_main
+from cluster_cli.grammar.objects import ANY_ACTION, ANY_CHANGE, OBJECTS
 from cluster_cli.main import execute
-from cluster_cli.objects import ANY_ACTION, ANY_CHANGE, OBJECTS
 from tests.cli.fake_access import FakeAccess
 
 APPLICATION = '/type:"Generic Application" /priv CommandLine=/bin/true'
@@ -50,7 +50,7 @@ def test_every_modifier_declares_its_actions(spec):
     known = {spec.default, *(option.name for option in spec.options)}
     for option in spec.options:
         if option.modifier and not option.idle and option.actions not in (ANY_ACTION, ANY_CHANGE):
-            assert option.actions, f'/{option.name} needs .of("ACTION", ...) in cluster_cli/objects.py'
+            assert option.actions, f'/{option.name} needs .of("ACTION", ...) in cluster_cli/grammar/objects.py'
             assert {*option.actions, *option.harmless_with, *option.needs.values(), *option.excludes} <= known
 
 

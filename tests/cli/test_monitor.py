@@ -17,18 +17,18 @@ from dataclasses import replace
 import pyte
 import pytest
 
-from clussvc.admin import objects
-from clussvc.admin.servants.cluster import ClusterServant
+from clussvc.admin.handlers import registry
+from clussvc.admin.handlers.cluster import ClusterServant
 from clussvc.admin.server import AdminServer
-from clussvc.model.text import width
-from cluster_cli.monitor.picture import Chosen, Seen, cut, page, wrapped
+from clussvc.model.user_input.text import width
+from cluster_cli.monitor.layout import Cursor, MonitorData, cut, page, wrapped
 from tests.adapters.metrics.test_server import add
 from tests.cli.fake_access import FakeAccess
 
 DOWN, UP, RIGHT = b"\x1bOB", b"\x1bOA", b"\x1bOC"
 
 
-class Watched:
+class EmulatedTerminal:
     """The program, and what its terminal shows."""
 
     def __init__(self, socket, columns=80, rows=24, **environment):
@@ -107,7 +107,7 @@ def socket(access, tmp_path):
 
 @pytest.fixture
 def watched(socket):
-    made = Watched(socket)
+    made = EmulatedTerminal(socket)
     yield made
     made.end()
 
@@ -165,7 +165,7 @@ def test_wide_letters_and_others_stay_in_their_place(access, socket):
     # No name may have these, but an older release may have let them in.
     groups = {key: replace(each, name=f"{each.name}\x1b[31m\u202e<b>") for key, each in access.config().groups.items()}
     access._config = replace(access.config(), groups=groups)
-    made = Watched(socket)
+    made = EmulatedTerminal(socket)
     try:
         made.until("網")
         made.read(0.3)
@@ -183,7 +183,7 @@ def test_wide_letters_and_others_stay_in_their_place(access, socket):
 
 @pytest.mark.parametrize(("environment", "coloured"), [({}, True), ({"NO_COLOR": "1"}, False)])
 def test_colours(socket, environment, coloured):
-    made = Watched(socket, **environment)
+    made = EmulatedTerminal(socket, **environment)
     try:
         made.until("WEB            ONLINE")
         colours = {cell.fg for row in made.screen.buffer.values() for cell in row.values()}
@@ -193,7 +193,7 @@ def test_colours(socket, environment, coloured):
 
 
 def test_a_terminal_that_can_do_nothing(socket):
-    made = Watched(socket, TERM="dumb")
+    made = EmulatedTerminal(socket, TERM="dumb")
     try:
         made.until("WEB            ONLINE")
         assert made.process.wait(10) == 0
@@ -205,10 +205,10 @@ def test_a_node_of_an_earlier_release(access, tmp_path, monkeypatch):
     class Earlier(ClusterServant):
         overview = None
 
-    monkeypatch.setitem(objects.SERVANTS, "Cluster", Earlier)
+    monkeypatch.setitem(registry.HANDLERS, "Cluster", Earlier)
     server = AdminServer(access, tmp_path / "admin.sock")
     server.start()
-    made = Watched(tmp_path / "admin.sock")
+    made = EmulatedTerminal(tmp_path / "admin.sock")
     try:
         made.until("The node has an earlier release")
         assert made.process.wait(10) != 0
@@ -220,7 +220,7 @@ def test_a_node_of_an_earlier_release(access, tmp_path, monkeypatch):
 def test_a_service_that_ends_is_told(access, tmp_path):
     server = AdminServer(access, tmp_path / "admin.sock")
     server.start()
-    made = Watched(tmp_path / "admin.sock")
+    made = EmulatedTerminal(tmp_path / "admin.sock")
     try:
         made.until("Seen by NODE1 now")
         server.stop()
@@ -246,20 +246,20 @@ def seen(groups, nodes, **more):
         "any_node_may_fail": {"safe": False, "because": ["Without it much would stop."] * nodes},
     }
     status = {"name": "C", "node": "N", "phase": "member", "holds_quorum": True, "note": "", "index": 1}
-    return Seen(status=status, page=page_, events=[], **more)
+    return MonitorData(status=status, page=page_, events=[], **more)
 
 
 @pytest.mark.parametrize("columns", [1, 7, 79, 300])
 @pytest.mark.parametrize("rows", [1, 4, 24, 100])
 def test_it_fits_every_terminal(columns, rows):
-    for chosen in (Chosen(), Chosen(line=999, node=63), Chosen(text=["line " * 40] * 300, text_line=299)):
+    for chosen in (Cursor(), Cursor(line=999, node=63), Cursor(text=["line " * 40] * 300, text_line=299)):
         shown = page(seen(1_000, 64), chosen, columns=columns, rows=rows)
         assert len(shown) == rows
         assert all(cell.column + width(cell.text) <= columns for row in shown for cell in row)
 
 
 def test_the_chosen_group_is_in_sight():
-    shown = page(seen(200, 3), Chosen(line=150), columns=80, rows=24)
+    shown = page(seen(200, 3), Cursor(line=150), columns=80, rows=24)
     assert any(cell.text == "GROUP150" for row in shown for cell in row)
 
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from clussvc.admin.server import AdminServer
+from cluster_cli.lab.cluster import typed
 from cluster_cli.pacemaker import translate
 from cluster_cli.session import Failed
-from laboratory.formation import typed
 from tests.cli.fake_access import FakeAccess
 
 
@@ -32,7 +32,7 @@ def cib(resources, constraints="", more=""):
 
 
 def needs(plan):
-    return {part.name: [each.name for each in part.needs] for home in plan.homes for part in home.parts}
+    return {part.name: [each.name for each in part.needs] for home in plan.groups for part in home.resources}
 
 
 ABC = agent("a") + agent("b") + agent("c")
@@ -84,7 +84,7 @@ def test_operations_and_failures():
 
     plan = translate(cib(agent("a", operations) + agent("b", values(migration_threshold=0)), more=defaults))
 
-    (a,), (b,) = plan.spans.values()
+    (a,), (b,) = plan.resources_by_id.values()
     assert a.private["CheckLevel"] == "10"
     assert a.common == {
         "LooksAlivePollInterval": "10000",
@@ -103,9 +103,9 @@ def test_templates_and_references():
 
     plan = translate(cib(resources + agent("b", '<instance_attributes id-ref="shared"/>')))
 
-    assert plan.spans["a"][0].private == {"Agent": "ocf:own:app", "x": "1", "y": "2"}
-    assert plan.spans["b"][0].private["x"] == "1"
-    assert plan.left_out == []
+    assert plan.resources_by_id["a"][0].private == {"Agent": "ocf:own:app", "x": "1", "y": "2"}
+    assert plan.resources_by_id["b"][0].private["x"] == "1"
+    assert plan.untranslated == []
 
 
 @pytest.mark.parametrize(
@@ -122,7 +122,7 @@ def test_templates_and_references():
 def test_orders(order, expected):
     plan = translate(cib(ABC, order + TOGETHER))
 
-    assert len(plan.homes) == 1
+    assert len(plan.groups) == 1
     assert needs(plan) == {"a": [], "b": [], "c": []} | expected
 
 
@@ -130,7 +130,7 @@ def test_orders(order, expected):
 def test_a_group_goes_home_unless_it_sticks(stickiness, goes_home):
     defaults = f"<rsc_defaults>{values(resource_stickiness=stickiness)}</rsc_defaults>"
 
-    (home,) = translate(cib(WEB, '<rsc_location rsc="web" node="NODE1" score="100"/>', defaults)).homes
+    (home,) = translate(cib(WEB, '<rsc_location rsc="web" node="NODE1" score="100"/>', defaults)).groups
 
     assert ("AutoFailbackType" in home.common) == goes_home
 
@@ -145,15 +145,15 @@ def test_nodes_that_are_not_allowed():
 
     plan = translate(cib(ABC, located, opt_in))
 
-    assert [home.banned for home in plan.homes] == [["NODE3"], ["NODE2", "NODE3"], []]
-    assert plan.left_out == ["c: it may run on no node there, and on every one here"]
+    assert [home.banned for home in plan.groups] == [["NODE3"], ["NODE2", "NODE3"], []]
+    assert plan.untranslated == ["c: it may run on no node there, and on every one here"]
 
 
 def test_groups_that_avoid_each_other():
     plan = translate(cib(ABC, '<rsc_colocation id="apart" rsc="a" with-rsc="c" score="-100"/>'))
 
-    assert [home.common.get("AntiAffinityClassNames") for home in plan.homes] == ["apart", None, "apart"]
-    assert plan.left_out == []
+    assert [home.common.get("AntiAffinityClassNames") for home in plan.groups] == ["apart", None, "apart"]
+    assert plan.untranslated == []
 
 
 @pytest.mark.parametrize(
@@ -181,7 +181,7 @@ def test_groups_that_avoid_each_other():
     ids=lambda each: "" if each.startswith("<") else each,
 )
 def test_what_has_no_counterpart_is_named(said, words):
-    (sentence,) = translate(said).left_out
+    (sentence,) = translate(said).untranslated
 
     assert words in sentence
 
@@ -226,7 +226,7 @@ def test_a_fencing_topology_becomes_levels():
         "right-NODE2-1": "Order=100",
     }
     assert plan.fence_commands[2].endswith("/agent:fence_apc /prop Order=200 Action=off /priv ip=192.0.2.9 plug=5")
-    assert any("level 1 of NODE3" in line and "missing cannot be used" in line for line in plan.left_out)
+    assert any("level 1 of NODE3" in line and "missing cannot be used" in line for line in plan.untranslated)
     assert "hunter2" not in repr([*plan.fencing_lines(), plan.data()])
 
 
@@ -244,11 +244,11 @@ def test_stonith_is_enabled_unless_the_file_disables_it():
 @pytest.mark.parametrize("kind", ["pgsqlms", "SAPHana", "SAPHanaController"])
 def test_agents_that_need_their_peers_attributes_are_left_out(kind):
     plan = translate(cib(f'<clone id="db">{agent("one", kind=kind)}{values(promotable="true")}</clone>'))
-    assert [] == plan.homes and "attributes of its peers" in plan.left_out[0]
+    assert [] == plan.groups and "attributes of its peers" in plan.untranslated[0]
 
 
 def test_an_address_that_prefers_the_promoted_role_joins_its_group():
     clone = f'<clone id="db">{agent("one", kind="Stateful")}{values(promotable="true")}</clone>'
     wish = '<rsc_colocation id="c" rsc="ip" with-rsc="db" with-rsc-role="Promoted" score="2000"/>'
     plan = translate(cib(clone + agent("ip"), wish))
-    assert ["one-leader", "ip"] == [part.name for part in plan.home_of(plan.leaders["db"]).parts]
+    assert ["one-leader", "ip"] == [part.name for part in plan.group_of(plan.primaries["db"]).resources]

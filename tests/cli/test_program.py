@@ -10,7 +10,7 @@ from pathlib import Path
 
 from clussvc.admin.server import AdminServer, TlsSettings
 from clussvc.comms.authority import Authority, new_signing_request
-from clussvc.setup.lifecycle import service_lock
+from clussvc.setup.bootstrap import service_lock
 from tests.cli.fake_access import FakeAccess
 
 HEAVY = (

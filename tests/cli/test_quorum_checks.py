@@ -4,11 +4,11 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.admin import quorum_checks
+from clussvc.admin.checks import quorum_checks
+from clussvc.admin.handlers.cluster import ClusterServant
 from clussvc.admin.roles import Caller, Role
-from clussvc.admin.servants.cluster import ClusterServant
-from clussvc.global_update.update import SetWitness
-from clussvc.groups.resilience import any_node_may_fail
+from clussvc.global_update.updates import SetWitness
+from clussvc.groups.reporting.resilience import tolerates_node_failure
 from clussvc.model.errors import ClusterError
 from tests.cli.fake_access import FakeAccess
 
@@ -67,11 +67,11 @@ def test_below_level_2_the_nodes_are_asked_about_the_witness(monkeypatch):
     two = {key: node for key, node in config.nodes.items() if node.name != "NODE3"}
     config = replace(config, level=1, nodes=two, witness=replace(config.witness, opened=config.voters_version))
     monkeypatch.setattr(access, "config", lambda: config)
-    assert any_node_may_fail(quorum_checks.config_with_access(access), now_ms=0).safe
+    assert tolerates_node_failure(quorum_checks.config_with_access(access), now_ms=0).safe
 
     access.says["NODE2"] = {"trouble": "it is not mounted"}
 
     (reason,) = servant(access).any_node_may_fail()["ok"]["because"]
     assert "NODE2 cannot use the witness" in reason
-    failed = [each.text for each in quorum_checks.findings_of(access, may_write=True) if each.level == "fail"]
+    failed = [each.text for each in quorum_checks.device_findings(access, may_write=True) if each.level == "fail"]
     assert failed == ["NODE2 cannot use the witness: it is not mounted."]

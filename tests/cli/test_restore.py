@@ -8,7 +8,7 @@ import pytest
 
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.admin.server import AdminServer
-from clussvc.setup.backup import KEYS, Backup, packed
+from clussvc.setup.backup import KEYS, Backup, pack_backup
 from cluster_cli import documents
 from cluster_cli.history_time import locate
 from cluster_cli.main import execute
@@ -32,7 +32,9 @@ class Cluster:
 
     def backup(self):
         path = self.folder / "backup.zip"
-        path.write_bytes(packed(Backup(config=self.access.config(), index=1, at_ms=0, keys=dict.fromkeys(KEYS, b""))))
+        path.write_bytes(
+            pack_backup(Backup(config=self.access.config(), index=1, at_ms=0, keys=dict.fromkeys(KEYS, b"")))
+        )
         return path
 
     def file(self, text):
@@ -146,7 +148,7 @@ def test_a_configuration_larger_than_a_message_is_exported_and_restored(cluster)
 def test_steps_are_cut_by_size(cluster):
     groups = {f"G{number}": {"Parameters": {"Text": "x" * 50_000}} for number in range(12)}
 
-    cluster(f"/apply:{cluster.file(documents.written({'groups': groups}))} /yes")
+    cluster(f"/apply:{cluster.file(documents.to_yaml({'groups': groups}))} /yes")
 
     assert all(map(cluster.group, groups))
 
@@ -162,7 +164,7 @@ def test_a_parallel_group_is_removed(cluster):
 
 
 def test_a_failure_after_the_first_step_reports_how_far_it_came(cluster, monkeypatch):
-    path = cluster.file(documents.written({"groups": {f"G{number}": {} for number in range(501)}}))
+    path = cluster.file(documents.to_yaml({"groups": {f"G{number}": {} for number in range(501)}}))
     change = Session.change
 
     def with_a_rival(session, *args):
@@ -222,12 +224,12 @@ Groups:
 )
 def test_a_syntax_error_names_its_cause(text, cause):
     with pytest.raises(ValueError, match=cause):
-        documents.understood(text)
+        documents.parse_yaml(text)
 
 
 def test_a_no_break_space_in_a_value_survives_the_export():
     document = {"cluster": {"Description": "Note:\u00a0x"}}
-    assert documents.understood(documents.written(document)) == document
+    assert documents.parse_yaml(documents.to_yaml(document)) == document
 
 
 @pytest.mark.parametrize(

@@ -19,13 +19,13 @@ import pytest
 from clussvc.admin.server import AdminServer
 from cluster_cli.main import main
 from cluster_cli.nlb_main import main as nlb_main
-from tests.cli.balancing import BALANCING
 from tests.cli.earlier_release import earlier_release
 from tests.cli.fake_access import FIRST_TYPES, FakeAccess, marker
+from tests.cli.fake_nlb_host import BALANCING
 
 SCREENS = Path(__file__).parent / "screens"
 PROGRAMS = {"cluster": main, "nlb": nlb_main}
-STORIES = sorted(path.stem for path in SCREENS.glob("*.txt"))
+SCENARIOS = sorted(path.stem for path in SCREENS.glob("*.txt"))
 
 
 def happen(access: FakeAccess, words: list[str]) -> None:
@@ -107,7 +107,7 @@ def play(story: list[str], access: FakeAccess, socket: Path, folder: Path) -> It
 LISTS_TYPES = ("refusals", "status", "types")
 
 
-@pytest.mark.parametrize("name", STORIES)
+@pytest.mark.parametrize("name", SCENARIOS)
 def test_story(name: str, rewrite: bool, tmp_path: Path) -> None:
     """The screens of one story."""
     path = SCREENS / f"{name}.txt"
@@ -133,4 +133,4 @@ def test_a_node_of_an_earlier_release(name: str, tmp_path: Path) -> None:
 
 def test_there_are_stories() -> None:
     """A wrong path would make all of them pass."""
-    assert len(STORIES) >= 12
+    assert len(SCENARIOS) >= 12

@@ -5,10 +5,10 @@ from pathlib import Path
 import pytest
 
 from clussvc.admin.server import AdminServer
-from clussvc.model.resource_type import complete_private
-from clussvc.resources.types.network_load_balancing import NetworkLoadBalancing
-from clussvc.resources.types.trial import ConfigCheck, run_check
-from laboratory.formation import typed
+from clussvc.model.resources.resource_type import complete_private
+from clussvc.resources.types.config_check import ConfigCheck, run_check
+from clussvc.resources.types.network.network_load_balancing import NetworkLoadBalancing
+from cluster_cli.lab.cluster import typed
 from tests.cli.fake_access import FakeAccess
 
 SCRIPTS = Path(__file__).parents[2] / "resource_scripts"

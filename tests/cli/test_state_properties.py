@@ -3,8 +3,8 @@
 import pytest
 
 from clussvc.admin.document import changes_to, document_of, with_secrets
-from clussvc.admin.ignored_values import ignored_values
-from clussvc.global_update.update import CreateResource, SetResourceProperties
+from clussvc.admin.restore.ignored_values import ignored_values
+from clussvc.global_update.updates import CreateResource, SetResourceProperties
 from clussvc.setup.recovery import without_stale_state
 from tests.cli.fake_access import FakeAccess
 

@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from laboratory.formation import Cluster
-from laboratory.lab import Lab, missing_programs
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import Lab, missing_programs
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

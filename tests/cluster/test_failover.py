@@ -8,9 +8,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from laboratory.formation import GROUP, WEB_RESOURCES, Cluster
-from laboratory.lab import Probe, eventually
-from laboratory.probe import longest_gap
+from cluster_cli.lab.cluster import GROUP, WEB_RESOURCES, Cluster
+from cluster_cli.lab.lab import Probe, eventually
+from cluster_cli.lab.probe import longest_gap
 
 ALL_ONLINE = dict.fromkeys(WEB_RESOURCES, "Online")
 

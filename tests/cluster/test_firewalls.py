@@ -14,9 +14,9 @@ from typing import Final
 
 import pytest
 
-from laboratory.farm import CLIENTS, MANY_ADDRESSES, ROUTE, SERVER, Farm
-from laboratory.formation import Cluster
-from laboratory.lab import NETWORK, OTHER_NETWORK, Lab, Node, environment, eventually
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import NETWORK, OTHER_NETWORK, Lab, Node, environment, eventually
+from tests.lab.nlb_farm import CLIENTS, MANY_ADDRESSES, ROUTE, SERVER, Farm
 
 OUTSIDE: Final = f"{NETWORK}.210"
 INSIDE: Final = f"{OTHER_NETWORK}.210"

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from clussvc.admin.client import connect
-from laboratory.formation import Cluster
-from laboratory.lab import OTHER_NETWORK_6, Lab, Node, eventually
-from tests.cluster.test_multicast import MANY, rises
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import OTHER_NETWORK_6, Lab, Node, eventually
+from tests.cluster.nlb.test_multicast import MANY, rises
 
 HEART, PUBLIC = "Heart", "Public"
 SIX, FOUR = 1, 0

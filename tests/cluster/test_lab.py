@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from laboratory.lab import environment, eventually
+from cluster_cli.lab.lab import environment, eventually
 
 
 def lab_in(*command):
@@ -24,7 +24,7 @@ def lab_in(*command):
 
 @pytest.fixture
 def lab(folder):
-    lab = lab_in(sys.executable, "-m", "laboratory.machines", "--dir", str(folder / "lab"))
+    lab = lab_in(sys.executable, "-m", "cluster_cli.lab.main", "--dir", str(folder / "lab"))
     lab("up --nodes 2")
     yield lab
     lab("down")
@@ -59,7 +59,7 @@ def test_the_quickstart_works_as_written(lab):
 def test_down_deletes_nothing_but_a_lab(tmp_path):
     (tmp_path / "mine").touch()
 
-    assert "there is no lab" in lab_in(sys.executable, "-m", "laboratory.machines", f"--dir={tmp_path}")(
+    assert "there is no lab" in lab_in(sys.executable, "-m", "cluster_cli.lab.main", f"--dir={tmp_path}")(
         "down", status=1
     )
     assert (tmp_path / "mine").exists()

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from laboratory.formation import WORKER, Cluster
-from laboratory.lab import CLIENT_ADDRESS, Lab, Node, eventually
+from cluster_cli.lab.cluster import WORKER, Cluster
+from cluster_cli.lab.lab import CLIENT_ADDRESS, Lab, Node, eventually
 
 PUBLIC, HEART = "Public", "Heart"
 

@@ -7,7 +7,7 @@ import inspect
 import re
 from pathlib import Path
 
-from clussvc.admin.objects import SERVANTS
+from clussvc.admin.handlers.registry import HANDLERS
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/reference/api.md"
 HEAD = "## All methods\n"
@@ -16,7 +16,7 @@ HEAD = "## All methods\n"
 def page() -> str:
     """The whole page."""
     parts = [PAGE.read_text().partition(HEAD)[0], HEAD]
-    for name, servant in SERVANTS.items():
+    for name, servant in HANDLERS.items():
         parts.append(f"\n### {name}\n\n| method | by | needs | |\n|---|---|---|---|\n")
         for method in (each for each in vars(servant).values() if hasattr(each, "_role")):
             _, *taken = inspect.signature(method).parameters.values()

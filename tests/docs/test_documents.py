@@ -12,15 +12,15 @@ import pytest
 
 from clussvc.model.properties import PROPERTIES, find_property
 from clussvc.model.settings import PROFILES
-from clussvc.nlb.port_rule import parse_rules
+from clussvc.nlb.config.port_rule import parse_rules
 from clussvc.resources.types.catalogue import built_in_declarations
 from clussvc.service.main import _parser as service_parser
-from clussvc.setup.node_file import read_node_file
+from clussvc.setup.node_config import read_node_config
+from cluster_cli.grammar.objects import OBJECTS
+from cluster_cli.grammar.syntax import Invocation, parse
 from cluster_cli.main import exit_code
-from cluster_cli.nlb_syntax import COMMANDS as NLB_COMMANDS
-from cluster_cli.nlb_syntax import parse as parse_nlb
-from cluster_cli.objects import OBJECTS
-from cluster_cli.syntax import Invocation, parse
+from cluster_cli.nlb.syntax import COMMANDS as NLB_COMMANDS
+from cluster_cli.nlb.syntax import parse as parse_nlb
 from tests.docs import type_tables
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -295,7 +295,7 @@ def test_example_of_the_node_file_loads(tmp_path: Path) -> None:
     (example,) = [text for language, text in blocks(DOCS / "man" / "clussvc.8.md") if language == "toml"]
     path = tmp_path / "node.toml"
     path.write_text(example)
-    assert read_node_file(path).cluster == "PAYROLL"
+    assert read_node_config(path).cluster == "PAYROLL"
 
 
 def test_python_examples_are_python() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from clussvc.model.resource_type import stands_for
+from clussvc.model.resources.resource_type import stands_for
 from clussvc.resources.types.catalogue import built_in_declarations
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/reference/resource-types.md"

@@ -12,7 +12,7 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from clussvc.nlb.filter_table import DEFAULT_RULE, Decision
+from clussvc.nlb.packets.filter_table import DEFAULT_RULE, FrameDecision
 from tests.packets.frames import ACK, CLUSTER_MAC, FIN, OWN_MAC, RST, SYN, Packet, ike, quoting
 
 _FLAGS = {"SYN": SYN, "ACK": ACK, "FIN": FIN, "RST": RST}
@@ -72,7 +72,7 @@ def frame_of(line: str) -> bytes:
     return bytes(frame[: int(options["cut"])] if "cut" in options else frame)
 
 
-def answer_of(decision: Decision) -> str:
+def answer_of(decision: FrameDecision) -> str:
     """A decision in words."""
     words = f"{decision.verdict.value} {decision.reason.value}"
     if decision.rule is not None:

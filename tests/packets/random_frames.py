@@ -7,9 +7,9 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Any
 
 from clussvc.model.ids import HostId
-from clussvc.nlb.filter_table import FilterTable, FlowTimes, RuleBuckets
+from clussvc.nlb.config.port_rule import Affinity, FilteringMode, PortRule, Protocol, sort_rules
 from clussvc.nlb.mac import Address
-from clussvc.nlb.port_rule import Affinity, FilteringMode, PortRule, Protocol, sort_rules
+from clussvc.nlb.packets.filter_table import FilterTable, FlowTimes, RuleBuckets
 from tests.packets.frames import CLUSTER_MAC, OWN_MAC, Packet, ike, quoting
 
 VIPS = ("192.0.2.10", "192.0.2.20", "2001:db8::10", "2001:db8::20")

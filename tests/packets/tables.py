@@ -7,8 +7,8 @@ from typing import Any
 
 from clussvc.model.ids import HostId
 from clussvc.nlb.bucket_map import BucketMap, empty_map, next_map
-from clussvc.nlb.filter_table import FilterTable, RuleBuckets, all_to
-from clussvc.nlb.port_rule import FilteringMode, PortRule, parse_rules
+from clussvc.nlb.config.port_rule import FilteringMode, PortRule, parse_rules
+from clussvc.nlb.packets.filter_table import FilterTable, RuleBuckets, all_to
 from tests.packets.frames import CLUSTER_MAC, OWN_MAC
 
 SEED = bytes(range(16))

@@ -17,8 +17,8 @@ import pytest
 import yaml
 
 from clussvc.nlb.filter.binding import NativeFilter, XdpFilter
-from clussvc.nlb.filter_table import FilterTable, Reason, RuleBuckets, Verdict
-from clussvc.nlb.ownership import Flows, decide
+from clussvc.nlb.packets.filter_table import FilterTable, FrameVerdict, Reason, RuleBuckets
+from clussvc.nlb.packets.reference_filter import Flows, decide
 from tests.packets.described import answer_of, frame_of
 from tests.packets.tables import table
 
@@ -102,5 +102,5 @@ def test_the_kernel_answers_as_described(path: Path, kernel_filter: XdpFilter) -
             through, _, _ = kernel_filter.test_run(frame_of(word))
             verdict, _, reason = value.partition(";")[0].partition(" ")
             counted[Reason(reason)] += 1
-            assert through is (Verdict(verdict) is not Verdict.DROP), word
+            assert through is (FrameVerdict(verdict) is not FrameVerdict.DROP), word
             assert counted == kernel_filter.counters(), word

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import pytest
 
-from laboratory.lab import REPOSITORY
+from cluster_cli.lab.lab import REPOSITORY
 
 BUILT = REPOSITORY / ".venv" / "releases"
 """Beside the programs of today, and as easily made anew."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from laboratory.farm import open_farm
-from laboratory.lab import Lab, eventually
+from cluster_cli.lab.lab import Lab, eventually
+from tests.lab.nlb_farm import open_farm
 from tests.releases.released import released
 
 HOSTS = ("NODE1", "NODE2", "NODE3")

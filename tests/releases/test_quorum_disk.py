@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from laboratory.formation import Cluster
-from laboratory.lab import Lab, eventually
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import Lab, eventually
 from tests.releases.released import RELEASES, released
 from tests.releases.test_rolling import in_step, replace_release
 

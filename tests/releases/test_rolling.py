@@ -10,9 +10,9 @@ import pytest
 
 from clussvc.admin.client import connect
 from clussvc.model.levels import LEVEL_MAX
-from laboratory.formation import GROUP, WEB_RESOURCES, Cluster
-from laboratory.lab import Lab, Node, eventually
-from laboratory.probe import longest_gap
+from cluster_cli.lab.cluster import GROUP, WEB_RESOURCES, Cluster
+from cluster_cli.lab.lab import Lab, Node, eventually
+from cluster_cli.lab.probe import longest_gap
 from tests.releases.released import RELEASES, Release, released
 
 GAP_S_MAX = 5.0

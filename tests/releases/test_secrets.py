@@ -7,8 +7,8 @@ import zipfile
 import pytest
 
 from clussvc.admin.client import CommandRefused, connect
-from laboratory.formation import Cluster
-from laboratory.lab import Lab, eventually
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import Lab, eventually
 from tests.releases.released import released
 
 SECOND = "9b6ec63"

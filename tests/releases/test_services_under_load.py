@@ -12,9 +12,9 @@ from contextlib import ExitStack
 import pytest
 
 from clussvc.model.levels import LEVEL_MAX
-from laboratory.commits import PROGRAMS, Load
-from laboratory.database import ADDRESS, FOLDER, Database
-from laboratory.lab import NETWORK, Lab, environment, eventually
+from cluster_cli.lab.lab import NETWORK, Lab, environment, eventually
+from tests.lab.commit_client import PROGRAMS, Load
+from tests.lab.replicated_database import ADDRESS, FOLDER, Database
 from tests.releases.released import RELEASES, released
 from tests.releases.test_rolling import in_step, replace_release
 

@@ -6,8 +6,8 @@ import shutil
 
 import pytest
 
-from laboratory.formation import Cluster
-from laboratory.lab import Lab, eventually
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import Lab, eventually
 from tests.releases.released import RELEASES, released
 
 
@@ -17,7 +17,7 @@ def old(folder, request):
     copy = folder / request.param.commit
     for package in ("clussvc", "cluster_cli"):
         shutil.copytree(released(request.param.commit) / package, copy / package)
-    values = copy / "clussvc/global_update/raft/values.py"
+    values = copy / "clussvc/consensus/raft/values.py"
     values.write_text(values.read_text().replace("compaction_entries: int = 5_000", "compaction_entries: int = 10"))
     return copy
 

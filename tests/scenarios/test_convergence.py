@@ -24,7 +24,9 @@ import pytest
 import yaml
 
 from clussvc.model.ids import HostId
-from clussvc.nlb.messages import (
+from clussvc.nlb.config.parameters import HostParameters, RuleNumber
+from clussvc.nlb.config.port_rule import parse_rules, parse_scope
+from clussvc.nlb.protocol.messages import (
     ConnectionsReported,
     Control,
     NodesUp,
@@ -33,9 +35,7 @@ from clussvc.nlb.messages import (
     ResourcesOnline,
     RuleControl,
 )
-from clussvc.nlb.parameters import HostParameters, RuleNumber
-from clussvc.nlb.port_rule import parse_rules, parse_scope
-from tests.unit.nlb.wire import Wire
+from tests.unit.nlb.protocol.wire import Wire
 
 FOLDER = Path(__file__).parent / "convergence"
 NAMES = sorted(path.stem for path in FOLDER.glob("*.yaml"))

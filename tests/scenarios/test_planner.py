@@ -29,10 +29,10 @@ from typing import Any
 import pytest
 import yaml
 
-from clussvc.global_update.apply import apply
+from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.instances import with_instances
-from clussvc.global_update.outcome import with_groups, with_resources
-from clussvc.global_update.update import (
+from clussvc.global_update.result import with_groups, with_resources
+from clussvc.global_update.updates import (
     AssignGroup,
     CreateGroup,
     DenyFailover,
@@ -55,14 +55,14 @@ from clussvc.global_update.update import (
     StopNode,
     Update,
 )
-from clussvc.groups.planner import Plan, plan
-from clussvc.membership.connectivity import told_of
+from clussvc.groups.planning.planner import Plan, plan
+from clussvc.membership.connectivity import reported_interface
 from clussvc.model.config import FAILOVER_TYPE, PARALLEL_TYPE, Config, Group, Network, Node, Resource, default_network
-from clussvc.model.copies import Standing
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
-from clussvc.model.resource_type import RegisteredType
+from clussvc.model.resources.replicas import ReplicaStatus
+from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.model.view import Trial
+from clussvc.model.view import NodeUptime
 from clussvc.resources.types.catalogue import built_in_declarations
 
 FOLDER = Path(__file__).parent / "planner"
@@ -182,16 +182,16 @@ class World:
             state=ResourceState(words.get("state", "Online" if owned else "Offline")),
         )
         if "promotes" in words:
-            scores = tuple(Standing(node=node, fitness=score) for node, score in words.get("scores", {}).items())
+            scores = tuple(ReplicaStatus(node=node, fitness=score) for node, score in words.get("scores", {}).items())
             return replace(resource, type="Leadership", private={"Of": words["promotes"]}, standings=scores)
         return replace(resource, type="OCF Agent", private={"Agent": words["agent"]}) if "agent" in words else resource
 
     def plan(self) -> Plan:
         """What the planner decides now."""
         trials = {
-            self.node(name): Trial(up_ms=up_s * 1_000, losses=lost) for name, (up_s, lost) in self._trials.items()
+            self.node(name): NodeUptime(up_ms=up_s * 1_000, losses=lost) for name, (up_s, lost) in self._trials.items()
         }
-        return plan(self.config, now_ms=self.now_ms, trials=trials)
+        return plan(self.config, now_ms=self.now_ms, uptimes=trials)
 
     def do(self, update: Update) -> None:
         self._count += 1
@@ -313,7 +313,7 @@ def tell(world: World, name: str, network: str, *, trouble: str = "", misses: tu
     node = world.config.nodes[world.node(name)]
     known = world.config.network_named(network)
     assert known is not None, network
-    interfaces = [told_of(node, place) for place in range(len(node.addresses))]
+    interfaces = [reported_interface(node, place) for place in range(len(node.addresses))]
     silent = tuple(world.node(each) for each in misses)
     interfaces[known.position] = replace(interfaces[known.position], trouble=trouble, silent=silent)
     world.do(ReportInterfaces(node=node.id, incarnation=node.incarnation, interfaces=tuple(interfaces)))

@@ -12,9 +12,9 @@ import time
 from collections import Counter
 from collections.abc import Iterator
 
-from tests.simulation.disk_mutations import DISK_COPIES, draw_disk_copies
+from tests.simulation.mutations.quorum_disk import DISK_COPIES, draw_disk_copies
+from tests.simulation.run import COPIES, LOCAL, PUT_BACK, TIE_BREAKERS, Ending, Plot, draw_plot, tell
 from tests.simulation.shrink import shrink
-from tests.simulation.story import COPIES, LOCAL, PUT_BACK, TIE_BREAKERS, Ending, Plot, draw_plot, tell
 
 WORDS_SHOWN = 110
 
@@ -48,7 +48,7 @@ def main() -> int:
     parser.add_argument("--steps", action="store_true", help="print the steps of the story")
     arguments = parser.parse_args()
     if arguments.mutations:
-        from tests.simulation.mutation_table import report
+        from tests.simulation.mutations.runner import report
 
         return report(jobs=arguments.jobs)
     if arguments.seed is not None:

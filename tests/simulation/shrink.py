@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from tests.simulation.story import Ending, tell
+from tests.simulation.run import Ending, tell
 
 ATTEMPTS_MAX = 150
 

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.simulation.mutations import MUTATIONS, hunt, named
-from tests.simulation.story import tell
+from tests.simulation.mutations.catalog import MUTATIONS, hunt, named
+from tests.simulation.run import tell
 
 TRIED = {
     "lease from reception": 1,

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.global_update.update import CreateGroup, SetQuorum
+from clussvc.global_update.updates import CreateGroup, SetQuorum
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.quorum import Quorum, QuorumKind
-from tests.simulation.faults import QUORUM_KINDS
-from tests.simulation.quorum_changes import LEASES, LOCAL, MAJORITY, RESERVATIONS, change, prepared, run_events
-from tests.simulation.story import CHANGES_FROM, draw_plot, tell
-from tests.simulation.switching_log import SwitchingLog
+from tests.simulation.faults.quorum_changes import LEASES, LOCAL, MAJORITY, RESERVATIONS, change, prepared, run_events
+from tests.simulation.faults.steps import QUORUM_KINDS
+from tests.simulation.logs.switching import SwitchingLog
+from tests.simulation.run import CHANGES_FROM, draw_plot, tell
 from tests.simulation.world import World
 
 

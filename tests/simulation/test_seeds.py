@@ -14,9 +14,8 @@ from pathlib import Path
 import pytest
 
 from clussvc.model.settings import WAN
-from tests.simulation.faults import DISK_KINDS, FITNESS_KINDS, KINDS, WITNESS_KINDS, Step
-from tests.simulation.shrink import shrink
-from tests.simulation.story import (
+from tests.simulation.faults.steps import DISK_KINDS, FITNESS_KINDS, KINDS, WITNESS_KINDS, Step
+from tests.simulation.run import (
     FENCED_FROM,
     OUTAGES_FROM,
     PARALLEL_FROM,
@@ -26,6 +25,7 @@ from tests.simulation.story import (
     draw_plot,
     tell,
 )
+from tests.simulation.shrink import shrink
 from tests.simulation.world import World
 
 REPOSITORY = Path(__file__).resolve().parents[2]
@@ -165,9 +165,9 @@ def test_a_seed_tells_the_same_story_in_every_process() -> None:
 
 def test_a_failing_story_is_told_in_words_and_made_shorter(monkeypatch: pytest.MonkeyPatch) -> None:
     """With a product that never gives up its resources; the one step that matters is found."""
-    monkeypatch.setattr("clussvc.node.NodeCore._check_lease", lambda core, at_ms: None)
-    monkeypatch.setattr("clussvc.node.NodeCore._check_deadmen", lambda core: None)
-    monkeypatch.setattr("tests.simulation.monitors.SimMonitor._fire", lambda monitor, until_ms: None)
+    monkeypatch.setattr("clussvc.core.node.NodeCore._check_lease", lambda core, at_ms: None)
+    monkeypatch.setattr("clussvc.core.node.NodeCore._check_deadmen", lambda core: None)
+    monkeypatch.setattr("tests.simulation.components.monitors.SimMonitor._fire", lambda monitor, until_ms: None)
     plot = draw_plot(3, nodes=3, log="ordered")
     cut = Step(at_ms=3_000, kind="isolation", picks=(0.5, 0.2, 0.3, 0.4), for_ms=4_000)
     idle = [Step(at_ms=at_ms, kind="drift", picks=(0.1, 0.5, 0.3, 0.4), for_ms=10) for at_ms in (1_000, 2_000, 9_000)]

@@ -4,7 +4,7 @@ Everything random comes from one seed, and nothing else comes from outside, so a
 log is the real library behind our guard and journal (``log="raft"``), the ordered-log model (``log="ordered"``), or the
 log of a quorum disk, with persistent reservations (``log="disk-reservations"``) or without (``log="disk-leases"``).
 
-After every event the referee looks whether a promise was broken; see :mod:`tests.simulation.referee`.
+After every event the referee looks whether a promise was broken; see :mod:`tests.simulation.checker`.
 """
 
 from __future__ import annotations
@@ -21,89 +21,89 @@ from functools import partial
 from pathlib import Path
 from typing import Self
 
-from clussvc.actions import (
+from clussvc.consensus.raft.api import RaftSettings
+from clussvc.core.actions import (
     Action,
     AddLogMember,
-    ChangeLog,
     CommandMonitor,
-    ContestQuorum,
     FenceNode,
     FenceSelf,
     ForgetLeader,
-    GiveQuorumBack,
-    LeaveWill,
-    Note,
+    LogRecord,
     PeerAddress,
     PingNetworks,
+    PrepareLastWill,
     Propose,
+    ReleaseQuorumDisk,
     RemoveLogMember,
     Reply,
+    SeekQuorumDisk,
+    SendQuorumChange,
     SetPeers,
     StartMonitor,
     StopMonitor,
     StopService,
-    TellNews,
-    UseDecision,
+    SwitchLog,
     UseQuorum,
     UseTiming,
-    Vouch,
+    UseWitnessDecision,
     WatchWitness,
 )
-from clussvc.events import (
+from clussvc.core.events import (
     CommandArrived,
     Committed,
     ConfigInstalled,
     Event,
-    FenceEnded,
-    HeartbeatsHeard,
-    InterfacesSeen,
-    MonitorSaid,
-    QuorumNews,
+    FenceFinished,
+    HeartbeatsReceived,
+    InterfacesChanged,
+    MonitorReported,
+    QuorumChangeReceived,
     StopRequested,
     Tick,
 )
-from clussvc.global_update.raft.replicator import RaftSettings
-from clussvc.global_update.update import (
+from clussvc.core.node import NodeCore
+from clussvc.global_update.updates import (
     AddDependency,
     AddJoinToken,
     AdmitNode,
+    CreateCluster,
     CreateGroup,
     CreateResource,
-    FoundCluster,
     OnlineGroup,
     Proposal,
     SetWitness,
     Update,
 )
-from clussvc.groups.estate import Estate
-from clussvc.membership.connectivity import LinkSeen
+from clussvc.groups.owner.restart_state import RestartState
+from clussvc.membership.connectivity import LinkStatus
 from clussvc.membership.fencing import FenceOrder
-from clussvc.membership.peer_memory import PeerMemory
-from clussvc.membership.witness_watch import AskWitness
+from clussvc.membership.heartbeat_sender import SendHeartbeats
+from clussvc.membership.peer_progress import PeerProgress
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.monitoring import LeaseExtended, MonitorDied, MonitorReport, MonitorStarted
+from clussvc.model.monitor_messages import LeaseExtended, MonitorDied, MonitorReport, MonitorStarted
 from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Report
 from clussvc.model.settings import LAN, Timing
-from clussvc.model.states import Ailment, NodePhase, ResourceState
-from clussvc.node import NodeCore
-from tests.simulation.abilities import Watchers
-from tests.simulation.beacon import Beacon
-from tests.simulation.disk import Disk
-from tests.simulation.disk_quorum_log import simulated_quorum
-from tests.simulation.log import LogModel
-from tests.simulation.machine import Machine
-from tests.simulation.monitors import Behaviour, MonitorEnvironment, SimMonitor
-from tests.simulation.network import Network
-from tests.simulation.ordered_log import OrderedLog
-from tests.simulation.referee import Referee
-from tests.simulation.scheduler import WALL_START_MS, MachineClock, Scheduler
-from tests.simulation.shared_witness import SharedWitness
-from tests.simulation.switching_log import SwitchingLog
-from tests.simulation.words import in_words
+from clussvc.model.states import HealthFault, NodePhase, ResourceState
+from clussvc.quorum.witness import QueryWitness
+from tests.simulation.checker import Referee
+from tests.simulation.components.health import Watchers
+from tests.simulation.components.heartbeats import Beacon
+from tests.simulation.components.local_disk import Disk
+from tests.simulation.components.machine import Machine
+from tests.simulation.components.monitors import Behaviour, MonitorEnvironment, SimMonitor
+from tests.simulation.components.network import Network
+from tests.simulation.components.scheduler import WALL_START_MS, MachineClock, Scheduler
+from tests.simulation.components.witness import SharedWitness
+from tests.simulation.logs.base import LogModel
+from tests.simulation.logs.disk import simulated_quorum
+from tests.simulation.logs.model import OrderedLog
+from tests.simulation.logs.switching import SwitchingLog
+from tests.simulation.trace_format import in_words
 
 SECRET_SHA256 = "0" * 64
 LOOK_MS = 50
@@ -111,7 +111,7 @@ LOOK_MS = 50
 WATCH_MS = 250
 """How often interfaces are looked at, as in the service."""
 WORDS_KEPT = 400
-EVERY_MOMENT = (Tick, HeartbeatsHeard, Vouch)
+EVERY_MOMENT = (Tick, HeartbeatsReceived, SendHeartbeats)
 """What happens all the time is part of the trace, but nobody wants to read it."""
 
 
@@ -266,8 +266,8 @@ class World:
             yield self.token(token)
             yield self.admission(token, machine.name, machine.addresses)
 
-    def _found_cluster(self) -> FoundCluster:
-        return FoundCluster(
+    def _found_cluster(self) -> CreateCluster:
+        return CreateCluster(
             name="SIM",
             timing_profile=self.timing.profile,
             node_name="n1",
@@ -429,13 +429,13 @@ class World:
             if not machine.alive and not machine.wiped and not machine.suspended:
                 self._start(machine)
 
-    def _start(self, machine: Machine, estate: Estate | None = None, sent: int = 0) -> None:
+    def _start(self, machine: Machine, estate: RestartState | None = None, sent: int = 0) -> None:
         machine.boots += estate is None
         machine.inbox.clear()
         machine.frozen = False
         machine.stalled_until_us = -1
         machine.seen = machine.internal = None
-        machine.memory_of_peers = PeerMemory()
+        machine.memory_of_peers = PeerProgress()
         self.tell(machine.id, f"the service starts, boot {machine.boots}")
         quorum = self._quorum_at_start(machine)
         index, config = machine.stored[-1] if machine.stored else (0, None)
@@ -452,7 +452,7 @@ class World:
             found=(RequestId("found"), self._found_cluster())
             if not isinstance(self.log, OrderedLog) and machine.id == 1 and config is None
             else None,
-            abilities=self.watchers.at_start(machine),
+            probe=self.watchers.at_start(machine),
         )
         if estate is not None:
             machine.core.resume(estate)
@@ -683,11 +683,11 @@ class World:
         # As in the service: what was heard meanwhile comes before everything.
         heard = machine.beacon.take() if machine.beacon is not None else ()
         for each in heard:
-            applied = machine.memory_of_peers.hear(each.heartbeat, each.received_ms)
+            applied = machine.memory_of_peers.record(each.heartbeat, each.received_ms)
             if applied and isinstance(self.log, SwitchingLog):
                 self.log.remind(machine, each.heartbeat.sender, applied)
         if heard:
-            self._turn(machine, core, HeartbeatsHeard(heard=heard))
+            self._turn(machine, core, HeartbeatsReceived(heard=heard))
             if isinstance(event, Tick):
                 return
         if machine.core is core:
@@ -697,7 +697,7 @@ class World:
         self.tell(machine.id, event)
         before = core.index
         actions = core.handle(event, now_ms=machine.clock.now_ms, wall_ms=machine.clock.wall_ms)
-        if isinstance(event, Committed | ConfigInstalled | QuorumNews) and core.index > before:
+        if isinstance(event, Committed | ConfigInstalled | QuorumChangeReceived) and core.index > before:
             machine.stored = [*machine.stored[-5:], (event.index, event.config)]
             self.referee.has_read(machine)
             if event.config.timing is not self.timing:
@@ -733,14 +733,14 @@ class World:
     # --- actions ----------------------------------------------------------------------------------------------------
 
     def _perform(self, machine: Machine, action: Action) -> None:
-        if not isinstance(action, Vouch) and not (
+        if not isinstance(action, SendHeartbeats) and not (
             isinstance(action, CommandMonitor) and isinstance(action.command, LeaseExtended)
         ):
             self.tell(machine.id, action)
         match action:
-            case Vouch():
+            case SendHeartbeats():
                 assert machine.beacon is not None
-                if action.phase is NodePhase.ASKING and action.ailment is not Ailment.NONE and not action.attempt:
+                if action.phase is NodePhase.ASKING and action.fault is not HealthFault.NONE and not action.attempt:
                     self.referee.says_it_let_go(machine, action.incarnation)
                 if action.phase is NodePhase.ASKING and action.attempt:
                     self.referee.asks(machine, machine.boots, action.attempt)
@@ -749,21 +749,21 @@ class World:
                 if not machine.forked:
                     self.referee.proposes(machine, action.proposal)
                 self.log.propose(machine, action)
-            case LeaveWill():
+            case PrepareLastWill():
                 assert machine.beacon is not None
                 machine.will = action.incarnation, machine.beacon.compose_will(action.incarnation)
             case UseTiming():
                 self.log.set_timing(machine, action.timing)
             case UseQuorum():
                 pass
-            case ChangeLog():
+            case SwitchLog():
                 self._change_log(machine, action)
-            case TellNews():
+            case SendQuorumChange():
                 if isinstance(self.log, SwitchingLog):
                     self.log.tell_news(machine, action)
-            case ContestQuorum():
+            case SeekQuorumDisk():
                 self.log.contest(machine, action)
-            case GiveQuorumBack():
+            case ReleaseQuorumDisk():
                 self.log.give_back(machine)
             case ForgetLeader():
                 self.log.forget_leader(machine, action.node)
@@ -794,9 +794,9 @@ class World:
                 assert stopped is None or not stopped.running, "a monitor was stopped that still runs something"
             case AddLogMember() | RemoveLogMember():
                 self.log.change_members(machine, action)
-            case AskWitness():
+            case QueryWitness():
                 self.witness.ask(machine, action)
-            case UseDecision():
+            case UseWitnessDecision():
                 self.log.use_decision(machine, action.decision)
             case WatchWitness():
                 pass
@@ -806,10 +806,10 @@ class World:
                 machine.internal = action.internal
             case PingNetworks():
                 pass
-            case Note():
+            case LogRecord():
                 pass
 
-    def _change_log(self, machine: Machine, action: ChangeLog) -> None:
+    def _change_log(self, machine: Machine, action: SwitchLog) -> None:
         assert isinstance(self.log, SwitchingLog)
         try:
             self.log.change(machine, action)
@@ -847,7 +847,7 @@ class World:
                 self.start_later(victim)
             if machine.generation == generation:
                 detail = "" if works else "the device does not answer"
-                self._give(machine, FenceEnded(ticket=order.ticket, off=works, detail=detail))
+                self._give(machine, FenceFinished(ticket=order.ticket, off=works, detail=detail))
 
         self.scheduler.later(max(kind.takes_ms for kind in kinds.values()), end)
 
@@ -955,13 +955,13 @@ class World:
         if not machine.awake or machine.beacon is None:
             return
         links = {
-            place: LinkSeen(
+            place: LinkStatus(
                 prefix=24, adapter=f"eth{place}", trouble="the link is down" if place in machine.links_down else ""
             )
             for place in range(self.network.networks)
         }
         heard = machine.beacon.heard_on(self.network.networks, self.timing.lease_ms)
-        seen = InterfacesSeen(links=links, heard=heard)
+        seen = InterfacesChanged(links=links, heard=heard)
         if seen != machine.seen:
             machine.seen = seen
             self._give(machine, seen)
@@ -1008,7 +1008,7 @@ class World:
             if machine.power != power or fresh.dead:
                 return
             if machine.generation == generation:
-                self.post(machine, MonitorSaid(monitor=name, report=MonitorStarted(pid=1)))
+                self.post(machine, MonitorReported(monitor=name, report=MonitorStarted(pid=1)))
                 fresh.begin()
             else:
                 fresh.end_with_service()  # The first thing that it finds is the closed connection.
@@ -1018,7 +1018,7 @@ class World:
     def _monitor_says(self, machine: Machine, generation: int, name: str, report: MonitorReport) -> None:
         """What it says to a service that is gone is lost."""
         if machine.alive and machine.generation == generation:
-            self.post(machine, MonitorSaid(monitor=name, report=report))
+            self.post(machine, MonitorReported(monitor=name, report=report))
 
     def _monitor_emptied(self, machine: Machine, power: int, name: str) -> None:
         """A monitor whose service is gone holds nothing any more; the last one sends the will."""
@@ -1058,7 +1058,7 @@ class World:
             return
         self.tell(machine.id, f"the monitor {monitor or '(default)'} is killed")
         old.kill(leaving=leaving and machine.alive)
-        self.post_later(machine, 0.5, MonitorSaid(monitor=monitor, report=MonitorDied(why="it was killed")))
+        self.post_later(machine, 0.5, MonitorReported(monitor=monitor, report=MonitorDied(why="it was killed")))
 
     def fail_resource(self, name: str) -> None:
         """The running resource dies by itself."""

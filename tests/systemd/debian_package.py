@@ -6,7 +6,7 @@ Needs lowdown and openssh-server.
 
 import subprocess
 
-from laboratory.lab import REPOSITORY, eventually
+from cluster_cli.lab.lab import REPOSITORY, eventually
 
 SSH = """
 ip link add lan type veth peer name end; ip link set lan up; ip link set end up; ip address add 192.0.2.1/24 dev lan

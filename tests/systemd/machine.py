@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from types import TracebackType
 
-from laboratory.lab import REPOSITORY, eventually
+from cluster_cli.lab.lab import REPOSITORY, eventually
 
 KEEPER = Path(__file__).with_name("keeper.py")
 PROGRAMS = ("systemd-nspawn", "unshare", "nsenter", "ip", "mount")

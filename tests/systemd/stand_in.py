@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.monitor.handle import Finished
+from clussvc.resources.monitor.handle import CommandResult
 
 NO_CONNECTION = "Failed to get properties: Transport endpoint is not connected"
 PREFIX_WORDS = 5
@@ -93,13 +93,13 @@ class StandIn:
             pairs = (line.partition("=") for line in text.splitlines())
             self.units[name] = StandInUnit(name, {key.strip(): value.strip() for key, equals, value in pairs if equals})
 
-    def run(self, words: Sequence[str], limit_ms: int) -> Finished:
-        """What :class:`clussvc.resources.types.systemctl.Systemctl` is given to run commands with."""
+    def run(self, words: Sequence[str], limit_ms: int) -> CommandResult:
+        """What :class:`clussvc.resources.types.service.systemctl.Systemctl` is given to run commands with."""
         assert limit_ms > 0
         if "journalctl" in words:
-            return Finished(status=0, output="")
+            return CommandResult(status=0, output="")
         status, output = self.systemctl(*words[PREFIX_WORDS:])
-        return Finished(status=status, output=output)
+        return CommandResult(status=status, output=output)
 
     def systemctl(self, *words: str) -> tuple[int, str]:
         """Exit status and output."""
@@ -195,7 +195,7 @@ class StandIn:
         return 0, ""
 
     def find_group(self, name: str) -> StandInGroup:
-        """In place of :func:`clussvc.linux.cgroups.find_group`."""
+        """In place of :func:`clussvc.linux.process.cgroups.find_group`."""
         return StandInGroup(self, name.rpartition("/")[2])
 
     def die(self, name: str, result: str = "signal") -> None:

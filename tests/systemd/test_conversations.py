@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.model.errors import ClusterError
-from laboratory.lab import eventually
+from cluster_cli.lab.lab import eventually
 from tests.systemd.conversations import CONVERSATIONS, MASKED, UNITS
 from tests.systemd.machine import Machine
 from tests.systemd.stand_in import StandIn

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from laboratory.lab import REPOSITORY, eventually
+from cluster_cli.lab.lab import REPOSITORY, eventually
 from tests.systemd.machine import GREEDY, MEMORY, Machine, unless_gone
 
 UNIT = "/etc/systemd/system/clussvc.service"

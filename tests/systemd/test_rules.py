@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types import systemctl, systemd_unit, unit_processes
 from clussvc.resources.types.base import CANNOT_ASK, STILL_RUNNING, Finished
-from clussvc.resources.types.systemctl import unit_name
-from clussvc.resources.types.systemd_unit import SystemdUnit
+from clussvc.resources.types.service import systemctl, systemd_unit, unit_processes
+from clussvc.resources.types.service.systemctl import unit_name
+from clussvc.resources.types.service.systemd_unit import SystemdUnit
 from tests.systemd.conversations import MASKED, UNITS
 from tests.systemd.stand_in import StandIn
 
@@ -25,9 +25,9 @@ def systemd(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> StandIn:
     made.folder.mkdir()
     made.install(UNITS)
     made.masked.add(MASKED)
-    monkeypatch.setattr(systemctl, "SYSTEMD_FOLDER", made.folder)
+    monkeypatch.setattr(systemctl, "SYSTEMD_DIRECTORY", made.folder)
     monkeypatch.setattr(unit_processes, "find_group", made.find_group)
-    monkeypatch.setattr(systemd_unit, "FRESH_MS", 0)
+    monkeypatch.setattr(systemd_unit, "CACHE_MS", 0)
     return made
 
 
@@ -56,7 +56,7 @@ def test_what_does_not_run_is_stopped(typed: str, unit: Callable[[str], SystemdU
     made = unit(typed)
     assert not made.runs()
     made.stop(LIMIT_MS)
-    made.end(LIMIT_MS)
+    made.kill(LIMIT_MS)
 
 
 @pytest.mark.parametrize(
@@ -107,7 +107,7 @@ def test_silence_is_no_death(systemd: StandIn, warnings: list[str], unit: Callab
     systemd.silent = 1_000
     assert made.check() and made.looks_alive()
     assert 1 == len(warnings) and "systemd does not say how runs.service is" in warnings[0]
-    for call in (made.runs, lambda: made.stop(LIMIT_MS), lambda: unit("runs").end(LIMIT_MS)):
+    for call in (made.runs, lambda: made.stop(LIMIT_MS), lambda: unit("runs").kill(LIMIT_MS)):
         assert CANNOT_ASK == refusal(call).code
 
     systemd.die("runs.service")
@@ -121,7 +121,7 @@ def test_ending_at_once_needs_no_systemd(systemd: StandIn, unit: Callable[[str],
         made.start(LIMIT_MS)
         systemd.silent = 1_000
         ending = made if ended_by == "itself" else SystemdUnit("whole", systemd.run, print, made.groups)
-        ending.end(LIMIT_MS)
+        ending.kill(LIMIT_MS)
         assert not ending.runs() and "failed" == systemd.units["part.service"].active
         assert [] == list(systemd.folder.iterdir())
         systemd.silent = 0
@@ -133,8 +133,8 @@ def test_what_has_to_be_undone_needs_systemd(systemd: StandIn, unit: Callable[[s
     made = unit("mount")
     made.start(LIMIT_MS)
     systemd.silent = 1
-    assert CANNOT_ASK == refusal(lambda: made.end(LIMIT_MS)).code
-    made.end(LIMIT_MS)
+    assert CANNOT_ASK == refusal(lambda: made.kill(LIMIT_MS)).code
+    made.kill(LIMIT_MS)
     assert "inactive" == systemd.units["mount.service"].active
 
 
@@ -206,7 +206,7 @@ def test_a_stubborn_service(systemd: StandIn, unit: Callable[[str], SystemdUnit]
     assert STILL_RUNNING == refused.code and "stop-sigterm" in refused.message
     assert 0 == systemd.units["stubborn.service"].kills
     other = unit("stubborn")
-    other.end(LIMIT_MS)
+    other.kill(LIMIT_MS)
     assert not other.runs() and 1 == systemd.units["stubborn.service"].kills
 
 
@@ -265,7 +265,7 @@ def test_a_move_asks_little(
     systemd: StandIn, unit: Callable[[str], SystemdUnit], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Dozens of groups may move at once, and systemd answers one question after the other."""
-    monkeypatch.setattr(systemd_unit, "FRESH_MS", 60_000)
+    monkeypatch.setattr(systemd_unit, "CACHE_MS", 60_000)
     systemd.units["runs.service"].unloads = True
     made = unit("runs")
     assert not made.runs()

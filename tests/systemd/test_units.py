@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.model.monitoring import ResourceLogged, ResourceSpec, TakeOffline, TerminateResource
+from clussvc.model.monitor_messages import ResourceLogged, ResourceSpec, TakeOffline, TerminateResource
 from clussvc.model.states import ResourceState
-from laboratory.lab import eventually
-from tests.adapters.monitor.conftest import Driver, spec
+from cluster_cli.lab.lab import eventually
+from tests.adapters.resources.conftest import Driver, spec
 from tests.systemd.machine import GREEDY, MEMORY, Machine
 
 MONITOR = (sys.executable, "-m", "clussvc.service.monitor_main")

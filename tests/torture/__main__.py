@@ -27,7 +27,7 @@ from rich.console import Console
 from rich.text import Text
 
 from clussvc.model.settings import PROFILES
-from laboratory.lab import Lab, LabError
+from cluster_cli.lab.lab import Lab, LabError
 from tests.torture.faults import KINDS
 from tests.torture.result import show
 from tests.torture.run import SMALL_DISKS, Plan, Run, small_disks

@@ -18,7 +18,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
-from laboratory.lab import Node
+from cluster_cli.lab.lab import Node
 from tests.torture.machines import Keeper
 from tests.torture.overlaps import Pause
 

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from laboratory.lab import Lab, Node, Started
+from cluster_cli.lab.lab import Lab, Node, Started
 
 RESTART_S: Final = (0.3, 1.5)
 """How long after its end a service is started again; systemd's RestartSec is 1 s in our unit."""

@@ -16,8 +16,8 @@ from itertools import count
 from pathlib import Path
 from typing import Any, Final
 
-from laboratory.formation import STEP_LIMIT_S, Cluster
-from laboratory.lab import Lab, Node, eventually
+from cluster_cli.lab.cluster import STEP_LIMIT_S, Cluster
+from cluster_cli.lab.lab import Lab, Node, eventually
 from tests.torture import witness
 from tests.torture.appends import check_appends
 from tests.torture.clients import Administrator, Asker, Client

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from laboratory.lab import eventually
+from cluster_cli.lab.lab import eventually
 from tests.torture import witness
 from tests.torture.overlaps import WAKING_NS, Line, Pause, check_overlaps, read_lines
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from laboratory.lab import REPOSITORY, missing_programs
+from cluster_cli.lab.lab import REPOSITORY, missing_programs
 from tests.torture.__main__ import parse
 from tests.torture.faults import KINDS
 from tests.torture.history import Kind, Outcome, read_history

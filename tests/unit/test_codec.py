@@ -12,12 +12,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from clussvc import codec
-from clussvc.global_update import update as updates
-from clussvc.global_update.update import Batch, CreateGroup, DeleteGroup, Proposal, SetGroupProperties, Update
+from clussvc.global_update import updates
+from clussvc.global_update.updates import Batch, CreateGroup, DeleteGroup, Proposal, SetGroupProperties, Update
 from clussvc.model.config import Config, Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId
-from clussvc.model.monitoring import (
+from clussvc.model.monitor_messages import (
     LeaseExtended,
     MonitorCommand,
     MonitorReport,
@@ -177,7 +177,7 @@ def test_a_plain_configuration_is_json_and_comes_back() -> None:
 @settings(max_examples=50, deadline=None)
 def test_random_bytes_are_refused(data: bytes) -> None:
     for decode in (codec.decode_proposal, codec.decode_config, codec.decode_report, codec.decode_history_entry):
-        for form in (data, bytes([codec.FORM_VERSION]) + data):
+        for form in (data, bytes([codec.FORMAT_VERSION]) + data):
             caught = None
             try:
                 decode(form)

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
-PARTS = ("clussvc", "cluster_cli", "resource_scripts", "laboratory", "docs", "packaging")
+PARTS = ("clussvc", "cluster_cli", "resource_scripts", "docs", "packaging")
 FILES = ("pyproject.toml", "README.md", "CHANGELOG.md")
 
 
@@ -36,7 +36,7 @@ def test_it_brings_scripts_unit_and_manual(wheel):
     assert "-cp311-abi3-" in wheel.name, "one build for every later Python"
     for wanted in (
         "resource_scripts/web_server.py",
-        "laboratory/demo.py",
+        "cluster_cli/lab/demo.py",
         "clussvc/py.typed",
         "cluster_cli/templates/postgresql.toml",
     ):
@@ -50,8 +50,8 @@ def test_its_programs_run_elsewhere(wheel, tmp_path):
     """With the libraries of this environment, and nothing of the clone."""
     zipfile.ZipFile(wheel).extractall(tmp_path)
     program = (
-        f"import sys; sys.path.insert(0, {str(tmp_path)!r}); import clussvc.native, laboratory;"
-        f" assert laboratory.__file__.startswith({str(tmp_path)!r}), laboratory.__file__;"
+        f"import sys; sys.path.insert(0, {str(tmp_path)!r}); import clussvc.native, cluster_cli;"
+        f" assert cluster_cli.__file__.startswith({str(tmp_path)!r}), cluster_cli.__file__;"
         " from clussvc.service.main import main; main(['demo', '--help'])"
     )
     run = subprocess.run(

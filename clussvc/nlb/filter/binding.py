@@ -27,14 +27,23 @@ from dataclasses import replace
 from ipaddress import IPv4Address, IPv6Address
 from typing import TYPE_CHECKING, Final
 
-from clussvc.linux import rtnetlink
+from clussvc.linux.net import rtnetlink
 from clussvc.model.errors import ClusterError
 from clussvc.native import NLB_REASONS, NlbFlows, NlbProgram, NlbTable
+from clussvc.nlb.config.port_rule import Affinity, FilteringMode, PortRule
 from clussvc.nlb.filter import netlink
-from clussvc.nlb.filter_table import DEFAULT_RULE, Decision, FilterTable, Flow, FlowState, Reason, RuleBuckets, Verdict
 from clussvc.nlb.mac import Address
-from clussvc.nlb.port_rule import Affinity, FilteringMode, PortRule
-from clussvc.nlb.rule_counters import DEFAULT_TITLE, Packets, RuleCounters
+from clussvc.nlb.packets.filter_table import (
+    DEFAULT_RULE,
+    FilterTable,
+    Flow,
+    FlowState,
+    FrameDecision,
+    FrameVerdict,
+    Reason,
+    RuleBuckets,
+)
+from clussvc.nlb.packets.rule_counters import DEFAULT_TITLE, Packets, RuleCounters
 
 if TYPE_CHECKING:
     from clussvc.native import NlbFlowTuple
@@ -50,7 +59,7 @@ _WAYS: Final = 16
 _PLACES_PER_FLOW: Final = 2
 """So that hardly any set is full (one of 120) when the filter has as many connections as it is to keep track of."""
 
-_VERDICTS: Final = (Verdict.PASS, Verdict.ACCEPT, Verdict.DROP)
+_VERDICTS: Final = (FrameVerdict.PASS, FrameVerdict.ACCEPT, FrameVerdict.DROP)
 _REASONS: Final = tuple(Reason(word) for word in NLB_REASONS)
 _STATES: Final = (
     FlowState.UNKNOWN,
@@ -150,10 +159,10 @@ def build(
         raise ClusterError("filter-table-invalid", f"The packet filter refuses the table: {error}.") from error
 
 
-def _decision(values: tuple[int, int, int, int, int, int, int, int]) -> Decision:
+def _decision(values: tuple[int, int, int, int, int, int, int, int]) -> FrameDecision:
     verdict, reason, slot, owner, bucket, rewrite, known, _ = values
     placed = slot != _NO_RULE
-    return Decision(
+    return FrameDecision(
         verdict=_VERDICTS[verdict],
         reason=_REASONS[reason],
         rule=slot if placed else None,
@@ -177,11 +186,11 @@ class NativeFilter:
         """Replace the table; what is known of flows stays."""
         self._table = build(table)
 
-    def decide(self, frame: bytes, now_ms: int = 0) -> Decision:
+    def decide(self, frame: bytes, now_ms: int = 0) -> FrameDecision:
         """What becomes of an Ethernet frame. ``now_ms`` must not run backwards."""
         return _decision(self._table.decide(frame, self._flows, now_ms))
 
-    def what_if(self, frame: bytes, now_ms: int = 0) -> Decision:
+    def what_if(self, frame: bytes, now_ms: int = 0) -> FrameDecision:
         """What :meth:`decide` would say, without noting anything."""
         flows = None
         if self._flows is not None:
@@ -190,7 +199,7 @@ class NativeFilter:
                 flows.put(*entry)
         return _decision(self._table.decide(frame, flows, now_ms))
 
-    def decide_all(self, frames: Sequence[bytes], now_ms: int = 0) -> list[tuple[Verdict, Reason, int, int]]:
+    def decide_all(self, frames: Sequence[bytes], now_ms: int = 0) -> list[tuple[FrameVerdict, Reason, int, int]]:
         """For each frame its verdict, the reason, the owner (0: nobody, or none was looked for) and the rule's number
         (255: none was looked for). The interpreter is free meanwhile."""
         ends = array("I")
@@ -255,14 +264,14 @@ class XdpFilter:
         self._counters = RuleCounters()
         self._interface = ""
         self._closed = False
-        self._look_again_s = 0.0
+        self._next_cleanup_s = 0.0
         # The kernel's coarse clock moves once a tick, and says so.
         self._tick_ms = time.clock_getres(_CLOCK_MONOTONIC_COARSE) * 1000
         shared: NlbProgram | None = None if sharing is None else sharing._program
         self._program: NlbProgram
         own_sets = 1 << (-(-_PLACES_PER_FLOW * flows_max // _WAYS) - 1).bit_length()
         self._open_sets: int = own_sets if sharing is None else sharing._open_sets
-        with _kernel("load the packet filter"):
+        with _kernel_errors("load the packet filter"):
             self._program = NlbProgram(self._open_sets, shared)
 
     def load(self, table: FilterTable) -> None:
@@ -277,7 +286,7 @@ class XdpFilter:
         completed = self._complete(table)
         counters = self._counters.with_rules((*(rule.title for rule in table.rules), DEFAULT_TITLE), self._counted())
         built = build(completed, tick_ms=self._tick_ms, open_sets=self._open_sets, counters=counters)
-        with _kernel("load a table of the packet filter"):
+        with _kernel_errors("load a table of the packet filter"):
             self._program.load(built)
             if not table.running:
                 self._program.forget_flows()
@@ -289,7 +298,7 @@ class XdpFilter:
         first call. Exact to a tick of the kernel; time in which the machine is suspended does not count.
         """
         self._require_open()
-        with _kernel("set the packet filter's deadman"):
+        with _kernel_errors("set the packet filter's deadman"):
             if boot_time_ms is None:
                 self._program.keep_until(2**64 - 1)
                 return
@@ -313,7 +322,7 @@ class XdpFilter:
                 "interface-missing", f"There is no interface {interface} on this host; 'ip link' lists those that are."
             ) from error
         if native and self._table.own_mac is not None:
-            with _kernel(f"ask what {interface} is"):
+            with _kernel_errors(f"ask what {interface} is"):
                 kind, _ = rtnetlink.kind_of_link(index)
             if kind == "veth":
                 raise ClusterError(
@@ -323,7 +332,7 @@ class XdpFilter:
                     " (FilterMode=generic).",
                 )
         try:
-            with _kernel(f"attach the packet filter to {interface}"):
+            with _kernel_errors(f"attach the packet filter to {interface}"):
                 self._program.attach(index, native)
         except ClusterError as error:
             raise self._why_not_attached(interface, index, native, error) from error
@@ -337,7 +346,7 @@ class XdpFilter:
     def attached(self) -> bool:
         """Whether the filter is on an interface that still exists."""
         self._require_open()
-        with _kernel("ask for the packet filter's interface"):
+        with _kernel_errors("ask for the packet filter's interface"):
             return self._program.interface() != 0
 
     @property
@@ -354,26 +363,28 @@ class XdpFilter:
     def counters(self) -> Mapping[Reason, int]:
         """Frames decided since the filter was made, by reason; all reasons are there."""
         self._require_open()
-        with _kernel("read the packet filter's counters"):
+        with _kernel_errors("read the packet filter's counters"):
             return dict(zip(_REASONS, self._program.counters(), strict=True))
 
     def packets(self) -> Mapping[str, Packets]:
         """Frames decided by each rule of the table that is loaded, by its title, and by the default rule; counted
-        since the filter first had the rule, however the tables changed since (:mod:`clussvc.nlb.rule_counters`).
-        Frames that need no rule are in none: later fragments, and ICMP that every host takes."""
+        since the filter first had the rule, however the tables changed since
+        (:mod:`clussvc.nlb.packets.rule_counters`). Frames that need no rule are in none: later fragments, and ICMP that
+        every host takes.
+        """
         self._require_open()
         return self._counters.packets(self._counted())
 
     def _counted(self) -> list[Packets]:
         """What each counter says."""
-        with _kernel("read the packet filter's counters"):
+        with _kernel_errors("read the packet filter's counters"):
             numbers = iter(self._program.rule_counters())
         return [Packets(accepted=accepted, dropped=dropped) for accepted, dropped in zip(numbers, numbers, strict=True)]
 
     def flows(self, limit: int = 1000) -> tuple[Flow, ...]:
         """Connections and sessions that this host knows, in no order, at most ``limit``. (``nlb open connections``)"""
         self._require_open()
-        with _kernel("read the packet filter's flows"):
+        with _kernel_errors("read the packet filter's flows"):
             entries, now = self._program.flows(limit), NlbProgram.ticks()
         return tuple(_flow(entry, now, self._tick_ms) for entry in entries if entry[0] != _FRAGMENTS_TABLE)
 
@@ -382,12 +393,12 @@ class XdpFilter:
         is loaded: what is not in it is idle here."""
         self._require_open()
         assert self._built is not None, "asked before a table was loaded"
-        if time.monotonic() >= self._look_again_s:
-            self.forget_lost()
-        with _kernel("read the packet filter's flows"):
+        if time.monotonic() >= self._next_cleanup_s:
+            self.forget_stale_flows()
+        with _kernel_errors("read the packet filter's flows"):
             return _occupied(self._program.count(self._built, NlbProgram.ticks()))
 
-    def forget_lost(self) -> int:
+    def forget_stale_flows(self) -> int:
         """Forget the open connections that this machine's own services do not have any more, and say how many.
 
         The filter sees only what comes in. A server that resets a connection, or a client that vanishes, would leave it
@@ -400,11 +411,11 @@ class XdpFilter:
         self._require_open()
         assert self._built is not None, "asked before a table was loaded"
         assert self._table is not None
-        self._look_again_s = time.monotonic() + _LOOK_AGAIN_S
+        self._next_cleanup_s = time.monotonic() + _CLEANUP_INTERVAL_S
         if self._table.transit:
             return 0
         forgotten = 0
-        with _kernel("compare the packet filter's flows with the sockets of this machine"):
+        with _kernel_errors("compare the packet filter's flows with the sockets of this machine"):
             silent_ms = _SILENT_TRACKED_MS if netlink.tracks_connections() else _SILENT_MS
             before = max(0, NlbProgram.ticks() - round(silent_ms / self._tick_ms))
             # Flows first: a socket that is made meanwhile is then among the sockets.
@@ -429,7 +440,7 @@ class XdpFilter:
         client_port: int = 0,
         server_port: int = 0,
         opens: bool = True,
-    ) -> Decision:
+    ) -> FrameDecision:
         """What would become of a packet from that client, and why; nothing is noted or counted.
 
         ``opens``: the first packet of a connection (a SYN); otherwise one in its middle. Only TCP, UDP and GRE.
@@ -440,7 +451,7 @@ class XdpFilter:
         frame = example_frame(self._table, client, server, protocol, client_port, server_port, opens)
         flows = NlbFlows(16)
         ports = (client_port, server_port) if protocol == TCP else (0, 0)
-        with _kernel("read the packet filter's flows"):
+        with _kernel_errors("read the packet filter's flows"):
             now = NlbProgram.ticks()
             known = (
                 self._program.flow(
@@ -458,14 +469,14 @@ class XdpFilter:
         """Let the kernel run the program on a frame (14 bytes at least) as if it had been received: whether it lets it
         through, nanoseconds for one run, and the frame afterwards. Flows are noted and frames counted as always."""
         self._require_open()
-        with _kernel("run the packet filter for a test"):
+        with _kernel_errors("run the packet filter for a test"):
             verdict, duration_ns, after = self._program.test_run(frame, repeat)
         return verdict == _XDP_PASS, duration_ns, after
 
     def identity(self) -> tuple[int, str]:
         """Number and name of the program in the kernel, as ``bpftool prog`` lists it."""
         self._require_open()
-        with _kernel("ask for the packet filter's number"):
+        with _kernel_errors("ask for the packet filter's number"):
             number, name, _ = self._program.identity()
         return number, name
 
@@ -535,7 +546,7 @@ class XdpFilter:
 
 
 _XDP_PASS: Final = 2
-_LOOK_AGAIN_S: Final = 10.0
+_CLEANUP_INTERVAL_S: Final = 10.0
 _SILENT_MS: Final = 5_000
 _SILENT_TRACKED_MS: Final = 900_000
 _CLOCK_MONOTONIC_COARSE: Final = 6
@@ -560,7 +571,7 @@ def _name(program: int) -> str:
         return "gone meanwhile"
 
 
-class _kernel:
+class _kernel_errors:
     """Turns what the kernel refuses into a ClusterError that says what was tried and what may help."""
 
     def __init__(self, what: str) -> None:
@@ -573,12 +584,12 @@ class _kernel:
         if not isinstance(error, OSError):
             return
         if error.errno in (errno.EPERM, errno.EACCES):
-            way_out = "; it needs root, or the capabilities CAP_BPF and CAP_NET_ADMIN"
+            remedy = "; it needs root, or the capabilities CAP_BPF and CAP_NET_ADMIN"
         elif error.errno in (errno.ENOSYS, errno.EINVAL):
-            way_out = "; the kernel may be too old: it must be Linux 5.11 or later, with BPF"
+            remedy = "; the kernel may be too old: it must be Linux 5.11 or later, with BPF"
         else:
-            way_out = ""
-        raise ClusterError("filter-unavailable", f"Cannot {self._what}: {error}{way_out}.") from error
+            remedy = ""
+        raise ClusterError("filter-unavailable", f"Cannot {self._what}: {error}{remedy}.") from error
 
 
 def example_frame(

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux import netlink, rtnetlink
+from clussvc.linux.net import netlink, rtnetlink
 
 _RTM_NEWLINK, _RTM_GETLINK = 16, 18
 _IFLA_IFNAME, _IFLA_LINK, _IFLA_MASTER, _IFLA_XDP = 3, 5, 10, 43
@@ -44,7 +44,7 @@ def _programs(link: dict[int, bytes]) -> list[tuple[int, str]]:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Covered:
+class UpperInterface:
     """An interface that lies on another one, such as a VLAN's, and has an XDP program."""
 
     index: int
@@ -52,7 +52,7 @@ class Covered:
     program: int
 
 
-def programs_above(index: int) -> list[Covered]:
+def programs_above(index: int) -> list[UpperInterface]:
     """The interfaces that lie right upon that one and have a program. Raises OSError."""
     links = {}
     for kind, body in netlink.dump(netlink.ROUTE, _RTM_GETLINK, _LINK.pack(socket.AF_UNSPEC, 0, 0, 0, 0)):
@@ -60,7 +60,7 @@ def programs_above(index: int) -> list[Covered]:
             links[_LINK.unpack_from(body)[2]] = netlink.attributes(body[_LINK.size :])
     master = _number(links.get(index, {}).get(_IFLA_MASTER))
     return [
-        Covered(index=each, name=link.get(_IFLA_IFNAME, b"").rstrip(b"\0").decode(), program=programs[0][0])
+        UpperInterface(index=each, name=link.get(_IFLA_IFNAME, b"").rstrip(b"\0").decode(), program=programs[0][0])
         for each, link in links.items()
         # The two ends of a virtual Ethernet pair name each other.
         if (each == master or (_number(link.get(_IFLA_LINK)) == index and rtnetlink.kind_of_link(each)[0] != "veth"))
@@ -74,7 +74,7 @@ def _number(value: bytes | None) -> int:
 
 def _link_attributes(index: int) -> dict[int, bytes]:
     try:
-        kind, body = netlink.ask(netlink.ROUTE, _RTM_GETLINK, _LINK.pack(socket.AF_UNSPEC, 0, index, 0, 0))
+        kind, body = netlink.query(netlink.ROUTE, _RTM_GETLINK, _LINK.pack(socket.AF_UNSPEC, 0, index, 0, 0))
     except OSError as error:
         if error.errno == errno.ENODEV:
             return {}

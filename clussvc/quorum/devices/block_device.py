@@ -1,5 +1,5 @@
 """A block device of the kernel as a quorum disk, with its persistent reservations where it has them
-(:mod:`clussvc.linux.reservations`).
+(:mod:`clussvc.linux.storage.reservations`).
 
 The device is claimed (``O_EXCL``): while it is open, this machine mounts nothing of it, and what is mounted cannot be
 opened.
@@ -10,11 +10,11 @@ from __future__ import annotations
 import errno
 import os
 
-from clussvc.linux.reservations import Ioctl, Reservations
+from clussvc.linux.storage.reservations import Ioctl, Reservations
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
-from clussvc.quorum.devices.facts import examine
-from clussvc.quorum.devices.shared_file import SharedFile, lost
+from clussvc.quorum.devices.discovery import examine
+from clussvc.quorum.devices.shared_file import SharedFile, device_error
 
 
 class BlockDevice(SharedFile):
@@ -32,9 +32,9 @@ class BlockDevice(SharedFile):
                     f"{path} is in use on this node: {used_by}. End that use, or choose another disk",
                 ) from error
             raise
-        self._kernel = Reservations(self._file, f"quorum disk {path}", lambda error: lost(path, error), ioctl)
+        self._kernel = Reservations(self._file, f"quorum disk {path}", lambda error: device_error(path, error), ioctl)
         try:
-            self.reservations = self._kernel.are_known()
+            self.reservations = self._kernel.are_supported()
         except ClusterError:
             self.close()
             raise

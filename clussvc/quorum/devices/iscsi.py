@@ -24,10 +24,10 @@ from typing import Any, Final
 
 import structlog
 
-from clussvc.linux import scsi
+from clussvc.linux.storage import scsi
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
-from clussvc.quorum_disk.layout import SECTOR_BYTES
+from clussvc.quorum.disk.layout import SECTOR_BYTES
 
 LIBRARIES: Final = ("libiscsi.so.11", "libiscsi.so.10", "libiscsi.so.9", "libiscsi.so.8", "libiscsi.so.7")
 DEFAULT_PORT: Final = 3260
@@ -36,14 +36,14 @@ ATTENTIONS_MAX: Final = 8
 """A target has this many things to say at most before it does what it is asked for (unit attentions), or is busy so
 often."""
 BUSY_PAUSE_S: Final = 0.02
-STRANGER_BIT: Final = 1 << 39
+TEMPORARY_KEY_BIT: Final = 1 << 39
 """Tells the key under which a new session gets its registration back from every key of a node."""
 
 _SESSION_NORMAL: Final = 2
 _NOTHING, _IN, _OUT = 0, 1, 2
 """Which way data goes with a command (enum scsi_xfer_dir)."""
 
-_PLACE = re.compile(
+_URL = re.compile(
     r"iscsi://(?P<host>\[[0-9A-Fa-f:.%]+\]|[^/:\[\]]+)(:(?P<port>\d{1,5}))?/(?P<target>[^/]+)/(?P<lun>\d{1,3})"
 )
 
@@ -54,7 +54,7 @@ class _Data(ctypes.Structure):
     _fields_ = (("size", ctypes.c_size_t), ("data", ctypes.c_char_p))
 
 
-class _Unknown(Exception):
+class _UnsupportedError(Exception):
     """The target does not know what it was asked."""
 
 
@@ -117,17 +117,17 @@ def session_number(target: str, lun: int) -> tuple[int, int]:
 class IscsiDevice:
     """One session with one LUN. See the module and :class:`clussvc.ports.QuorumDevice`."""
 
-    def __init__(self, place: str, *, initiator: str, timeout_ms: int) -> None:
+    def __init__(self, url: str, *, initiator: str, timeout_ms: int) -> None:
         """``iscsi://HOST[:PORT]/TARGET/LUN``. ``timeout_ms`` bounds every request; the library counts whole seconds.
 
         Raises ClusterError: ``device-unsuitable``, ``device-lost``.
         """
-        found = _PLACE.fullmatch(place)
+        found = _URL.fullmatch(url)
         if found is None:
             raise ClusterError(
-                "device-unsuitable", f"{place!r} names no iSCSI disk; write iscsi://HOST[:PORT]/TARGET/LUN"
+                "device-unsuitable", f"{url!r} names no iSCSI disk; write iscsi://HOST[:PORT]/TARGET/LUN"
             )
-        self._place = place
+        self._url = url
         self._lun = int(found["lun"])
         self._library = _library()
         self._context = self._library.iscsi_create_context(initiator.encode())
@@ -137,7 +137,7 @@ class IscsiDevice:
             self._connect(found["host"], int(found["port"] or DEFAULT_PORT), found["target"], timeout_ms)
             self._block_bytes, blocks = self._capacity()
             self._sectors = blocks * self._block_bytes // SECTOR_BYTES
-            self.reservations = self._knows_reservations()
+            self.reservations = self._supports_reservations()
         except BaseException:
             self.close()
             raise
@@ -158,21 +158,21 @@ class IscsiDevice:
             raise self._lost(self._error())
 
     def _capacity(self) -> tuple[int, int]:
-        size, count = scsi.capacity_of(self._told("tell its size", scsi.read_capacity(), scsi.CAPACITY_BYTES))
+        size, count = scsi.capacity_of(self._query("tell its size", scsi.read_capacity(), scsi.CAPACITY_BYTES))
         if size not in (512, 1024, 2048, 4096):
             raise ClusterError(
-                "device-unsuitable", f"quorum disk {self._place} has blocks of {size} bytes; choose another one"
+                "device-unsuitable", f"quorum disk {self._url} has blocks of {size} bytes; choose another one"
             )
         return size, count
 
-    def _learn_caching(self) -> None:
+    def _detect_caching(self) -> None:
         """Whether writes are to be forced to the medium, or to be followed by a flush. Asked before the first write:
         a disk that others have reserved does not tell strangers."""
         try:
             # It is a part of writing, also in what is said of a refusal.
-            told = self._told("write", scsi.mode_sense(scsi.CACHING_PAGE), scsi.MODE_SENSE_BYTES)
-            caching = scsi.caching_of(told)
-        except _Unknown:
+            reply = self._query("write", scsi.mode_sense(scsi.CACHING_PAGE), scsi.MODE_SENSE_BYTES)
+            caching = scsi.caching_of(reply)
+        except _UnsupportedError:
             caching = None
         if caching is None or caching.fua:
             # If it says nothing, the first write will show whether it can be forced.
@@ -180,18 +180,18 @@ class IscsiDevice:
         elif caching.volatile:
             self._need_flush()
         else:
-            log.info("quorum.device", device=self._place, durable_by="a cache that is written through")
+            log.info("quorum.device", device=self._url, durable_by="a cache that is written through")
         self._caching_known = True
 
     def _need_flush(self) -> None:
         self._flush_cache()
         self._fua, self._flush = False, True
-        log.info("quorum.device", device=self._place, durable_by="SYNCHRONIZE CACHE")
+        log.info("quorum.device", device=self._url, durable_by="SYNCHRONIZE CACHE")
 
-    def _knows_reservations(self) -> bool:
+    def _supports_reservations(self) -> bool:
         try:
-            self._ask_registrants(scsi.READ_KEYS)
-        except _Unknown:
+            self._query_registrants(scsi.READ_KEYS)
+        except _UnsupportedError:
             return False
         return True
 
@@ -215,8 +215,8 @@ class IscsiDevice:
             size = min(left, TRANSFER_BYTES_MAX)
             command = scsi.read(at // self._block_bytes, size // self._block_bytes)
             try:
-                parts.append(self._told("read", command, size))
-            except _Unknown as error:
+                parts.append(self._query("read", command, size))
+            except _UnsupportedError as error:
                 raise self._lost(str(error)) from error
             at, left = at + size, left - size
         return b"".join(parts)
@@ -225,9 +225,9 @@ class IscsiDevice:
         """See QuorumDevice."""
         try:
             if not self._caching_known:
-                self._learn_caching()
+                self._detect_caching()
             self._write(sector, data)
-        except _Unknown as error:
+        except _UnsupportedError as error:
             raise self._lost(str(error)) from error
 
     def _write(self, sector: int, data: bytes) -> None:
@@ -235,13 +235,13 @@ class IscsiDevice:
             piece = data[begin : begin + TRANSFER_BYTES_MAX]
             block, blocks = (sector * SECTOR_BYTES + begin) // self._block_bytes, len(piece) // self._block_bytes
             try:
-                self._do("write", scsi.write(block, blocks, fua=self._fua), data=piece)
-            except _Unknown:
+                self._execute("write", scsi.write(block, blocks, fua=self._fua), data=piece)
+            except _UnsupportedError:
                 if not self._fua:
                     raise
                 # It may know writes, but none that are forced.
                 self._need_flush()
-                self._do("write", scsi.write(block, blocks, fua=False), data=piece)
+                self._execute("write", scsi.write(block, blocks, fua=False), data=piece)
         if self._flush:
             self._flush_cache()
 
@@ -249,14 +249,14 @@ class IscsiDevice:
         """Raises ClusterError(``device-unsuitable``) when the disk cannot."""
         for command in self._flushes:
             try:
-                self._do("write its cache back", command)
+                self._execute("write its cache back", command)
                 self._flushes = (command,)
                 return
-            except _Unknown:
+            except _UnsupportedError:
                 continue
         raise ClusterError(
             "device-unsuitable",
-            f"quorum disk {self._place} may lose what was written: it has a volatile cache and neither forces a write"
+            f"quorum disk {self._url} may lose what was written: it has a volatile cache and neither forces a write"
             " (FUA) nor knows SYNCHRONIZE CACHE. Switch its write cache off, or choose another disk",
         )
 
@@ -267,10 +267,10 @@ class IscsiDevice:
     def _registration(self, action: int, key: int, new: int) -> None:
         """It outlives a loss of power of the target where that can be had."""
         try:
-            self._do(
+            self._execute(
                 "register", scsi.persistent_reserve_out(action), data=scsi.reserve_parameters(key, new, persistent=True)
             )
-        except _Unknown:
+        except _UnsupportedError:
             self._reserve_out("register", action, key, new)
 
     def reserve(self, key: int) -> None:
@@ -309,13 +309,13 @@ class IscsiDevice:
         except ClusterError as error:
             if error.code != "reservation-conflict":
                 raise
-        self.register(key ^ STRANGER_BIT)
+        self.register(key ^ TEMPORARY_KEY_BIT)
         try:
-            self.preempt(key ^ STRANGER_BIT, key)
-            self._registration(scsi.REGISTER, key ^ STRANGER_BIT, key)
+            self.preempt(key ^ TEMPORARY_KEY_BIT, key)
+            self._registration(scsi.REGISTER, key ^ TEMPORARY_KEY_BIT, key)
         except ClusterError as error:
             if error.code == "reservation-conflict":
-                self.unregister(key ^ STRANGER_BIT)
+                self.unregister(key ^ TEMPORARY_KEY_BIT)
             raise
 
     def registrants(self) -> Registrants | None:
@@ -323,9 +323,9 @@ class IscsiDevice:
         if not self.reservations:
             return None
         try:
-            generation, keys = scsi.keys_of(self._ask_registrants(scsi.READ_KEYS))
-            holder = scsi.holder_of(self._ask_registrants(scsi.READ_RESERVATION))
-        except _Unknown as error:
+            generation, keys = scsi.keys_of(self._query_registrants(scsi.READ_KEYS))
+            holder = scsi.holder_of(self._query_registrants(scsi.READ_RESERVATION))
+        except _UnsupportedError as error:
             raise self._lost(str(error)) from error
         return Registrants(keys=keys, holder=holder, generation=generation)
 
@@ -339,24 +339,24 @@ class IscsiDevice:
 
     # --- parts ------------------------------------------------------------------------------------------------------
 
-    def _ask_registrants(self, action: int) -> bytes:
-        return self._told("tell its registrants", scsi.persistent_reserve_in(action), scsi.PERSISTENT_RESERVE_IN_BYTES)
+    def _query_registrants(self, action: int) -> bytes:
+        return self._query("tell its registrants", scsi.persistent_reserve_in(action), scsi.PERSISTENT_RESERVE_IN_BYTES)
 
     def _reserve_out(self, what: str, action: int, key: int, other: int) -> None:
         try:
-            self._do(
+            self._execute(
                 what, scsi.persistent_reserve_out(action), data=scsi.reserve_parameters(key, other, persistent=False)
             )
-        except _Unknown as error:
+        except _UnsupportedError as error:
             raise ClusterError("device-unsuitable", str(error)) from error
 
-    def _told(self, what: str, command: bytes, size: int) -> bytes:
+    def _query(self, what: str, command: bytes, size: int) -> bytes:
         """What the target answers; zeros behind a shorter answer."""
         buffer = ctypes.create_string_buffer(size)
-        self._do(what, command, answer=buffer)
+        self._execute(what, command, answer=buffer)
         return buffer.raw
 
-    def _do(
+    def _execute(
         self, what: str, command: bytes, *, data: bytes = b"", answer: ctypes.Array[ctypes.c_char] | None = None
     ) -> None:
         """One command, sent again while the target has something else to say first, or is busy.
@@ -370,15 +370,15 @@ class IscsiDevice:
                 return
             if status == scsi.CONFLICT:
                 raise ClusterError(
-                    "reservation-conflict", f"quorum disk {self._place} refuses this node to {what}: another one has it"
+                    "reservation-conflict", f"quorum disk {self._url} refuses this node to {what}: another one has it"
                 )
             if status not in (scsi.CHECK_CONDITION, scsi.BUSY, scsi.TASK_SET_FULL):
                 raise self._lost(f"status {status:#x} when asked to {what}")
             if status == scsi.CHECK_CONDITION:
                 why = f"it does not {what}: {text}"
                 if sense is not None and sense.key == scsi.ILLEGAL_REQUEST:
-                    raise _Unknown(f"quorum disk {self._place} does not {what}: {text}")
-                if sense is None or not sense.again:
+                    raise _UnsupportedError(f"quorum disk {self._url} does not {what}: {text}")
+                if sense is None or not sense.is_retryable:
                     break
             if status != scsi.CHECK_CONDITION or (sense is not None and sense.key == scsi.NOT_READY):
                 time.sleep(BUSY_PAUSE_S * (attempt + 1))
@@ -390,8 +390,8 @@ class IscsiDevice:
         if self._context is None:
             raise self._lost("it was closed")
         library = self._library
-        way, size = (_OUT, len(data)) if data else (_IN, len(answer)) if answer is not None else (_NOTHING, 0)
-        task = library.scsi_create_task(len(command), command, way, size)
+        direction, size = (_OUT, len(data)) if data else (_IN, len(answer)) if answer is not None else (_NOTHING, 0)
+        task = library.scsi_create_task(len(command), command, direction, size)
         if not task:
             raise self._lost("out of memory")
         if answer is not None:
@@ -409,11 +409,11 @@ class IscsiDevice:
         return status, scsi.sense_of(text), text
 
     def _error(self) -> str:
-        told = self._library.iscsi_get_error(self._context) if self._context is not None else None
-        return told.decode("utf-8", "replace").strip() if told else ""
+        reply = self._library.iscsi_get_error(self._context) if self._context is not None else None
+        return reply.decode("utf-8", "replace").strip() if reply else ""
 
     def _lost(self, why: str) -> ClusterError:
         return ClusterError(
             "device-lost",
-            f"quorum disk {self._place} does not answer ({why}); see that this node reaches the target",
+            f"quorum disk {self._url} does not answer ({why}); see that this node reaches the target",
         )

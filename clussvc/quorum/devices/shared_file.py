@@ -17,13 +17,13 @@ import stat
 
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
-from clussvc.quorum.devices.facts import file_system_of
-from clussvc.quorum_disk.layout import SECTOR_BYTES
+from clussvc.quorum.devices.discovery import file_system_of
+from clussvc.quorum.disk.layout import SECTOR_BYTES
 
 BUFFER_BYTES = 1024 * 1024
 
 
-def lost(name: str, error: OSError) -> ClusterError:
+def device_error(name: str, error: OSError) -> ClusterError:
     """What a failed call means."""
     if error.errno in (errno.EACCES, errno.EPERM, errno.EROFS):
         return ClusterError(
@@ -62,10 +62,10 @@ class SharedFile:
             self._identity = _identity(os.fstat(self._file))
             self._sectors = os.lseek(self._file, 0, os.SEEK_END) // SECTOR_BYTES
         except OSError as error:
-            self._give_up()
-            raise lost(path, error) from error
+            self._close_after_error()
+            raise device_error(path, error) from error
         except ClusterError:
-            self._give_up()
+            self._close_after_error()
             raise
         # Direct access wants memory that begins at a page.
         self._buffer = mmap.mmap(-1, BUFFER_BYTES)
@@ -80,7 +80,7 @@ class SharedFile:
                 " would be shown old content from its own memory. Choose a block device, or another share",
             )
 
-    def _give_up(self) -> None:
+    def _close_after_error(self) -> None:
         if self._file >= 0:
             os.close(self._file)
 
@@ -139,7 +139,7 @@ class SharedFile:
     def _failure(self, error: OSError) -> ClusterError:
         # NFS reports ESTALE itself for a file that another client has deleted or replaced.
         if error.errno not in (errno.ENOENT, errno.ENOTDIR, errno.ESTALE):
-            return lost(self._path, error)
+            return device_error(self._path, error)
         return ClusterError(
             "device-replaced",
             f"quorum disk {self._path} was deleted, replaced or unmounted while in use; leave it in place while the"

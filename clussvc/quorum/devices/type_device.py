@@ -27,27 +27,27 @@ from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
 from clussvc.quorum.devices import type_protocol
 from clussvc.quorum.devices.type_protocol import (
-    ANSWERS,
     FRAME_BYTES_MAX,
     LENGTH,
+    REPLY_DECODER,
     TRANSFER_BYTES_MAX,
     Arbitrate,
     Done,
     Failed,
     Lost,
-    Question,
     ReadAt,
     Release,
     Said,
-    TypePlace,
+    TypeRequest,
+    TypeUrl,
     WriteAt,
 )
-from clussvc.quorum_disk.layout import SECTOR_BYTES
+from clussvc.quorum.disk.layout import SECTOR_BYTES
 
 ARBITRATE_TIMEOUT_MS: Final = 20_000
 """How long an arbitration may take (QuorumArbitrationTimeMax, as since Windows Server 2008; in 2003 it was 60 s)."""
 RELEASE_TIMEOUT_MS: Final = 2_000
-SILENCE_MS: Final = 10_000
+IDLE_TIMEOUT_MS: Final = 10_000
 """After so long without a question the process lets the quorum go: the service is stuck, or does not want it. An owner
 renews its slot every 4 s at least."""
 END_TIMEOUT_S: Final = 5.0
@@ -61,14 +61,14 @@ log = structlog.get_logger()
 class TypeProcess:
     """The process of a type. It is started when it is needed, and again after it was killed or has ended."""
 
-    def __init__(self, place: str, *, timeout_ms: int, silence_ms: int = SILENCE_MS) -> None:
+    def __init__(self, url: str, *, timeout_ms: int, silence_ms: int = IDLE_TIMEOUT_MS) -> None:
         """``timeout_ms`` bounds every request but the arbitration; ``silence_ms``: how long the quorum stays won when
         nothing is asked. Raises ClusterError(``device-unsuitable``)."""
-        found = type_protocol.parse_place(place)
+        found = type_protocol.parse_url(url)
         if found is None:
-            raise ClusterError("device-unsuitable", f"{place!r} names no quorum type; write TYPE://ARGUMENT")
-        self.place = place
-        self._found: TypePlace = found
+            raise ClusterError("device-unsuitable", f"{url!r} names no quorum type; write TYPE://ARGUMENT")
+        self.url = url
+        self._parsed: TypeUrl = found
         self._timeout_ms, self._silence_ms = timeout_ms, silence_ms
         self._process: subprocess.Popen[bytes] | None = None
         self._socket: socket.socket | None = None
@@ -98,27 +98,27 @@ class TypeProcess:
             return self._arbitrated()
 
     def _arbitrated(self) -> int:
-        question = Arbitrate(self._next(), self._found.type, self._found.properties, self._silence_ms)
-        return self._ask(question, ARBITRATE_TIMEOUT_MS).size_bytes
+        request = Arbitrate(self._next(), self._parsed.type, self._parsed.properties, self._silence_ms)
+        return self._request(request, ARBITRATE_TIMEOUT_MS).size_bytes
 
     def read(self, at: int, size: int) -> bytes:
         """From the storage. Raises ClusterError as QuorumDevice."""
-        data = self._ask(ReadAt(self._next(), at, size), self._timeout_ms).data
+        data = self._request(ReadAt(self._next(), at, size), self._timeout_ms).data
         if len(data) != size:
             raise self._lost(f"it read {len(data)} bytes instead of {size}")
         return data
 
     def write(self, at: int, data: bytes) -> None:
         """To the storage. Raises ClusterError as QuorumDevice."""
-        self._ask(WriteAt(self._next(), at, data), self._timeout_ms)
+        self._request(WriteAt(self._next(), at, data), self._timeout_ms)
 
     def release(self) -> None:
         """Let another node have the quorum; a process that does not do that is killed."""
         if self._process is not None:
             try:
-                self._ask(Release(self._next()), max(self._timeout_ms, RELEASE_TIMEOUT_MS))
+                self._request(Release(self._next()), max(self._timeout_ms, RELEASE_TIMEOUT_MS))
             except ClusterError as error:
-                log.warning("quorum.type", device=self.place, text=f"it does not let go: {error.message}")
+                log.warning("quorum.type", device=self.url, text=f"it does not let go: {error.message}")
                 self.kill()
 
     def kill(self) -> None:
@@ -133,7 +133,7 @@ class TypeProcess:
                 process.wait(END_TIMEOUT_S)
             except subprocess.TimeoutExpired:
                 # It hangs in the kernel, and cannot write once it comes back.
-                log.warning("quorum.type_stuck", device=self.place, pid=process.pid)
+                log.warning("quorum.type_stuck", device=self.url, pid=process.pid)
 
     def __del__(self) -> None:
         """Nobody can ask any more, such as after a change to another quorum."""
@@ -163,14 +163,14 @@ class TypeProcess:
         self._number += 1
         return self._number
 
-    def _ask(self, question: Question, timeout_ms: int) -> Done:
+    def _request(self, question: TypeRequest, timeout_ms: int) -> Done:
         """One question and its answer. Whatever is wrong with the process ends it."""
-        limit_s = time.monotonic() + timeout_ms / 1000
+        deadline_s = time.monotonic() + timeout_ms / 1000
         self._hung = False
         try:
-            self._send(type_protocol.frame(question), limit_s)
+            self._send(type_protocol.frame(question), deadline_s)
             while True:
-                message = self._receive(limit_s)
+                message = self._receive(deadline_s)
                 match message:
                     case Done() if message.number == question.number:
                         return message
@@ -179,62 +179,62 @@ class TypeProcess:
                     case Lost():
                         self.lost_because = message.because[: type_protocol.TEXT_MAX] or "it does not say why"
                     case Said():
-                        self._say(message)
+                        self._log_line(message)
                     case _:
-                        raise _Broken(f"it answered {message.number}, and was asked {question.number}")
-        except (_Broken, OSError, msgspec.MsgspecError) as error:
+                        raise _ProtocolError(f"it answered {message.number}, and was asked {question.number}")
+        except (_ProtocolError, OSError, msgspec.MsgspecError) as error:
             self.kill()
             raise self._lost(str(error) or type(error).__name__) from error
         code = message.code if message.code in _CODES else "device-lost"
-        raise ClusterError(code, f"quorum {self.place}: {message.text[: type_protocol.TEXT_MAX]}")
+        raise ClusterError(code, f"quorum {self.url}: {message.text[: type_protocol.TEXT_MAX]}")
 
-    def _send(self, data: bytes, limit_s: float) -> None:
+    def _send(self, data: bytes, deadline_s: float) -> None:
         view = memoryview(data)
         while view:
-            self._wait(limit_s, select.POLLOUT)
+            self._wait(deadline_s, select.POLLOUT)
             with contextlib.suppress(BlockingIOError):
                 view = view[self._open_socket.send(view) :]
 
-    def _receive(self, limit_s: float) -> Done | Failed | Lost | Said:
-        (length,) = LENGTH.unpack(self._received(LENGTH.size, limit_s))
+    def _receive(self, deadline_s: float) -> Done | Failed | Lost | Said:
+        (length,) = LENGTH.unpack(self._received(LENGTH.size, deadline_s))
         if length > FRAME_BYTES_MAX:
-            raise _Broken(f"it sent a message of {length} bytes")
-        message: Done | Failed | Lost | Said = ANSWERS.decode(self._received(length, limit_s))
+            raise _ProtocolError(f"it sent a message of {length} bytes")
+        message: Done | Failed | Lost | Said = REPLY_DECODER.decode(self._received(length, deadline_s))
         return message
 
-    def _received(self, count: int, limit_s: float) -> bytes:
+    def _received(self, count: int, deadline_s: float) -> bytes:
         data = bytearray()
         while len(data) < count:
-            self._wait(limit_s, select.POLLIN)
+            self._wait(deadline_s, select.POLLIN)
             with contextlib.suppress(BlockingIOError):
                 piece = self._open_socket.recv(count - len(data))
                 if not piece:
-                    raise _Broken("its process has ended")
+                    raise _ProtocolError("its process has ended")
                 data += piece
         return bytes(data)
 
-    def _wait(self, limit_s: float, event: int) -> None:
+    def _wait(self, deadline_s: float, event: int) -> None:
         poll = select.poll()
         poll.register(self._open_socket, event)
-        if not poll.poll(max(0, int((limit_s - time.monotonic()) * 1000))):
+        if not poll.poll(max(0, int((deadline_s - time.monotonic()) * 1000))):
             self._hung = True
-            raise _Broken("it did not answer in time")
+            raise _ProtocolError("it did not answer in time")
 
     @property
     def _open_socket(self) -> socket.socket:
         if self._socket is None:
-            raise _Broken("its process has ended")
+            raise _ProtocolError("its process has ended")
         return self._socket
 
-    def _say(self, said: Said) -> None:
-        level = said.level if said.level in _LEVELS else "info"
-        getattr(log, level)("quorum.type", device=self.place, text=said.text[: type_protocol.TEXT_MAX])
+    def _log_line(self, line: Said) -> None:
+        level = line.level if line.level in _LEVELS else "info"
+        getattr(log, level)("quorum.type", device=self.url, text=line.text[: type_protocol.TEXT_MAX])
 
     def _lost(self, why: str) -> ClusterError:
-        return ClusterError("device-lost", f"quorum {self.place} does not answer: {why}; see what its type needs")
+        return ClusterError("device-lost", f"quorum {self.url} does not answer: {why}; see what its type needs")
 
 
-class _Broken(Exception):
+class _ProtocolError(Exception):
     """The process does not do what it should."""
 
 
@@ -268,19 +268,19 @@ class TypeDevice:
         """See QuorumDevice."""
         self._check(sector, count)
         end = (sector + count) * SECTOR_BYTES
-        places = range(sector * SECTOR_BYTES, end, TRANSFER_BYTES_MAX)
-        with self._giving_up_what_is_lost():
-            return b"".join(self._process.read(at, min(TRANSFER_BYTES_MAX, end - at)) for at in places)
+        offsets = range(sector * SECTOR_BYTES, end, TRANSFER_BYTES_MAX)
+        with self._release_on_conflict():
+            return b"".join(self._process.read(at, min(TRANSFER_BYTES_MAX, end - at)) for at in offsets)
 
     def write(self, sector: int, data: bytes) -> None:
         """See QuorumDevice."""
         self._check(sector, len(data) // SECTOR_BYTES)
-        with self._giving_up_what_is_lost():
+        with self._release_on_conflict():
             for begin in range(0, len(data), TRANSFER_BYTES_MAX):
                 self._process.write(sector * SECTOR_BYTES + begin, data[begin : begin + TRANSFER_BYTES_MAX])
 
     @contextlib.contextmanager
-    def _giving_up_what_is_lost(self) -> Iterator[None]:
+    def _release_on_conflict(self) -> Iterator[None]:
         """Who has lost the quorum says so once, as on a conflict of reservations, and has to win it again."""
         try:
             yield
@@ -291,9 +291,9 @@ class TypeDevice:
 
     def _check(self, sector: int, count: int) -> None:
         if not self._won:
-            raise ClusterError("device-lost", f"quorum {self._process.place} was given back")
+            raise ClusterError("device-lost", f"quorum {self._process.url} was given back")
         if sector + count > self._sectors:
-            raise ClusterError("device-lost", f"quorum {self._process.place} ends before that")
+            raise ClusterError("device-lost", f"quorum {self._process.url} ends before that")
 
     def register(self, key: int) -> None:
         """See QuorumDevice; nothing to do, as the module says."""
@@ -303,7 +303,7 @@ class TypeDevice:
     def resume(self, key: int) -> None:
         """See QuorumDevice. Who had to arbitrate anew had lost the quorum: another node may have had it meanwhile."""
         raise ClusterError(
-            "reservation-conflict", f"quorum {self._process.place} had to be won anew, so this node owns it no longer"
+            "reservation-conflict", f"quorum {self._process.url} had to be won anew, so this node owns it no longer"
         )
 
     def preempt(self, key: int, victim: int) -> None:

@@ -24,7 +24,7 @@ TRANSFER_BYTES_MAX: Final = 256 * 1024
 TEXT_MAX: Final = 500
 LENGTH: Final = struct.Struct(">I")
 
-_PLACE = re.compile(r"(?P<type>[A-Za-z][A-Za-z0-9-]*)://(?P<argument>[^?]*)(\?(?P<more>.*))?")
+_URL = re.compile(r"(?P<type>[A-Za-z][A-Za-z0-9-]*)://(?P<argument>[^?]*)(\?(?P<more>.*))?")
 
 
 class Arbitrate(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
@@ -88,14 +88,14 @@ class Said(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
     text: str
 
 
-Question = Arbitrate | ReadAt | WriteAt | Release
-Answer = Done | Failed
-QUESTIONS: Final = msgspec.msgpack.Decoder(Question)
-ANSWERS: Final = msgspec.msgpack.Decoder(Done | Failed | Lost | Said)
+TypeRequest = Arbitrate | ReadAt | WriteAt | Release
+TypeReply = Done | Failed
+REQUEST_DECODER: Final = msgspec.msgpack.Decoder(TypeRequest)
+REPLY_DECODER: Final = msgspec.msgpack.Decoder(Done | Failed | Lost | Said)
 _ENCODER: Final = msgspec.msgpack.Encoder()
 
 
-def frame(message: Question | Answer | Lost | Said) -> bytes:
+def frame(message: TypeRequest | TypeReply | Lost | Said) -> bytes:
     """The message with its length."""
     body = _ENCODER.encode(message)
     assert len(body) <= FRAME_BYTES_MAX, len(body)
@@ -103,7 +103,7 @@ def frame(message: Question | Answer | Lost | Said) -> bytes:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class TypePlace:
+class TypeUrl:
     """A quorum of somebody else's type, as it is written: ``TYPE://ARGUMENT?Property=value&Property=value``."""
 
     type: str
@@ -112,12 +112,12 @@ class TypePlace:
     """The argument under an empty name."""
 
 
-def parse_place(place: str) -> TypePlace | None:
+def parse_url(url: str) -> TypeUrl | None:
     """None for what is no such place. ``%20`` and the like are what they stand for in addresses of the web.
 
     Raises ClusterError(``device-unsuitable``) when it is one, but written wrongly.
     """
-    found = _PLACE.fullmatch(place)
+    found = _URL.fullmatch(url)
     if found is None or found["type"].casefold() == "iscsi":
         return None
     properties = {"": unquote(found["argument"])} if found["argument"] else {}
@@ -125,8 +125,8 @@ def parse_place(place: str) -> TypePlace | None:
         name, equals, value = part.partition("=")
         if part and (not equals or not name or unquote(name) in properties):
             raise ClusterError(
-                "device-unsuitable", f"{place!r}: write each property once, as in TYPE://ARGUMENT?Name=value&Name=value"
+                "device-unsuitable", f"{url!r}: write each property once, as in TYPE://ARGUMENT?Name=value&Name=value"
             )
         if part:
             properties[unquote(name)] = unquote(value)
-    return TypePlace(type=found["type"], properties=properties)
+    return TypeUrl(type=found["type"], properties=properties)

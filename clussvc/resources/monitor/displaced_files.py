@@ -13,17 +13,17 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.linux import archives
-from clussvc.linux.files import write_whole
+from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
 
-COPY_LIMIT_S: Final = 60.0
+COPY_TIMEOUT_S: Final = 60.0
 
 
 class DisplacedFiles:
     """Remembers, for each checkpoint, the one local state that may be overwritten. Thread-safe."""
 
-    def __init__(self, run_folder: Path) -> None:
-        self._file = run_folder / "replaceable.json"
+    def __init__(self, run_dir: Path) -> None:
+        self._file = run_dir / "replaceable.json"
         self._lock = threading.Lock()
 
     def note(self, checkpoint: str, packed: bytes | None) -> None:
@@ -31,7 +31,7 @@ class DisplacedFiles:
         with self._lock:
             known, digest = self._read(), "" if packed is None else hashlib.sha256(packed).hexdigest()
             if known.get(checkpoint, "") != digest:
-                write_whole(self._file, json.dumps({**known, checkpoint: digest}).encode(), mode=0o600)
+                write_atomically(self._file, json.dumps({**known, checkpoint: digest}).encode(), mode=0o600)
 
     def keep(self, checkpoint: str, path: Path, incoming: bytes) -> Path | None:
         """Copy the path unless nothing would be lost; returns the copy. Raises OSError and ClusterError."""
@@ -62,16 +62,16 @@ def _state_of(path: Path) -> bytes:
 
 def _copy(path: Path) -> Path:
     """Hard links are enough, because a restore replaces files and never writes into them."""
-    home = path.with_name(f".{path.name}{archives.KEPT}")
-    home.mkdir(mode=0o700, exist_ok=True)
-    found = home.lstat()
-    if home.is_symlink() or found.st_uid != os.geteuid():
-        raise ClusterError("cannot-keep", f"{home} was not created by the cluster; move it away")
-    copy = Path(tempfile.mkdtemp(prefix=time.strftime("%Y%m%d-%H%M%S-"), dir=home), path.name)
+    backup_dir = path.with_name(f".{path.name}{archives.KEPT}")
+    backup_dir.mkdir(mode=0o700, exist_ok=True)
+    found = backup_dir.lstat()
+    if backup_dir.is_symlink() or found.st_uid != os.geteuid():
+        raise ClusterError("cannot-keep", f"{backup_dir} was not created by the cluster; move it away")
+    copy = Path(tempfile.mkdtemp(prefix=time.strftime("%Y%m%d-%H%M%S-"), dir=backup_dir), path.name)
     link = ["--link"] if path.lstat().st_dev == found.st_dev and not os.path.ismount(path) else []
-    words = ["cp", "--archive", *link, "--no-target-directory", "--", str(path), str(copy)]
+    argv = ["cp", "--archive", *link, "--no-target-directory", "--", str(path), str(copy)]
     try:
-        subprocess.run(words, capture_output=True, text=True, check=True, timeout=COPY_LIMIT_S)
+        subprocess.run(argv, capture_output=True, text=True, check=True, timeout=COPY_TIMEOUT_S)
     except subprocess.SubprocessError as error:
         why = getattr(error, "stderr", "") or error
         raise ClusterError("cannot-keep", f"its local files could not be copied to {copy}: {why}") from error

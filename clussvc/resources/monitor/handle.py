@@ -18,40 +18,40 @@ from pathlib import Path
 from typing import Any, Final, TypeVar
 from urllib.parse import quote
 
-from clussvc.model.copies import FITNESS_MAX, WORDS_MAX, Position, Standing
-from clussvc.model.errors import ClusterError
-from clussvc.model.ids import ResourceId
-from clussvc.model.monitoring import LogLevel, Notice, PropertyValue, ReloadFailed, ResourceSpec
-from clussvc.model.states import StateChangeReason
-from clussvc.resources.monitor.deadman import StartGate
-from clussvc.resources.monitor.groups import MonitorGroups, ResourceOrigin
-from clussvc.resources.monitor.kernel import monotonic_ms
-from clussvc.resources.monitor.notices import Notices
-from clussvc.resources.monitor.outputs import Outputs
-from clussvc.resources.monitor.patience import ask_until_true
-from clussvc.resources.monitor.processes import (
+from clussvc.linux.process.run_as import RunAs
+from clussvc.linux.process.tree import (
     RESOURCE_MARKER,
     RUN_MARKER,
-    Chooser,
+    ProcessSelector,
     kill_all,
     living,
     send_signal,
     started_at,
     tree_of,
 )
-from clussvc.resources.monitor.property_bag import PropertyBag, plain_text
-from clussvc.resources.monitor.provider import Provider, provider_in, providers_in
-from clussvc.resources.monitor.records import Record, RecordBook
-from clussvc.resources.monitor.run_as import RunAs
-from clussvc.resources.monitor.spawner import ManagedProcess, Spawner, SpawnRequest
-from clussvc.resources.monitor.workers import Call, CallKind, CallPool
+from clussvc.linux.syscalls import monotonic_ms
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import ResourceId
+from clussvc.model.monitor_messages import LogLevel, PropertyValue, ReloadFailed, ResourceNotice, ResourceSpec
+from clussvc.model.resources.replicas import PROMOTION_SCORE_MAX, STATUS_TEXT_MAX, ReplicaStatus, WalPosition
+from clussvc.model.states import StateChangeReason
+from clussvc.resources.monitor.calls.workers import Call, CallKind, CallPool
+from clussvc.resources.monitor.failsafe.deadman import StartGate
+from clussvc.resources.monitor.failsafe.undo_log import UndoLog, UndoRecord
+from clussvc.resources.monitor.notices import NoticeLimiter
+from clussvc.resources.monitor.process.cgroups import MonitorCgroups, ResourceOrigin
+from clussvc.resources.monitor.process.output_files import OutputFiles
+from clussvc.resources.monitor.process.spawner import ManagedProcess, Spawner, SpawnRequest
+from clussvc.resources.monitor.wait import poll_until_true
+from clussvc.resources.sdk.property_bag import PropertyBag, plain_text
+from clussvc.resources.sdk.provider import Provider, provider_in, providers_in
 from clussvc.resources.types.base import Copies, LocalCopy, Process
 
 OUTPUT_BYTES_MAX: Final = 65_536
 """How much of the output of a command is kept."""
 LAST_OUTPUT_BYTES: Final = 4_096
 LAST_LINES: Final = 4
-LAST_WORDS_MAX: Final = 600
+LAST_OUTPUT_CHARS_MAX: Final = 600
 BUSY_PER_TIMEOUT: Final = 4
 """How often a pending resource that waits says so within its pending timeout."""
 
@@ -62,7 +62,7 @@ _STOPPING: Final = frozenset({CallKind.OFFLINE, CallKind.TERMINATE, CallKind.CLO
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Finished:
+class CommandResult:
     """A command that was run to its end."""
 
     status: int
@@ -76,7 +76,7 @@ class HandleSink:
         """Text for the cluster log."""
         raise NotImplementedError
 
-    def noticed(self, notice: Notice) -> None:
+    def noticed(self, notice: ResourceNotice) -> None:
         """A warning, an event or a failed reload."""
         raise NotImplementedError
 
@@ -101,7 +101,11 @@ class HandleSink:
         raise NotImplementedError
 
     def tell_standings(
-        self, resource: ResourceId, standings: tuple[Standing, ...], position: Position | None = None, term: int = 0
+        self,
+        resource: ResourceId,
+        standings: tuple[ReplicaStatus, ...],
+        position: WalPosition | None = None,
+        term: int = 0,
     ) -> None:
         """See ``Resource.tell_standings``."""
         raise NotImplementedError
@@ -127,19 +131,19 @@ class ResourceHandle:
         gate: StartGate,
         spawner: Spawner,
         pool: CallPool,
-        records: RecordBook,
-        groups: MonitorGroups,
-        outputs: Outputs,
+        undo_log: UndoLog,
+        cgroups: MonitorCgroups,
+        outputs: OutputFiles,
     ) -> None:
         self.spec = spec
-        self._run_folder = run_folder
+        self._run_dir = run_folder
         self._sink = sink
         self._gate = gate
         self._spawner = spawner
         self._pool = pool
-        self._records = records
+        self._undo_log = undo_log
         self._outputs = outputs
-        self._origin = ResourceOrigin(groups, spec.resource)
+        self._origin = ResourceOrigin(cgroups, spec.resource)
         self._permit: int | None = None
         self._run = 0
         self.exited_in_run = -1
@@ -156,12 +160,12 @@ class ResourceHandle:
         self.reason = StateChangeReason.UNKNOWN
         self.journey = spec.journey
         self._pending_timeout_ms = spec.pending_timeout_ms
-        self._notices = Notices(self.id, sink.noticed, lambda level, text: sink.logged(self.id, level, text))
+        self._notices = NoticeLimiter(self.id, sink.noticed, lambda level, text: sink.logged(self.id, level, text))
         self.properties = self._bag(spec)
 
     # --- for the monitor ------------------------------------------------------------------------------------------
 
-    def begin(self, spec: ResourceSpec, permit: int, reason: StateChangeReason) -> None:
+    def begin_run(self, spec: ResourceSpec, permit: int, reason: StateChangeReason) -> None:
         """A new run starts: things may be started under ``permit``, with the properties of now."""
         self.spec = spec
         self.properties = self._bag(spec)
@@ -177,7 +181,7 @@ class ResourceHandle:
         """Which run this is; a failure that is told late is recognised by it."""
         return self._run
 
-    def end(self) -> None:
+    def end_run(self) -> None:
         """From now on nothing is started."""
         with self._gate.lock:
             self._permit = None
@@ -188,9 +192,9 @@ class ResourceHandle:
         self.spec = spec
         self.properties = self._bag(spec)
 
-    def hear(self, spec: ResourceSpec) -> None:
+    def apply_live_settings(self, spec: ResourceSpec) -> None:
         """Take over what counts at once, also while it runs: the monitor limits the next call by the new timeout."""
-        self.properties.hear(spec.private)
+        self.properties.receive(spec.private)
         self.journey = spec.journey
         self._pending_timeout_ms = spec.pending_timeout_ms
 
@@ -198,9 +202,9 @@ class ResourceHandle:
         """The names of properties that others have changed since this run began."""
         return self.properties.changed_in(spec.private)
 
-    def take_over(self, spec: ResourceSpec, changed: Sequence[str]) -> None:
+    def apply_properties(self, spec: ResourceSpec, changed: Sequence[str]) -> None:
         """Have these properties as they are now, while it runs."""
-        self.properties = self.properties.taking(spec.private, changed)
+        self.properties = self.properties.with_values(spec.private, changed)
 
     def reload_failed(self, spec: ResourceSpec, changed: Sequence[str], reason: str) -> None:
         """Report that the resource runs on without these properties of ``spec``."""
@@ -302,7 +306,7 @@ class ResourceHandle:
     @property
     def run_folder(self) -> Path:
         """See the interface."""
-        return self._run_folder
+        return self._run_dir
 
     @property
     def pending_timeout_ms(self) -> int:
@@ -355,13 +359,15 @@ class ResourceHandle:
         """See the interface."""
         return self._sink.tell_copies(self.id, term, nodes, timeline)
 
-    def tell_standings(self, standings: Iterable[Standing], *, position: Position | None = None, term: int = 0) -> None:
+    def tell_standings(
+        self, standings: Iterable[ReplicaStatus], *, position: WalPosition | None = None, term: int = 0
+    ) -> None:
         """See the interface."""
         bounded = (
             replace(
                 each,
-                fitness=max(-FITNESS_MAX, min(int(each.fitness), FITNESS_MAX)),
-                words=plain_text(each.words)[:WORDS_MAX],
+                fitness=max(-PROMOTION_SCORE_MAX, min(int(each.fitness), PROMOTION_SCORE_MAX)),
+                words=plain_text(each.words)[:STATUS_TEXT_MAX],
             )
             for each in standings
         )
@@ -378,8 +384,8 @@ class ResourceHandle:
         limit_ms = timeout_ms if limit_ms is None else limit_ms
         if call is not None and call.kind not in _PENDING:
             # Its limit is not extended by anything, and who is in time can say what was missing.
-            limit_ms = min(limit_ms, call.limit_ms * 3 // 4)
-        return ask_until_true(
+            limit_ms = min(limit_ms, call.timeout_ms * 3 // 4)
+        return poll_until_true(
             question,
             limit_ms=limit_ms,
             every_ms=every_ms,
@@ -423,8 +429,10 @@ class ResourceHandle:
             if (process.ended or 0) >= 0:
                 self.exited_in_run = run
             lines = self._output_from(printed).splitlines() if (process.ended or 0) > 0 else []
-            said = " ".join(" ".join(lines[-LAST_LINES:]).split())[-LAST_WORDS_MAX:]
-            self._sink.failed(self.id, run, plain_text(process.describe_end() + (f": {said}" if said else "")))
+            output_tail = " ".join(" ".join(lines[-LAST_LINES:]).split())[-LAST_OUTPUT_CHARS_MAX:]
+            self._sink.failed(
+                self.id, run, plain_text(process.describe_end() + (f": {output_tail}" if output_tail else ""))
+            )
 
         self.watch_fd(process.pidfd, ended)
 
@@ -439,7 +447,7 @@ class ResourceHandle:
         group: str | int = "",
         limits: Mapping[str, int | str] | None = None,
         host_name: str = "",
-    ) -> Finished:
+    ) -> CommandResult:
         """See the interface."""
         run_as = RunAs(user=user, group=group, limits=limits or {}, host_name=host_name)
         output, theirs = self._outputs.begin()
@@ -458,7 +466,7 @@ class ResourceHandle:
                 self._end_command(process)
             size = output.seek(0, os.SEEK_END)
             output.seek(max(0, size - OUTPUT_BYTES_MAX))
-            return Finished(status=status, output=output.read().decode(errors="replace").strip())
+            return CommandResult(status=status, output=output.read().decode(errors="replace").strip())
         finally:
             self._outputs.end(output)
 
@@ -510,11 +518,11 @@ class ResourceHandle:
                 raise ClusterError(
                     "not-permitted", f"the resource {self.name!r} is being stopped and may not make anything any more"
                 )
-            self._records.write(Record(resource=self.id, type=self.spec.type, made=record))
+            self._undo_log.write(UndoRecord(resource=self.id, type=self.spec.type, made=record))
 
     def forget(self) -> None:
         """See the interface."""
-        self._records.erase(self.id)
+        self._undo_log.erase(self.id)
 
     # --- helpers --------------------------------------------------------------------------------------------------
 
@@ -539,8 +547,8 @@ class ResourceHandle:
         process = self._spawner.spawn(
             SpawnRequest(
                 resource=self.id,
-                words=[str(word) for word in words],
-                folder=folder,
+                argv=[str(word) for word in words],
+                directory=folder,
                 environment=self._environment(environment, run_as),
                 output=output,
                 run_as=run_as,
@@ -562,16 +570,16 @@ class ResourceHandle:
     def _environment(self, more: Mapping[str, str] | None, run_as: RunAs) -> dict[str, str]:
         environment = {**run_as.environment(), **(more or {})}
         environment[RESOURCE_MARKER] = self.id
-        environment[RUN_MARKER] = str(self._run_folder)
+        environment[RUN_MARKER] = str(self._run_dir)
         environment["CLUSSVC_NODE"] = self.spec.node_name
         environment["CLUSSVC_INSTANCE"] = str(self.spec.instance or "")
         if name := run_as.host_name or self.spec.network_name:
             environment["HOSTNAME"] = environment["COMPUTERNAME"] = name
         return environment
 
-    def _tree(self) -> Chooser:
+    def _tree(self) -> ProcessSelector:
         # The resource alone would not do: several nodes of one cluster may live on one machine for a trial.
-        markers = f"{RESOURCE_MARKER}={self.id}", f"{RUN_MARKER}={self._run_folder}"
+        markers = f"{RESOURCE_MARKER}={self.id}", f"{RUN_MARKER}={self._run_dir}"
         return tree_of(self._roots, *markers, origin=self._origin)
 
     def _roots(self) -> set[int]:
@@ -582,7 +590,7 @@ class ResourceHandle:
         return self.tracked() | adopted | forked
 
     def _log_path(self) -> Path:
-        return self._run_folder / "log" / f"{quote(self.id, safe='')}.log"
+        return self._run_dir / "log" / f"{quote(self.id, safe='')}.log"
 
 
 def _sleep(pause_ms: int) -> None:

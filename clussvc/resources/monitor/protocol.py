@@ -16,7 +16,7 @@ from typing import Any, Final, Generic, TypeVar, get_args
 import msgspec
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.monitoring import MonitorCommand, MonitorReport
+from clussvc.model.monitor_messages import MonitorCommand, MonitorReport
 from clussvc.model.tags import tag_of, tagged
 
 FRAME_BYTES_MAX: Final = 5 << 18
@@ -52,7 +52,7 @@ class _Envelope(msgspec.Struct, array_like=True):
 _T = TypeVar("_T")
 
 
-class Codec(Generic[_T]):
+class MessageCodec(Generic[_T]):
     """Encodes what one side says, decodes what it hears; knows only the classes it was given."""
 
     def __init__(self, classes: Iterable[type[Any]]) -> None:
@@ -79,11 +79,11 @@ class Codec(Generic[_T]):
             envelope = self._envelope.decode(body)
             decoder = self._decoders.get(envelope.tag)
             if decoder is None:
-                raise _broken(f"it sent an unknown message {envelope.tag[:60]!r}")
+                raise _protocol_error(f"it sent an unknown message {envelope.tag[:60]!r}")
             message: _T = decoder.decode(envelope.fields)
         except (msgspec.MsgspecError, ValueError, RecursionError) as error:
             # Text that is not UTF-8 is told by a UnicodeDecodeError, which is a ValueError.
-            raise _broken(f"it sent a malformed message: {error}") from error
+            raise _protocol_error(f"it sent a malformed message: {error}") from error
         return message
 
 
@@ -104,7 +104,9 @@ class FrameReader:
         while len(self._buffer) >= _LENGTH.size:
             (length,) = _LENGTH.unpack_from(self._buffer)
             if length > FRAME_BYTES_MAX:
-                raise _broken(f"it announced a message of {length} bytes; at most {FRAME_BYTES_MAX} are allowed")
+                raise _protocol_error(
+                    f"it announced a message of {length} bytes; at most {FRAME_BYTES_MAX} are allowed"
+                )
             end = _LENGTH.size + length
             if len(self._buffer) < end:
                 return
@@ -113,17 +115,17 @@ class FrameReader:
             yield body
 
 
-def _broken(why: str) -> ClusterError:
+def _protocol_error(why: str) -> ClusterError:
     return ClusterError(
         "monitor-protocol", f"the other end of the monitor connection broke the protocol: {why}", remote=True
     )
 
 
-def command_codec() -> Codec[MonitorCommand | Ping]:
+def command_codec() -> MessageCodec[MonitorCommand | Ping]:
     """For what the service says."""
-    return Codec((*get_args(MonitorCommand), Ping))
+    return MessageCodec((*get_args(MonitorCommand), Ping))
 
 
-def report_codec() -> Codec[MonitorReport | Pong]:
+def report_codec() -> MessageCodec[MonitorReport | Pong]:
     """For what a monitor says."""
-    return Codec((*get_args(MonitorReport), Pong))
+    return MessageCodec((*get_args(MonitorReport), Pong))

@@ -30,15 +30,15 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, ClassVar, Final, Protocol, TypeVar
 
-from clussvc.model.copies import History, Leader, Position, Standing
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
-from clussvc.model.monitoring import Journey, PropertyValue
-from clussvc.model.probes import Activity, Evidence
+from clussvc.model.monitor_messages import LiveMigration, PropertyValue
+from clussvc.model.resources.probes import Activity, Evidence
+from clussvc.model.resources.replicas import Primary, ReplicaStatus, WalHistory, WalPosition
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.type_info import ResourceTypeInfo, check_private, complete_private
-from clussvc.resources.types.signatures import VALUES, takes
-from clussvc.resources.types.trial import Trial
+from clussvc.resources.types.config_check import Trial
+from clussvc.resources.types.signatures import VALUES, has_parameters
 
 T = TypeVar("T")
 
@@ -118,7 +118,7 @@ class Copies:
     term: int
     down: frozenset[str] = frozenset()
     """Those of them that do not run, as the log has it."""
-    history: History | None = None
+    history: WalHistory | None = None
     """The recorded position and timelines; None below functional level 2, where nothing is recorded."""
 
 
@@ -198,7 +198,7 @@ class Resource(Protocol):
         """Why the present or latest online, offline or terminate was asked for."""
 
     @property
-    def journey(self) -> Journey | None:
+    def journey(self) -> LiveMigration | None:
         """For a type that ``travels``: the planned move by which it is leaving, or has come directly to this node."""
 
     @property
@@ -311,7 +311,7 @@ class Resource(Protocol):
         """Watch ``fd`` no more; afterwards it may be closed. A handler that runs just now is not waited for."""
 
     def tell_copies(self, nodes: Iterable[str] | None, *, term: int = 0, timeline: int = 0) -> Copies:
-        """Have the log know which nodes may lead what this resource leads (:mod:`clussvc.resources.copies`).
+        """Have the log know which nodes may lead what this resource leads (:mod:`clussvc.resources.replicas.sync_set`).
 
         None: begin a term, before anything is written; the answer says who is in step, and the term that is to be given
         from then on. Returns when the log has taken it. Raises ClusterError: ``copies-refused`` (nothing was changed;
@@ -320,7 +320,9 @@ class Resource(Protocol):
         ``timeline`` reserves that number for a promotion, so that no later primary takes it again.
         """
 
-    def tell_standings(self, standings: Iterable[Standing], *, position: Position | None = None, term: int = 0) -> None:
+    def tell_standings(
+        self, standings: Iterable[ReplicaStatus], *, position: WalPosition | None = None, term: int = 0
+    ) -> None:
         """Say how the copies stand that it leads. What is new becomes an entry of the log, so every few seconds.
 
         ``position`` is what all in-sync nodes have reached. It is recorded if ``term`` is still the current one.
@@ -359,7 +361,7 @@ class ResourceType(ABC):
         """Before ``online``: whether the private properties may be used here. Raises ClusterError(``bad-property``)."""
         values = {name: self.resource.properties[name] for name in self.resource.properties}
         wrong = check_private(self.info, values)
-        if not wrong and takes(self.check, VALUES):  # Else it is a method of the type's own.
+        if not wrong and has_parameters(self.check, VALUES):  # Else it is a method of the type's own.
             wrong = tuple(self.check(complete_private(self.info, values)) or ())
         if wrong:
             raise ClusterError("bad-property", "; ".join(wrong))
@@ -381,7 +383,7 @@ class ResourceType(ABC):
         """
         self.terminate()
 
-    def expect(self, journey: Journey) -> None:  # noqa: B027 -- optional
+    def expect(self, journey: LiveMigration) -> None:  # noqa: B027 -- optional
         """For a type that ``travels``: it still runs elsewhere, and is to come here. Processes may be started that take
         its state; they must not serve, nor write anything shared. ``online`` of this instance follows, or their end.
         """
@@ -421,7 +423,7 @@ class ResourceType(ABC):
         """Lead no more, and run on as a copy; return only when that is so. After an error it is terminated."""
         raise ClusterError("cannot-lead", f"the type {self.info.name} cannot be demoted")
 
-    def follow(self, leader: Leader) -> None:  # noqa: B027 -- optional
+    def follow(self, leader: Primary) -> None:  # noqa: B027 -- optional
         """Another copy has begun to lead, or led when this one came online. After an error it is called again."""
 
     def fitness(self) -> int | None:

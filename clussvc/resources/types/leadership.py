@@ -22,8 +22,8 @@ from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import STILL_RUNNING, LocalCopy, Resource, ResourceType, text_property
 from clussvc.resources.types.catalogue import TypeCatalogue
 
-LOOK_EVERY_MS: Final = 20
-ASK_EVERY_MS: Final = 1_000
+POLL_INTERVAL_MS: Final = 20
+CANDIDATE_POLL_MS: Final = 1_000
 """The pause between queries to a copy that is not a candidate; each one runs its health check."""
 
 
@@ -49,27 +49,27 @@ class Leadership(ResourceType):
 
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
-        self._copy: LocalCopy | None = None
+        self._replica: LocalCopy | None = None
 
     def online(self) -> None:
         """Promote it, in a new term: by that the others know that there is somebody new to follow."""
         name, limit_s = text_property(self.resource, "Of"), int(text_property(self.resource, "CopyTimeout") or 30)
-        copy = self._wait_for(lambda: self.resource.local_copy(name), limit_s, LOOK_EVERY_MS)
+        replica = self._wait_for(lambda: self.resource.local_copy(name), limit_s, POLL_INTERVAL_MS)
         copies = self.resource.tell_copies(None)
         if self.resource.node_name in copies.nodes:
             # An administrator forced this node. That permits one promotion, so withdraw it first.
             self.resource.tell_copies((), term=copies.term)
         else:
-            copy = self._wait_for(lambda: self._candidate(name), limit_s, ASK_EVERY_MS)
-        self._copy = copy
-        self.resource.remember(copy.remains)
-        copy.promote()
-        self.resource.remember(copy.remains)
+            replica = self._wait_for(lambda: self._candidate(name), limit_s, CANDIDATE_POLL_MS)
+        self._replica = replica
+        self.resource.remember(replica.remains)
+        replica.promote()
+        self.resource.remember(replica.remains)
 
     def _candidate(self, name: str) -> LocalCopy:
         """The local copy, if it may be promoted. Raises ClusterError: ``no-copy``, ``not-a-candidate``."""
-        copy = self.resource.local_copy(name)
-        if obstacle := copy.promotion_obstacle():
+        replica = self.resource.local_copy(name)
+        if obstacle := replica.promotion_obstacle():
             node = self.resource.node_name
             force = shlex.join(["cluster", "res", self.resource.name, f"/forceleader:{node}"])
             raise ClusterError(
@@ -77,7 +77,7 @@ class Leadership(ResourceType):
                 f"the copy of {name!r} on {node} is not a candidate for promotion: {obstacle}."
                 f" Bring back a node with current data, or accept the loss of data with: {force}",
             )
-        return copy
+        return replica
 
     def _wait_for(self, find: Callable[[], LocalCopy], limit_s: int, every_ms: int) -> LocalCopy:
         """Retry ``find`` until it succeeds. After the limit, its own error is raised instead of a timeout."""
@@ -90,24 +90,24 @@ class Leadership(ResourceType):
 
     def offline(self) -> None:
         """Demote it."""
-        if self._copy is not None:
-            self._copy.demote()
-        self._copy = None
+        if self._replica is not None:
+            self._replica.demote()
+        self._replica = None
         self.resource.forget()
 
     def terminate(self) -> None:
         """End it."""
-        if (copy := self._copy) is not None:
+        if (replica := self._replica) is not None:
             try:
-                copy.terminate()
+                replica.terminate()
             except Exception as error:
                 raise ClusterError(STILL_RUNNING, f"the copy that leads cannot be ended: {error}") from error
-        self._copy = None
+        self._replica = None
         self.resource.forget()
 
     def looks_alive(self) -> bool:
         """Whether the copy that was promoted runs; its own polls look at its health."""
-        return self._copy is not None and self._copy.runs
+        return self._replica is not None and self._replica.runs
 
     def is_alive(self) -> bool:
         """The same, with the reason."""

@@ -11,10 +11,10 @@ import socket
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final
 
-from clussvc.linux.sockets import bind_early
+from clussvc.linux.net.freebind import bind_early
 
-_OF_THE_NODE: Final = ("/usr/", "/bin/", "/sbin/", "/lib", "/etc/")
-_PASSING: Final = ("/proc/", "/sys/", "/dev/", "/run/", "/var/run/", "/tmp/")  # noqa: S108 -- nothing is made there
+_SYSTEM_PREFIXES: Final = ("/usr/", "/bin/", "/sbin/", "/lib", "/etc/")
+_VOLATILE_PREFIXES: Final = ("/proc/", "/sys/", "/dev/", "/run/", "/var/run/", "/tmp/")  # noqa: S108 -- nothing is made there
 
 
 def missing(
@@ -33,7 +33,11 @@ def missing(
     """
     return (
         *(f"there is no program {name} on this node" for name in programs if not _has_program(name)),
-        *(f"there is no file {path} on this node" for path in files if _is_of_node(path) and not os.path.exists(path)),
+        *(
+            f"there is no file {path} on this node"
+            for path in files
+            if _is_system_path(path) and not os.path.exists(path)
+        ),
         *_unknown("user", users, pwd.getpwnam),
         *_unknown("group of users", groups, grp.getgrnam),
         *(f"port {port} is taken on this node" for port in ports if _is_taken(port, address)),
@@ -42,15 +46,19 @@ def missing(
 
 def may_come_with_a_disk(path: str) -> bool:
     """Whether it is the path of something that is not here, and need not be before a disk of the group is."""
-    return path.startswith("/") and not path.startswith((*_OF_THE_NODE, *_PASSING)) and not os.path.exists(path)
+    return (
+        path.startswith("/")
+        and not path.startswith((*_SYSTEM_PREFIXES, *_VOLATILE_PREFIXES))
+        and not os.path.exists(path)
+    )
 
 
-def _is_of_node(path: str) -> bool:
-    return path.startswith(_OF_THE_NODE)
+def _is_system_path(path: str) -> bool:
+    return path.startswith(_SYSTEM_PREFIXES)
 
 
 def _has_program(name: str) -> bool:
-    if "/" in name and not _is_of_node(name):
+    if "/" in name and not _is_system_path(name):
         return True
     return shutil.which(name) is not None
 

@@ -16,7 +16,7 @@ VALUES: Final = "values"
 CHECK_CONFIG: Final = (VALUES, "trial")
 """The parameters of ``check_config``."""
 
-LATER: Final[Mapping[str, tuple[str, ...]]] = {
+OPTIONAL_METHODS: Final[Mapping[str, tuple[str, ...]]] = {
     "reload": ("changed",),
     "prepare_offline": (),
     "promote": (),
@@ -27,8 +27,8 @@ LATER: Final[Mapping[str, tuple[str, ...]]] = {
 }
 """Methods of types and their parameters."""
 
-LATER_FUNCTIONS: Final[Mapping[str, tuple[str, ...]]] = {
-    **{name: ("resource", *parameters) for name, parameters in LATER.items()},
+OPTIONAL_FUNCTIONS: Final[Mapping[str, tuple[str, ...]]] = {
+    **{name: ("resource", *parameters) for name, parameters in OPTIONAL_METHODS.items()},
     "check": (VALUES,),
     "ready": (VALUES,),
     "check_config": CHECK_CONFIG,
@@ -36,7 +36,7 @@ LATER_FUNCTIONS: Final[Mapping[str, tuple[str, ...]]] = {
 """Functions of scripts."""
 
 
-def takes(function: Callable[..., Any], *parameters: str) -> bool:
+def has_parameters(function: Callable[..., Any], *parameters: str) -> bool:
     """Whether the function has exactly these parameters."""
     try:
         return tuple(inspect.signature(function).parameters) == parameters

@@ -15,7 +15,7 @@ from tests.cli.fake_access import FakeAccess
 
 
 @dataclass(frozen=True)
-class Place:
+class AdminFixture:
     """Where a test finds everything."""
 
     access: FakeAccess
@@ -32,16 +32,18 @@ class Place:
     def administrator(self, role: str, authority: Authority | None = None) -> Path:
         """A certificate folder for that role; signed by the cluster's authority if none is given."""
         pair = (authority or self.authority).issue_administrator(name="ann", role=role)
-        return write_folder(self.folder / f"admin-{role}-{id(authority)}", pair.certificate, pair.key, self.authority)
+        return write_certificate_directory(
+            self.folder / f"admin-{role}-{id(authority)}", pair.certificate, pair.key, self.authority
+        )
 
     def node(self) -> Path:
         """A certificate folder with the identity of a node."""
         key, request = new_signing_request("NODE2")
         certificate = self.authority.sign_node_request(request, node_id=2, node_name="NODE2")
-        return write_folder(self.folder / "node-2", certificate, key, self.authority)
+        return write_certificate_directory(self.folder / "node-2", certificate, key, self.authority)
 
 
-def write_folder(folder: Path, certificate: bytes, key: bytes, authority: Authority) -> Path:
+def write_certificate_directory(folder: Path, certificate: bytes, key: bytes, authority: Authority) -> Path:
     """The files that a client looks for."""
     folder.mkdir(exist_ok=True)
     (folder / "certificate.pem").write_bytes(certificate)
@@ -51,12 +53,12 @@ def write_folder(folder: Path, certificate: bytes, key: bytes, authority: Author
 
 
 @pytest.fixture
-def place(tmp_path: Path) -> Iterator[Place]:
+def place(tmp_path: Path) -> Iterator[AdminFixture]:
     access = FakeAccess()
     authority = Authority.create(cluster_id=access.config().cluster, cluster_name="DEMO")
     key, request = new_signing_request("NODE1")
     certificate = authority.sign_node_request(request, node_id=1, node_name="NODE1")
-    files = write_folder(tmp_path / "node-1", certificate, key, authority)
+    files = write_certificate_directory(tmp_path / "node-1", certificate, key, authority)
     tls = TlsSettings(
         host="127.0.0.1",
         port=0,
@@ -66,17 +68,17 @@ def place(tmp_path: Path) -> Iterator[Place]:
     )
     path = tmp_path / "admin.sock"
     with AdminServer(access, path, tls) as server:
-        yield Place(access=access, server=server, socket=str(path), folder=tmp_path, authority=authority)
+        yield AdminFixture(access=access, server=server, socket=str(path), folder=tmp_path, authority=authority)
 
 
 @pytest.fixture
-def local(place: Place) -> Iterator[ClusterClient]:
+def local(place: AdminFixture) -> Iterator[ClusterClient]:
     with connect(socket_path=place.socket) as client:
         yield client
 
 
 @pytest.fixture
-def remote(place: Place, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[Path], ClusterClient]]:
+def remote(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[Path], ClusterClient]]:
     """Connects through TLS with the certificate of a folder."""
     clients: list[ClusterClient] = []
 

@@ -14,17 +14,17 @@ from types import SimpleNamespace
 import pytest
 
 from clussvc.admin.client import CommandRefused, certificate_end
-from clussvc.global_update.update import ExchangeKeys
+from clussvc.global_update.updates import RotateKeys
 from clussvc.linux.connection_table import ConnectionTable
 from clussvc.model.records import Author
-from clussvc.service.audit import BURST_MAX, AuditTrail
-from clussvc.service.clocks import NodeClocks
-from clussvc.service.issuing import Issuer
+from clussvc.service.pki.issuer import Issuer
+from clussvc.service.queries.clocks import NodeClocks
 from clussvc.service.runtime import SystemClock
-from cluster_cli.console.doors import Pass
+from clussvc.service.workers.audit import BURST_MAX, AuditTrail
 from cluster_cli.console.main import Console
+from cluster_cli.console.tokens import Grant
 from cluster_cli.execution import execute
-from tests.adapters.admin.conftest import write_folder
+from tests.adapters.admin.conftest import write_certificate_directory
 from tests.waiting import wait_until
 
 YEAR_MS = 365 * 86_400_000
@@ -57,7 +57,7 @@ def test_an_expired_certificate_does_not_renew_itself(place, remote, monkeypatch
 def test_a_node_with_a_slow_clock_issues_a_certificate_that_the_others_accept(place):
     set_clocks(place, 0, 20, 20)
     made = Issuer(place.access, place.authority, None).administrator(name="ann", role="operator")
-    folder = write_folder(place.folder / "new", made["certificate"].encode(), b"", place.authority)
+    folder = write_certificate_directory(place.folder / "new", made["certificate"].encode(), b"", place.authority)
     assert certificate_end(folder) > f"{datetime.now(UTC) + timedelta(days=29 * 365):%Y-%m-%d}"
 
 
@@ -103,7 +103,7 @@ def test_the_audit_trail_catches_up_after_a_loss_of_quorum_and_cannot_be_flooded
     trail.record("backup", "A backup was made.", Author(who="ann", place="192.0.2.7"))
     assert ([each.message for each in logged], recorded("audit.backup")) == (["A backup was made (ann)."], [])
     access.quorum = True
-    trail.follow(access.config())
+    trail.update_config(access.config())
     wait_until(lambda: recorded("audit.backup"))
     assert recorded("audit.backup")[0].author.place == "192.0.2.7"
     for _ in range(BURST_MAX + 5):
@@ -121,7 +121,7 @@ def console(place):
     made = Console({**settings, "keys": str(keys), "socket": place.socket, "cluster": place.authority.cluster_id})
 
     def console_link(link_id, who):
-        return {"link": made.links.give(Pass(link_id, who))}
+        return {"link": made.links.issue(Grant(link_id, who))}
 
     place.access.console_link = console_link
     with contextlib.closing(made):
@@ -156,7 +156,7 @@ def test_what_ends_a_session_and_an_unused_link(place, local, console, ending):
         if ending == "revoke":
             local.change("Upkeep", "revoke", visit["who"])
         elif ending == "rotate":
-            place.access.execute(ExchangeKeys(number=place.access.config().key_exchanges + 1))
+            place.access.execute(RotateKeys(number=place.access.config().key_exchanges + 1))
         else:
             assert execute((f"/endsession:{visit['who']}",), json=False, socket_path=place.socket) == 0
         assert not works(console, visit)
@@ -204,7 +204,7 @@ def test_silent_connections_block_neither_administration_nor_the_console(place, 
 
 def test_one_certificate_cannot_hold_every_place(place, remote):
     pair = place.authority.issue_administrator(name="boss", role="administrator")
-    boss = write_folder(place.folder / "boss", pair.certificate, pair.key, place.authority)
+    boss = write_certificate_directory(place.folder / "boss", pair.certificate, pair.key, place.authority)
     early, greedy = remote(boss), place.administrator("read-only")
     for _ in range(66):
         remote(greedy).call("Cluster", "version")

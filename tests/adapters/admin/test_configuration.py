@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from clussvc.admin.client import ClusterClient, CommandRefused
-from clussvc.global_update.forms import form_of
-from tests.adapters.admin.conftest import Place
+from clussvc.global_update.format_versions import format_of
+from tests.adapters.admin.conftest import AdminFixture
 from tests.cli.fake_access import FakeAccess, marker
 
 
@@ -17,7 +17,7 @@ def assigned(**values: object) -> list[dict[str, Any]]:
 
 
 @pytest.fixture
-def cluster(place: Place, local: ClusterClient) -> ClusterClient:
+def cluster(place: AdminFixture, local: ClusterClient) -> ClusterClient:
     """With all that a document can say."""
     place.access.packages.append(marker("Marker", "a-package"))
     local.change("ResourceType", "create", "Marker", 30)
@@ -134,7 +134,7 @@ def test_what_no_document_says_is_refused(cluster: ClusterClient, document: dict
     assert cluster.call("Configuration", "export") == before
 
 
-def test_nothing_is_done_in_thought(place: Place, cluster: ClusterClient) -> None:
+def test_nothing_is_done_in_thought(place: AdminFixture, cluster: ClusterClient) -> None:
     """Some commands act before they propose anything: choosing a disk, switching a machine off."""
     made = len(place.access.executed)
     for change in (
@@ -238,7 +238,7 @@ def test_back_over_a_group_that_was_made_anew_and_renamed(cluster: ClusterClient
     assert cluster.call("Configuration", "export") == before
 
 
-def test_there_is_no_way_back_over_a_gap(place: Place, cluster: ClusterClient) -> None:
+def test_there_is_no_way_back_over_a_gap(place: AdminFixture, cluster: ClusterClient) -> None:
     """As on a node that was away while something was changed."""
     then = newest(cluster)
     for threshold in (1, 2, 3):
@@ -261,7 +261,7 @@ def older(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("older")
-def test_beside_nodes_of_the_first_release(place: Place, local: ClusterClient) -> None:
+def test_beside_nodes_of_the_first_release(place: AdminFixture, local: ClusterClient) -> None:
     """Files can be used; nothing is told of which the others know nothing, so there is no way back."""
     local.change("Group", "create", "WEB", reason="CHG-17")
     then = newest(local)
@@ -272,7 +272,7 @@ def test_beside_nodes_of_the_first_release(place: Place, local: ClusterClient) -
     apply(local, document, prune=True)
     assert local.call("Configuration", "export") == document
 
-    assert {form_of(update) for update, _ in place.access.executed} <= {*range(13)}
+    assert {format_of(update) for update, _ in place.access.executed} <= {*range(13)}
     events = local.call("EventStream", "newest", 100)["events"]
     assert {(each["who"], each["reason"], len(each["changes"])) for each in events} == {("", "", 0)}
     with pytest.raises(CommandRefused, match="no way back"):

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 
 from clussvc.admin.client import connect
 from clussvc.admin.wire import MESSAGE_BYTES_MAX, SERIALIZER_ID
-from tests.adapters.admin.conftest import Place
+from tests.adapters.admin.conftest import AdminFixture
 
 TIMEOUT_S = 30.0
 HEAD = struct.Struct("!4sHBBHHII16sHH")
@@ -36,7 +36,7 @@ def message(content: bytes, *, kind: int = INVOKE, flags: int = 0, size: int | N
 HONEST = message(json.dumps({"object": "Cluster", "method": "status", "params": [], "kwargs": {}}).encode())
 
 
-def said(place: Place, data: bytes) -> bytes:
+def said(place: AdminFixture, data: bytes) -> bytes:
     """What the service answers to these bytes until it closes the connection, which it must do."""
     answer = b""
     with socket.socket(socket.AF_UNIX) as client, contextlib.suppress(BrokenPipeError, ConnectionResetError):
@@ -49,7 +49,7 @@ def said(place: Place, data: bytes) -> bytes:
     return answer
 
 
-def is_harmless(place: Place, data: bytes, caplog: pytest.LogCaptureFixture) -> bool:
+def is_harmless(place: AdminFixture, data: bytes, caplog: pytest.LogCaptureFixture) -> bool:
     """Whether the answer tells nothing of our files and lines, and no exception was met that nobody had expected."""
     # What earlier examples have brought about is theirs.
     caplog.clear()
@@ -59,14 +59,14 @@ def is_harmless(place: Place, data: bytes, caplog: pytest.LogCaptureFixture) -> 
     return b"Traceback" not in bare and b".py" not in bare and "connection-defect" not in caplog.text
 
 
-def test_an_honest_question_is_answered(place: Place) -> None:
+def test_an_honest_question_is_answered(place: AdminFixture) -> None:
     """So that the changed ones below are near to something that works."""
     assert b"DEMO" in said(place, HONEST)
 
 
 @FUZZ
 @given(data=st.binary(max_size=300))
-def test_any_bytes(place: Place, caplog: pytest.LogCaptureFixture, data: bytes) -> None:
+def test_any_bytes(place: AdminFixture, caplog: pytest.LogCaptureFixture, data: bytes) -> None:
     """Forty of them or more cannot be a head, and are counted."""
     before = place.server.statistics()["admin_unix_bad_messages"]
     assert is_harmless(place, data, caplog)
@@ -92,7 +92,7 @@ questions = st.fixed_dictionaries(
 
 @FUZZ
 @given(question=questions | anything)
-def test_any_question(place: Place, caplog: pytest.LogCaptureFixture, question: object) -> None:
+def test_any_question(place: AdminFixture, caplog: pytest.LogCaptureFixture, question: object) -> None:
     """JSON of any shape."""
     assert is_harmless(place, message(json.dumps(question).encode()), caplog)
 
@@ -100,7 +100,7 @@ def test_any_question(place: Place, caplog: pytest.LogCaptureFixture, question: 
 @FUZZ
 @given(content=st.binary(max_size=200), kind=st.integers(0, 9), flags=st.integers(0, 2**10))
 def test_a_fitting_head_and_any_content(
-    place: Place, caplog: pytest.LogCaptureFixture, content: bytes, kind: int, flags: int
+    place: AdminFixture, caplog: pytest.LogCaptureFixture, content: bytes, kind: int, flags: int
 ) -> None:
     """Of any kind, with any flags."""
     assert is_harmless(place, message(content, kind=kind, flags=flags), caplog)
@@ -108,7 +108,7 @@ def test_a_fitting_head_and_any_content(
 
 @FUZZ
 @given(at=st.integers(0, len(HONEST) - 1), change=st.integers(1, 255))
-def test_a_changed_byte(place: Place, caplog: pytest.LogCaptureFixture, at: int, change: int) -> None:
+def test_a_changed_byte(place: AdminFixture, caplog: pytest.LogCaptureFixture, at: int, change: int) -> None:
     """In the head or in the content of an honest question."""
     data = bytearray(HONEST)
     data[at] ^= change
@@ -117,7 +117,9 @@ def test_a_changed_byte(place: Place, caplog: pytest.LogCaptureFixture, at: int,
 
 @FUZZ
 @given(size=st.integers(0, 2**32 - 1), notes=st.integers(0, 2**32 - 1), content=st.binary(max_size=60))
-def test_lying_lengths(place: Place, caplog: pytest.LogCaptureFixture, size: int, notes: int, content: bytes) -> None:
+def test_lying_lengths(
+    place: AdminFixture, caplog: pytest.LogCaptureFixture, size: int, notes: int, content: bytes
+) -> None:
     """What is beyond the limit is counted and not waited for."""
     before = place.server.statistics()["admin_unix_bad_messages"]
     assert is_harmless(place, message(content, size=size, notes=notes), caplog)
@@ -125,7 +127,7 @@ def test_lying_lengths(place: Place, caplog: pytest.LogCaptureFixture, size: int
         assert before + 1 == place.server.statistics()["admin_unix_bad_messages"]
 
 
-def test_an_annotation_whose_name_is_not_text(place: Place, caplog: pytest.LogCaptureFixture) -> None:
+def test_an_annotation_whose_name_is_not_text(place: AdminFixture, caplog: pytest.LogCaptureFixture) -> None:
     """Found by the test above: a bad message like others, and no defect of ours."""
     before = place.server.statistics()["admin_unix_bad_messages"]
     assert is_harmless(place, message(b"\xe2\x28\xa1\x00\x00\x00\x00\x00", size=0, notes=8), caplog)
@@ -133,7 +135,7 @@ def test_an_annotation_whose_name_is_not_text(place: Place, caplog: pytest.LogCa
 
 
 @pytest.mark.parametrize("size", [MESSAGE_BYTES_MAX, MESSAGE_BYTES_MAX + 1, 2**31, 2**32 - 1])
-def test_a_lying_length_takes_no_more_than_the_limit(place: Place, size: int) -> None:
+def test_a_lying_length_takes_no_more_than_the_limit(place: AdminFixture, size: int) -> None:
     """One message of the longest kind, and nothing beyond it."""
     tracemalloc.start()
     try:
@@ -143,7 +145,7 @@ def test_a_lying_length_takes_no_more_than_the_limit(place: Place, size: int) ->
         tracemalloc.stop()
 
 
-def test_afterwards_it_serves(place: Place) -> None:
+def test_afterwards_it_serves(place: AdminFixture) -> None:
     """One server that has had all kinds of nonsense answers an honest client as before."""
     for data in (b"", b"\0" * 100, b"GET / HTTP/1.1\r\n\r\n", HONEST[:20], HONEST[:50], b"\xff" * 5_000):
         said(place, data)

@@ -10,14 +10,14 @@ import pytest
 
 from clussvc.admin.client import ClusterClient, certificate_end
 from clussvc.comms.authority import VALID_DAYS
-from tests.adapters.admin.conftest import Place
+from tests.adapters.admin.conftest import AdminFixture
 
 Remote = Callable[[Path], ClusterClient]
 SOON = datetime.now(UTC) + timedelta(days=30)
 
 
 @pytest.fixture
-def ending(place: Place, monkeypatch: pytest.MonkeyPatch) -> Path:
+def ending(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A certificate that ends in a month."""
     monkeypatch.setattr("clussvc.comms.authority.today", lambda: SOON - timedelta(days=VALID_DAYS))
     folder = place.administrator("operator")
@@ -26,7 +26,7 @@ def ending(place: Place, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder
 
 
-def test_it_is_renewed_by_its_use(place: Place, ending: Path, remote: Remote) -> None:
+def test_it_is_renewed_by_its_use(place: AdminFixture, ending: Path, remote: Remote) -> None:
     """With the same key and role; the next connection uses the new one."""
     place.access.renewed = lambda old: {
         "certificate": place.authority.renew(old.encode()).decode(),
@@ -43,7 +43,7 @@ def test_it_is_renewed_by_its_use(place: Place, ending: Path, remote: Remote) ->
     assert certificate_end(ending) == until
 
 
-def test_one_that_cannot_be_renewed_works_and_says_so(place: Place, ending: Path, remote: Remote) -> None:
+def test_one_that_cannot_be_renewed_works_and_says_so(place: AdminFixture, ending: Path, remote: Remote) -> None:
     """As with a node that does not know how."""
 
     def refuse(_: str) -> dict[str, str]:

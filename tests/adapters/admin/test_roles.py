@@ -12,13 +12,13 @@ from pathlib import Path
 import pytest
 
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
-from clussvc.admin.objects import SERVANTS, make_servants
+from clussvc.admin.handlers.registry import HANDLERS, make_handlers
 from clussvc.admin.roles import Caller, Role, caller_by_certificate, caller_by_uid, find_role, operators_gid
 from clussvc.admin.server import AdminServer
 from clussvc.admin.wire import OBJECT_NAMES
 from clussvc.comms.authority import Authority
 from clussvc.model.errors import ClusterError
-from tests.adapters.admin.conftest import Place
+from tests.adapters.admin.conftest import AdminFixture
 from tests.cli.fake_access import FakeAccess
 
 Remote = Callable[[Path], ClusterClient]
@@ -28,7 +28,7 @@ def exposed() -> list[tuple[str, str]]:
     """All methods that a client can reach, by what Pyro5 itself would expose."""
     return [
         (name, method)
-        for name, kind in SERVANTS.items()
+        for name, kind in HANDLERS.items()
         for method in dir(kind)
         if getattr(getattr(kind, method), "_pyroExposed", False)
     ]
@@ -38,19 +38,19 @@ def test_every_exposed_method_declares_a_role() -> None:
     """A method without a role would be open to everybody."""
     assert len(exposed()) > 50
     assert [] == [
-        each for each in exposed() if not isinstance(getattr(getattr(SERVANTS[each[0]], each[1]), "_role", None), Role)
+        each for each in exposed() if not isinstance(getattr(getattr(HANDLERS[each[0]], each[1]), "_role", None), Role)
     ]
 
 
 def test_all_objects_are_served() -> None:
     """The names that clients use are those that are registered."""
-    assert set(OBJECT_NAMES) == set(SERVANTS)
+    assert set(OBJECT_NAMES) == set(HANDLERS)
 
 
 @pytest.mark.parametrize(("name", "method"), exposed())
 def test_a_caller_without_a_role_gets_nothing(name: str, method: str) -> None:
     """Neither a look nor a change."""
-    servants = make_servants(FakeAccess(), Caller(who="mallory", role=None))
+    servants = make_handlers(FakeAccess(), Caller(who="mallory", role=None))
 
     answer = getattr(servants[name], method)("some-request-id", "x")
 
@@ -61,10 +61,10 @@ def test_a_caller_without_a_role_gets_nothing(name: str, method: str) -> None:
 @pytest.mark.parametrize(("name", "method"), exposed())
 def test_each_role_ends_where_the_next_begins(name: str, method: str) -> None:
     """A method is refused for the role below its own."""
-    needed: Role = getattr(SERVANTS[name], method)._role
+    needed: Role = getattr(HANDLERS[name], method)._role
     if needed is Role.READ_ONLY:
         return
-    servants = make_servants(FakeAccess(), Caller(who="olga", role=Role(needed - 1)))
+    servants = make_handlers(FakeAccess(), Caller(who="olga", role=Role(needed - 1)))
 
     answer = getattr(servants[name], method)("some-request-id", "x")
 
@@ -74,7 +74,7 @@ def test_each_role_ends_where_the_next_begins(name: str, method: str) -> None:
 
 def test_operators_move_and_pause_but_do_not_configure() -> None:
     """What the operator role is for."""
-    of_operators = {each for each in exposed() if getattr(SERVANTS[each[0]], each[1])._role is Role.OPERATOR}
+    of_operators = {each for each in exposed() if getattr(HANDLERS[each[0]], each[1])._role is Role.OPERATOR}
 
     assert of_operators == {
         ("Cluster", "change_many"),  # Each change of the list needs its own role besides.
@@ -132,7 +132,7 @@ def test_a_certificate_without_names_gives_nothing() -> None:
     assert find_role("READ-ONLY") is Role.READ_ONLY
 
 
-def test_an_administrator_from_elsewhere(place: Place, remote: Remote) -> None:
+def test_an_administrator_from_elsewhere(place: AdminFixture, remote: Remote) -> None:
     """The whole way: TLS, certificate, role, change."""
     client = remote(place.administrator("administrator"))
 
@@ -141,7 +141,7 @@ def test_an_administrator_from_elsewhere(place: Place, remote: Remote) -> None:
     assert place.access.config().group_named("SQL") is not None
 
 
-def test_the_history_knows_who_it_was(place: Place, local: ClusterClient, remote: Remote) -> None:
+def test_the_history_knows_who_it_was(place: AdminFixture, local: ClusterClient, remote: Remote) -> None:
     """By the certificate and the address, or by the account and the node."""
     remote(place.administrator("administrator")).change("Group", "create", "FAR", reason=" CHG-17\n(urgent) ")
     local.change("Group", "create", "NEAR")
@@ -155,7 +155,7 @@ def test_the_history_knows_who_it_was(place: Place, local: ClusterClient, remote
         local.change("Group", "create", "X", reason="x" * 501)
 
 
-def test_a_reader_from_elsewhere_cannot_change(place: Place, remote: Remote) -> None:
+def test_a_reader_from_elsewhere_cannot_change(place: AdminFixture, remote: Remote) -> None:
     """Reads work, the change is refused with the role it would need, nothing was proposed."""
     client = remote(place.administrator("read-only"))
     before = len(place.access.executed)
@@ -169,7 +169,7 @@ def test_a_reader_from_elsewhere_cannot_change(place: Place, remote: Remote) -> 
     assert before == len(place.access.executed)
 
 
-def test_a_node_certificate_does_not_administer(place: Place, remote: Remote) -> None:
+def test_a_node_certificate_does_not_administer(place: AdminFixture, remote: Remote) -> None:
     """A stolen node key is not an administrator's."""
     client = remote(place.node())
     with pytest.raises(CommandRefused, match="node/2") as refused:
@@ -177,7 +177,7 @@ def test_a_node_certificate_does_not_administer(place: Place, remote: Remote) ->
     assert "access-denied" == refused.value.report.code
 
 
-def test_a_certificate_of_another_authority_is_refused(place: Place, remote: Remote) -> None:
+def test_a_certificate_of_another_authority_is_refused(place: AdminFixture, remote: Remote) -> None:
     """Even if it names the same cluster."""
     stranger = Authority.create(cluster_id=place.access.config().cluster, cluster_name="DEMO")
 
@@ -185,7 +185,7 @@ def test_a_certificate_of_another_authority_is_refused(place: Place, remote: Rem
         remote(place.administrator("administrator", stranger)).call("Cluster", "status")
 
 
-def test_a_server_of_another_authority_is_not_believed(place: Place, remote: Remote) -> None:
+def test_a_server_of_another_authority_is_not_believed(place: AdminFixture, remote: Remote) -> None:
     """The client checks the node as the node checks the client."""
     folder = place.administrator("administrator")
     stranger = Authority.create(cluster_id="other", cluster_name="OTHER")
@@ -224,7 +224,7 @@ def test_another_user_is_refused_on_the_socket() -> None:
     assert "may not do this" in said
 
 
-def test_a_second_server_leaves_the_first_alone(place: Place) -> None:
+def test_a_second_server_leaves_the_first_alone(place: AdminFixture) -> None:
     """A live socket is not taken over."""
     with pytest.raises(ClusterError, match="already answers"):
         AdminServer(place.access, place.socket).start()

@@ -21,7 +21,7 @@ from clussvc.admin.client import ATTEMPTS_MAX, ClusterClient, CommandRefused, co
 from clussvc.admin.server import AdminServer
 from clussvc.admin.wire import MESSAGE_BYTES_MAX, SERIALIZER_ID
 from clussvc.model.errors import ClusterError
-from tests.adapters.admin.conftest import Place
+from tests.adapters.admin.conftest import AdminFixture
 from tests.cli.fake_access import FakeAccess
 from tests.waiting import wait_until
 
@@ -48,7 +48,7 @@ def call(object_: str, method: str, *args: object) -> bytes:
 
 
 @pytest.fixture
-def raw(place: Place) -> Iterator[socket.socket]:
+def raw(place: AdminFixture) -> Iterator[socket.socket]:
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
         connection.settimeout(20)
         connection.connect(place.socket)
@@ -74,7 +74,7 @@ def read_answer(connection: socket.socket) -> tuple[int, bytes]:
     return flags, content
 
 
-def test_an_idle_tls_client_holds_nobody_up(place: Place, remote: Remote) -> None:
+def test_an_idle_tls_client_holds_nobody_up(place: AdminFixture, remote: Remote) -> None:
     """Clients that connect and say nothing: the next one is served at once, and the silent ones are still there."""
     assert place.server.tcp_port is not None
     idle = [socket.create_connection(("127.0.0.1", place.server.tcp_port)) for _ in range(8)]
@@ -90,7 +90,7 @@ def test_an_idle_tls_client_holds_nobody_up(place: Place, remote: Remote) -> Non
             silent.close()
 
 
-def test_a_client_that_stops_in_its_handshake_is_let_go(place: Place, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_client_that_stops_in_its_handshake_is_let_go(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> None:
     """Its thread and its place are free again."""
     monkeypatch.setattr(admin_server, "HANDSHAKE_S", 0.3)
     assert place.server.tcp_port is not None
@@ -99,7 +99,7 @@ def test_a_client_that_stops_in_its_handshake_is_let_go(place: Place, monkeypatc
     wait_until(lambda: 1 == place.server.statistics()["admin_tcp_failed_handshakes"])
 
 
-def test_plain_text_on_the_tls_port(place: Place) -> None:
+def test_plain_text_on_the_tls_port(place: AdminFixture) -> None:
     """Nothing is served without TLS."""
     assert place.server.tcp_port is not None
     with socket.create_connection(("127.0.0.1", place.server.tcp_port), timeout=20) as plain:
@@ -107,7 +107,7 @@ def test_plain_text_on_the_tls_port(place: Place) -> None:
         assert b"" == read_answer(plain)[1]
 
 
-def test_no_certificate_on_the_tls_port(place: Place) -> None:
+def test_no_certificate_on_the_tls_port(place: AdminFixture) -> None:
     """A client without a certificate gets no answer."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
@@ -130,14 +130,14 @@ def test_no_certificate_on_the_tls_port(place: Place) -> None:
         ask()
 
 
-def test_both_listeners_at_once(place: Place, local: ClusterClient, remote: Remote) -> None:
+def test_both_listeners_at_once(place: AdminFixture, local: ClusterClient, remote: Remote) -> None:
     """Plain on the Unix socket and TLS on the port, in one process, side by side."""
     far = remote(place.administrator("operator"))
 
     assert local.call("Node", "status") == far.call("Node", "status")
 
 
-def test_a_message_that_is_too_large_is_not_read(place: Place, raw: socket.socket) -> None:
+def test_a_message_that_is_too_large_is_not_read(place: AdminFixture, raw: socket.socket) -> None:
     """Its header is enough to end the conversation; the others go on."""
     raw.sendall(message(b"", size=MESSAGE_BYTES_MAX + 1))
 
@@ -147,9 +147,9 @@ def test_a_message_that_is_too_large_is_not_read(place: Place, raw: socket.socke
         assert client.call("Cluster", "status")
 
 
-def test_a_command_that_is_too_large_is_named(place: Place, local: ClusterClient, monkeypatch) -> None:
+def test_a_command_that_is_too_large_is_named(place: AdminFixture, local: ClusterClient, monkeypatch) -> None:
     """The client says so before it sends, and nothing changes."""
-    monkeypatch.setattr("clussvc.admin.pieces.TRANSFER_BYTES_MAX", MESSAGE_BYTES_MAX)
+    monkeypatch.setattr("clussvc.admin.chunking.TRANSFER_BYTES_MAX", MESSAGE_BYTES_MAX)
     before = place.access.config()
     with pytest.raises(ClusterError, match="too large") as problem:
         local.change("Group", "create", "x" * MESSAGE_BYTES_MAX)
@@ -158,7 +158,7 @@ def test_a_command_that_is_too_large_is_named(place: Place, local: ClusterClient
 
 
 @pytest.mark.parametrize("serializer", [1, 2, 4, 9])
-def test_only_json_is_decoded(place: Place, raw: socket.socket, serializer: int) -> None:
+def test_only_json_is_decoded(place: AdminFixture, raw: socket.socket, serializer: int) -> None:
     """Serpent, marshal, msgpack, unknown: the connection ends unread."""
     raw.sendall(message(b"\x00" * 50, serializer=serializer))
 
@@ -166,7 +166,7 @@ def test_only_json_is_decoded(place: Place, raw: socket.socket, serializer: int)
 
 
 @pytest.mark.parametrize("flags", [1 << 1, 1 << 2, 1 << 3, 1 << 5])
-def test_no_compression_and_no_one_way_calls(place: Place, raw: socket.socket, flags: int) -> None:
+def test_no_compression_and_no_one_way_calls(place: AdminFixture, raw: socket.socket, flags: int) -> None:
     """What could grow without bound is refused."""
     raw.sendall(message(call("Cluster", "status"), flags=flags))
 
@@ -177,7 +177,7 @@ def test_no_compression_and_no_one_way_calls(place: Place, raw: socket.socket, f
     "rubbish",
     [b"GET / HTTP/1.1\r\n\r\n" * 4, b"\x00" * 64, b"PYRO" + b"\xff" * 60],
 )
-def test_rubbish_ends_the_connection(place: Place, raw: socket.socket, rubbish: bytes) -> None:
+def test_rubbish_ends_the_connection(place: AdminFixture, raw: socket.socket, rubbish: bytes) -> None:
     """And only that connection."""
     raw.sendall(rubbish)
 
@@ -233,7 +233,7 @@ def test_senseless_requests_get_an_error_without_internals(raw: socket.socket, c
     ],
 )
 def test_wrong_arguments_are_reports(
-    place: Place, raw: socket.socket, object_: str, method: str, args: tuple[object, ...]
+    place: AdminFixture, raw: socket.socket, object_: str, method: str, args: tuple[object, ...]
 ) -> None:
     """Whatever types arrive, the answer is a refusal in words and nothing was proposed."""
     before = place.access.config()
@@ -247,7 +247,7 @@ def test_wrong_arguments_are_reports(
 
 
 def test_a_defect_tells_the_client_where_to_look(
-    place: Place, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
+    place: AdminFixture, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """An exception nobody foresaw goes into the log; its text stays here."""
 
@@ -262,7 +262,7 @@ def test_a_defect_tells_the_client_where_to_look(
     assert "secret" not in refused.value.report.message
 
 
-def test_connections_are_bounded(place: Place, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_connections_are_bounded(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> None:
     """One more than allowed displaces the one that has been idle longest, whose client connects again unnoticed."""
     monkeypatch.setattr(admin_server, "CONNECTIONS_MAX", 2)
     path = place.folder / "small.sock"
@@ -279,7 +279,7 @@ def test_connections_are_bounded(place: Place, monkeypatch: pytest.MonkeyPatch) 
         assert first.call("Cluster", "version")["cluster"] == "DEMO"
 
 
-def test_any_pyro_proxy_can_call(place: Place) -> None:
+def test_any_pyro_proxy_can_call(place: AdminFixture) -> None:
     """The usual handshake of a proxy that makes its own connection."""
     Pyro5.config.SERIALIZER = "json"
     with Pyro5.client.Proxy(f"PYRO:Group@./u:{place.socket}") as proxy:
@@ -356,7 +356,7 @@ def test_a_path_that_is_too_long(tmp_path: Path) -> None:
 # --- changes that are repeated ---------------------------------------------------------------------------------------
 
 
-def test_a_repeated_change_is_made_once(place: Place, local: ClusterClient) -> None:
+def test_a_repeated_change_is_made_once(place: AdminFixture, local: ClusterClient) -> None:
     """The same request id twice: one group, one answer."""
     local.change("Group", "create", "SQL", request="request-0001")
     local.change("Group", "create", "SQL", request="request-0001")
@@ -375,7 +375,7 @@ def test_a_repeated_deletion_gets_the_first_answer(local: ClusterClient) -> None
     assert "group-not-found" == refused.value.report.code
 
 
-def test_a_repeated_eviction_gets_the_first_answer(place: Place, local: ClusterClient) -> None:
+def test_a_repeated_eviction_gets_the_first_answer(place: AdminFixture, local: ClusterClient) -> None:
     """The node may be gone when the client asks again."""
     place.access.kill("NODE3")
     local.change("Node", "evict", "NODE3", request="request-0003")
@@ -385,7 +385,7 @@ def test_a_repeated_eviction_gets_the_first_answer(place: Place, local: ClusterC
     assert ["NODE1", "NODE2"] == local.call("Cluster", "quorum")["voters"]
 
 
-def test_an_unknown_outcome_is_asked_for_again(place: Place, local: ClusterClient) -> None:
+def test_an_unknown_outcome_is_asked_for_again(place: AdminFixture, local: ClusterClient) -> None:
     """Under the same request id, so that the change is not made twice."""
     place.access.unknown_outcomes = 1
     local.change("Group", "create", "SQL")
@@ -395,7 +395,7 @@ def test_an_unknown_outcome_is_asked_for_again(place: Place, local: ClusterClien
 
 
 def test_an_outcome_that_stays_unknown_is_reported(
-    place: Place, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
+    place: AdminFixture, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """After a bounded number of attempts."""
     from clussvc.model import reports
@@ -416,7 +416,7 @@ def test_an_outcome_that_stays_unknown_is_reported(
 
 
 def test_a_change_is_not_sent_again_when_the_cluster_may_have_forgotten_it(
-    place: Place, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
+    place: AdminFixture, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The first answer comes after the time within which a repetition is certain to be recognised."""
     from clussvc.model import reports
@@ -437,7 +437,7 @@ def test_a_change_is_not_sent_again_when_the_cluster_may_have_forgotten_it(
 
 
 def test_what_may_have_been_done_is_not_called_undone(
-    place: Place, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
+    place: AdminFixture, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The first attempt has an unknown outcome, the node has lost its quorum at the next ones."""
     from clussvc.model import reports
@@ -486,7 +486,7 @@ def test_a_service_that_ends_during_a_change_leaves_it_unknown(tmp_path: Path) -
     assert "unknown whether" in ended[0].message
 
 
-def test_one_attempt_is_one_attempt(place: Place, local: ClusterClient) -> None:
+def test_one_attempt_is_one_attempt(place: AdminFixture, local: ClusterClient) -> None:
     """For callers with rules of their own."""
     place.access.unknown_outcomes = 1
     with pytest.raises(CommandRefused) as refused:
@@ -495,7 +495,7 @@ def test_one_attempt_is_one_attempt(place: Place, local: ClusterClient) -> None:
     assert 1 == len(place.access.executed)
 
 
-def test_without_quorum_nothing_changes_and_answers_say_so(place: Place, local: ClusterClient) -> None:
+def test_without_quorum_nothing_changes_and_answers_say_so(place: AdminFixture, local: ClusterClient) -> None:
     """Reads carry a note that they may be old."""
     place.access.quorum = False
     before = place.access.config()
@@ -512,7 +512,7 @@ def test_without_quorum_nothing_changes_and_answers_say_so(place: Place, local: 
 # --- events ----------------------------------------------------------------------------------------------------------
 
 
-def test_events_resume_at_the_cursor(place: Place, local: ClusterClient) -> None:
+def test_events_resume_at_the_cursor(place: AdminFixture, local: ClusterClient) -> None:
     """Across a reconnect nothing is lost and nothing is seen twice."""
     local.change("Group", "create", "A")
     first, cursor = local.events(0, limit=5)
@@ -530,7 +530,7 @@ def test_events_resume_at_the_cursor(place: Place, local: ClusterClient) -> None
     assert stored == seen
 
 
-def test_a_poll_is_answered_when_something_happens(place: Place, local: ClusterClient) -> None:
+def test_a_poll_is_answered_when_something_happens(place: AdminFixture, local: ClusterClient) -> None:
     """A long poll that is open when a change comes ends with it."""
     cursor = place.access.history(after=0, limit=10_000)[-1].cursor
 

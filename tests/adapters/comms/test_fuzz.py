@@ -14,15 +14,15 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from clussvc.comms.heartbeats import HeartbeatNetwork
-from clussvc.comms.wire import FRAME_BYTES_MAX, STRANGER_FRAME_BYTES_MAX, FrameDecoder, Kind, encode_frame
+from clussvc.comms.wire import ANONYMOUS_FRAME_BYTES_MAX, FRAME_BYTES_MAX, FrameDecoder, FrameKind, encode_frame
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.native import Heartbeats
-from tests.unit.native.twin import CONTENT, DATAGRAM_BYTES_MAX, HEADER, HEARING, Twin, signed
+from tests.unit.native.reference import CONTENT, DATAGRAM_BYTES_MAX, HEADER, PEER_REPORT, ReferenceHeartbeats, signed
 
 KEY = b"k" * 16
 TIMEOUT_S = 30.0
-BODY = CONTENT.pack(2, 0, 0, 7, 1, 2) + HEARING.pack(1, 1, 5, 10, 0) + HEARING.pack(3, 1, 5, 0, 0)
+BODY = CONTENT.pack(2, 0, 0, 7, 1, 2) + PEER_REPORT.pack(1, 1, 5, 10, 0) + PEER_REPORT.pack(3, 1, 5, 0, 0)
 BODY_BYTES_MAX = DATAGRAM_BYTES_MAX - HEADER.size - 16
 
 
@@ -93,7 +93,7 @@ def test_a_broken_datagram_is_dropped_with_a_reason(data: bytes) -> None:
 def test_an_authentic_datagram_with_an_odd_body(body: bytes) -> None:
     """A key that leaked, or a mistake of a peer: it is read as what it says, or dropped as the twin drops it."""
     data = datagram(1, body[:BODY_BYTES_MAX])
-    native, twin = fresh(), Twin(node=4, boot=1, key=KEY)
+    native, twin = fresh(), ReferenceHeartbeats(node=4, boot=1, key=KEY)
     twin.set_peers((1, 2, 3), 0)
 
     assert native.receive(data, 1)[::2] == twin.receive(data, 1, 0, False)
@@ -157,13 +157,13 @@ def test_every_datagram_is_counted(listener: Listener, broken: list[bytes], bodi
 
 # --- streams ---------------------------------------------------------------------------------------------------------
 
-kinds = st.sampled_from(list(Kind))
+kinds = st.sampled_from(list(FrameKind))
 honest = st.tuples(kinds, st.binary(max_size=300))
 
 
-def fed(decoder: FrameDecoder, data: bytes, cuts: list[int]) -> tuple[list[tuple[Kind, bytes]], str]:
+def fed(decoder: FrameDecoder, data: bytes, cuts: list[int]) -> tuple[list[tuple[FrameKind, bytes]], str]:
     """What a decoder makes of bytes that arrive in pieces, and the code with which it refused."""
-    found: list[tuple[Kind, bytes]] = []
+    found: list[tuple[FrameKind, bytes]] = []
     places = sorted({cut % (len(data) + 1) for cut in cuts} | {0, len(data)})
     try:
         for begin, end in itertools.pairwise(places):
@@ -175,7 +175,7 @@ def fed(decoder: FrameDecoder, data: bytes, cuts: list[int]) -> tuple[list[tuple
 
 @settings(max_examples=100, deadline=None)
 @given(frames=st.lists(honest, max_size=6), cuts=st.lists(st.integers(0, 10**6), max_size=30))
-def test_frames_arrive_whatever_the_pieces(frames: list[tuple[Kind, bytes]], cuts: list[int]) -> None:
+def test_frames_arrive_whatever_the_pieces(frames: list[tuple[FrameKind, bytes]], cuts: list[int]) -> None:
     """Cut at any places, within the head too."""
     data = b"".join(encode_frame(*frame) for frame in frames)
     assert (frames, "") == fed(FrameDecoder(), data, cuts)
@@ -190,13 +190,13 @@ def test_frames_arrive_whatever_the_pieces(frames: list[tuple[Kind, bytes]], cut
     cuts=st.lists(st.integers(0, 10**6), max_size=10),
 )
 def test_a_lying_head_ends_the_stream_or_waits(
-    frames: list[tuple[Kind, bytes]], lie: int, kind: int, rest: bytes, cuts: list[int]
+    frames: list[tuple[FrameKind, bytes]], lie: int, kind: int, rest: bytes, cuts: list[int]
 ) -> None:
     """What came before it arrives; nothing is made of what was never sent."""
     data = b"".join(encode_frame(*frame) for frame in frames) + lie.to_bytes(4, "big") + bytes([kind]) + rest
-    decoder = FrameDecoder(bytes_max=STRANGER_FRAME_BYTES_MAX)
+    decoder = FrameDecoder(bytes_max=ANONYMOUS_FRAME_BYTES_MAX)
     found, code = fed(decoder, data, cuts)
-    impossible = not 1 <= lie <= STRANGER_FRAME_BYTES_MAX or kind not in Kind.__members__.values()
+    impossible = not 1 <= lie <= ANONYMOUS_FRAME_BYTES_MAX or kind not in FrameKind.__members__.values()
     assert code in ("", "malformed-frame")
     assert not impossible or code == "malformed-frame"
     assert found[: len(frames)] == frames[: len(found)]
@@ -212,8 +212,8 @@ def test_any_bytes_in_any_pieces_are_the_same(data: bytes, cuts: list[int]) -> N
 
 
 @pytest.mark.parametrize("length", [FRAME_BYTES_MAX, FRAME_BYTES_MAX + 1, 2**31, 2**32 - 1])
-@pytest.mark.parametrize("kind", [Kind.RAFT, Kind.JOIN_REQUEST])
-def test_a_lying_length_reserves_no_memory(length: int, kind: Kind) -> None:
+@pytest.mark.parametrize("kind", [FrameKind.RAFT, FrameKind.JOIN_REQUEST])
+def test_a_lying_length_reserves_no_memory(length: int, kind: FrameKind) -> None:
     """A thousand connections that each announce as much as they can, and send a kilobyte: 4 MB in all."""
     tracemalloc.start()
     try:
@@ -228,12 +228,12 @@ def test_a_lying_length_reserves_no_memory(length: int, kind: Kind) -> None:
 
 def test_a_decoder_never_holds_more_than_a_frame() -> None:
     """A frame that never ends is refused, not collected: at most its limit and what arrived last is held."""
-    decoder = FrameDecoder(bytes_max=STRANGER_FRAME_BYTES_MAX)
-    frame = encode_frame(Kind.JOIN_REQUEST, bytes(STRANGER_FRAME_BYTES_MAX - 1))
+    decoder = FrameDecoder(bytes_max=ANONYMOUS_FRAME_BYTES_MAX)
+    frame = encode_frame(FrameKind.JOIN_REQUEST, bytes(ANONYMOUS_FRAME_BYTES_MAX - 1))
     tracemalloc.start()
     try:
         for _ in range(200):
-            assert [(Kind.JOIN_REQUEST, frame[5:])] == decoder.feed(frame)
+            assert [(FrameKind.JOIN_REQUEST, frame[5:])] == decoder.feed(frame)
         assert tracemalloc.get_traced_memory()[1] < 1_000_000
     finally:
         tracemalloc.stop()

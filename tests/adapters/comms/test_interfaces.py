@@ -12,8 +12,8 @@ import pytest
 
 from clussvc.comms.interfaces import InterfaceWatcher
 from clussvc.comms.ping import REOPEN_S, SILENCE_S, Pinger
-from clussvc.events import InterfacesSeen
-from clussvc.membership.connectivity import LinkSeen
+from clussvc.core.events import InterfacesChanged
+from clussvc.membership.connectivity import LinkStatus
 from clussvc.model.ids import NodeId
 from tests.waiting import wait_until
 
@@ -32,16 +32,16 @@ class Watched:
     """A watcher, and what it has told."""
 
     def __init__(self, *addresses: str) -> None:
-        self.told: list[InterfacesSeen] = []
+        self.told: list[InterfacesChanged] = []
         self.ages: dict[int, list[int]] = {}
         self.watcher = InterfaceWatcher(
-            addresses=addresses, ages=lambda: dict(self.ages), tell=self.told.append, lost_ms=500
+            addresses=addresses, ages=lambda: dict(self.ages), notify=self.told.append, lost_ms=500
         )
 
-    def last(self) -> InterfacesSeen | None:
+    def last(self) -> InterfacesChanged | None:
         return self.told[-1] if self.told else None
 
-    def link(self) -> LinkSeen | None:
+    def link(self) -> LinkStatus | None:
         seen = self.last()
         return seen.links.get(0) if seen else None
 
@@ -66,7 +66,7 @@ def test_links_and_addresses_are_told_when_they_change(interface: str, address: 
     watched = Watched(address)
     watched.watcher.start()
     try:
-        wait_until(lambda: watched.link() == LinkSeen(prefix=prefix, adapter=interface), "the link works")
+        wait_until(lambda: watched.link() == LinkStatus(prefix=prefix, adapter=interface), "the link works")
         ip("link", "set", f"{interface}p", "down")
         wait_until(lambda: (link := watched.link()) and "has no carrier" in link.trouble, "the cable is out")
         ip("link", "set", f"{interface}p", "up")
@@ -89,7 +89,7 @@ def test_an_address_that_is_removed_for_a_moment_is_not_reported(interface: str)
     watched.ages = {2: [0, -1]}
     watched.watcher.start()
     try:
-        wait_until(lambda: watched.link() == LinkSeen(prefix=25, adapter=interface), "the link works")
+        wait_until(lambda: watched.link() == LinkStatus(prefix=25, adapter=interface), "the link works")
         ip("-4", "address", "flush", "dev", interface)
         wait_until(lambda: watched.watcher.missing, "the removal is noticed")
         watched.ages = {2: [900, 0]}
@@ -108,13 +108,13 @@ def test_an_address_that_comes_later_is_waited_for(interface: str) -> None:
     came: list[int] = []
     watched = Watched(ADDRESS, "192.0.2.78")
     watched.watcher = InterfaceWatcher(
-        addresses=(ADDRESS, "192.0.2.78"), ages=dict, tell=watched.told.append, lost_ms=500, came=came.append
+        addresses=(ADDRESS, "192.0.2.78"), ages=dict, notify=watched.told.append, lost_ms=500, on_added=came.append
     )
     watched.watcher.start()
     try:
         expected = {
-            0: LinkSeen(prefix=25, adapter=interface),
-            1: LinkSeen(trouble="the machine does not have the address 192.0.2.78"),
+            0: LinkStatus(prefix=25, adapter=interface),
+            1: LinkStatus(trouble="the machine does not have the address 192.0.2.78"),
         }
         wait_until(lambda: (seen := watched.last()) and seen.links == expected, "it is missing")
         assert [0] == came
@@ -135,7 +135,7 @@ def test_a_link_that_is_switched_off_takes_its_ipv6_addresses_along(interface: s
     watched = Watched(ADDRESS6)
     watched.watcher.start()
     try:
-        wait_until(lambda: watched.link() == LinkSeen(prefix=71, adapter=interface), "the link works")
+        wait_until(lambda: watched.link() == LinkStatus(prefix=71, adapter=interface), "the link works")
         ip("link", "set", interface, "down")
         wait_until(lambda: (link := watched.link()) and link.trouble, "it is off")
         ip("link", "set", interface, "up")
@@ -169,7 +169,7 @@ def test_a_link_local_address_is_that_of_its_interface(interface: str) -> None:
     watched = Watched(f"fe80::77%{interface}", f"fe80::77%{interface}p", "fe80::77%lo")
     watched.watcher.start()
     try:
-        expected = {0: LinkSeen(prefix=64, adapter=interface), 1: LinkSeen(prefix=64, adapter=f"{interface}p")}
+        expected = {0: LinkStatus(prefix=64, adapter=interface), 1: LinkStatus(prefix=64, adapter=f"{interface}p")}
         wait_until(lambda: (seen := watched.last()) and seen.links == expected, "each is found")
         ip("address", "del", "fe80::77/64", "dev", interface)
         wait_until(lambda: (link := watched.link()) and "was removed" in link.trouble, "the address is gone")
@@ -187,7 +187,7 @@ def test_who_is_heard_where_is_told_when_it_changes() -> None:
     try:
         expected = frozenset({(NodeId(2), 0), (NodeId(2), 1), (NodeId(3), 1), (NodeId(3), 2)})
         wait_until(lambda: (seen := watched.last()) and seen.heard == expected, "ages are looked at")
-        assert watched.told == [InterfacesSeen(links={}, heard=expected)]
+        assert watched.told == [InterfacesChanged(links={}, heard=expected)]
         watched.watcher.use_timing(600)
         wait_until(lambda: (seen := watched.last()) and (NodeId(3), 0) in seen.heard, "the limit is another one")
         assert len(watched.told) == 2, "only changes are told"

@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 
 from clussvc.comms import stream_tcp
-from clussvc.comms.asking import ask_to_join
 from clussvc.comms.authority import Authority, client_context, fingerprint, only_certificate
-from clussvc.comms.stream_tcp import GUESTS_MAX
-from clussvc.comms.wire import FrameDecoder, Kind, encode_frame
+from clussvc.comms.request import request_join
+from clussvc.comms.stream_tcp import UNAUTHENTICATED_MAX
+from clussvc.comms.wire import FrameDecoder, FrameKind, encode_frame
 from clussvc.model.errors import ClusterError
 from tests.adapters.comms.test_stream_tcp import (
     TIMEOUT_S,
@@ -65,7 +65,9 @@ def test_a_crowd_of_silent_clients_holds_up_nobody(
     """More than there are places, and they would stay for ever: the oldest go and a member gets in."""
     monkeypatch.setattr(stream_tcp, "HANDSHAKE_TIMEOUT_S", 10_000.0)
     one, two = make(1), make(2)
-    crowd = [socket.create_connection(("127.0.0.1", one.port), timeout=TIMEOUT_S) for _ in range(GUESTS_MAX + 20)]
+    crowd = [
+        socket.create_connection(("127.0.0.1", one.port), timeout=TIMEOUT_S) for _ in range(UNAUTHENTICATED_MAX + 20)
+    ]
     try:
         introduce(one, two)
 
@@ -80,8 +82,8 @@ def test_anonymous_clients_that_finish_the_handshake_hold_up_nobody(
     make: Callable[[int], Member], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Like the crowd above, but each has spoken TLS and then says nothing."""
-    monkeypatch.setattr(stream_tcp, "GUESTS_MAX", 4)
-    monkeypatch.setattr(stream_tcp, "STRANGER_TIMEOUT_S", 10_000.0)
+    monkeypatch.setattr(stream_tcp, "UNAUTHENTICATED_MAX", 4)
+    monkeypatch.setattr(stream_tcp, "ANONYMOUS_TIMEOUT_S", 10_000.0)
     one, two = make(1), make(2)
     crowd = [raw_client(one, stranger_context()) for _ in range(6)]
     try:
@@ -103,12 +105,12 @@ def test_an_evicted_node_is_not_heard_and_does_not_hammer(
     one.know(three)
     three.know(one)
     wait_until(lambda: one.connected == {3} and three.connected == {1})
-    two.transport.send(1, Kind.RAFT, b"am I still a member?")
+    two.transport.send(1, FrameKind.RAFT, b"am I still a member?")
     wait_until(lambda: count(one, "refused.unknown-member") == 1)
     wait_until(lambda: not two.connected)
     for turn in range(200):
-        assert three.transport.send(1, Kind.RAFT, b"%d" % turn)
-        assert one.heard.get(timeout=TIMEOUT_S) == (3, Kind.RAFT, b"%d" % turn)
+        assert three.transport.send(1, FrameKind.RAFT, b"%d" % turn)
+        assert one.heard.get(timeout=TIMEOUT_S) == (3, FrameKind.RAFT, b"%d" % turn)
 
     assert count(one, "refused.unknown-member") == 1
     assert "closed" in two.transport.statistics().troubles[1] or "lost" in two.transport.statistics().troubles[1]
@@ -125,7 +127,7 @@ def test_an_administrators_certificate_is_no_nodes(
         (tmp_path / name).write_bytes(content)
         paths[name] = str(tmp_path / name)
     with raw_client(one, client_context(**paths, authority=one.tls["authority"])) as stream:
-        assert is_closed(stream, encode_frame(Kind.RAFT, b"I administer"))
+        assert is_closed(stream, encode_frame(FrameKind.RAFT, b"I administer"))
     assert one.heard.empty()
     assert count(one, "refused.wrong-identity") == 1
 
@@ -138,7 +140,7 @@ def test_a_node_of_another_cluster_with_the_same_authority_is_refused(
     twin = Member(tmp_path / "twin", Authority(cluster_id="other", pair=authority.pair), 2)
     context = client_context(**twin.tls)
     with raw_client(one, context) as stream:
-        assert is_closed(stream, encode_frame(Kind.RAFT, b"hello"))
+        assert is_closed(stream, encode_frame(FrameKind.RAFT, b"hello"))
     assert one.heard.empty()
     assert count(one, "refused.wrong-identity") == 1
     twin.transport.stop()
@@ -167,7 +169,7 @@ def test_a_peer_that_takes_nothing_fills_its_queue_and_no_more(
     try:
         while count(one, "dropped.queue-full") == 0:
             payload = b"%08d" % len(accepted) + bytes(500_000)
-            if one.transport.send(2, Kind.RAFT, payload):
+            if one.transport.send(2, FrameKind.RAFT, payload):
                 accepted.append(payload[:8])
             assert len(accepted) < 1_000
     finally:
@@ -197,7 +199,7 @@ def test_a_broken_invariant_ends_the_thread(make: Callable[[int], Member], monke
         raise AssertionError("an invariant")
 
     two.on_message = broken
-    one.transport.send(2, Kind.RAFT, b"x")
+    one.transport.send(2, FrameKind.RAFT, b"x")
 
     assert ended.get(timeout=TIMEOUT_S) is AssertionError
 
@@ -214,11 +216,11 @@ def test_an_unexpected_exception_costs_a_connection_only(
         raise KeyError("a mistake")
 
     two.on_message = broken
-    one.transport.send(2, Kind.RAFT, b"x")
+    one.transport.send(2, FrameKind.RAFT, b"x")
     wait_until(lambda: count(two, "unexpected") == 1)
-    wait_until(lambda: one.transport.send(2, Kind.RAFT, b"y") and not two.heard.empty())
+    wait_until(lambda: one.transport.send(2, FrameKind.RAFT, b"y") and not two.heard.empty())
 
-    assert two.heard.get(timeout=TIMEOUT_S) == (1, Kind.RAFT, b"y")
+    assert two.heard.get(timeout=TIMEOUT_S) == (1, FrameKind.RAFT, b"y")
     assert "a mistake" in caplog.text
 
 
@@ -252,7 +254,7 @@ class Impostor:
         self._listener = context.wrap_socket(socket.create_server(("127.0.0.1", 0)), server_side=True)
         self._listener.settimeout(TIMEOUT_S)
         self.port: int = self._listener.getsockname()[1]
-        self.caught: list[Kind] = []
+        self.caught: list[FrameKind] = []
         self._reply = authority_reply
         self._thread = threading.Thread(target=self._serve)
         self._thread.start()
@@ -270,7 +272,7 @@ class Impostor:
                 while data := connection.recv(100_000):
                     for kind, _ in decoder.feed(data):
                         self.caught.append(kind)
-                        connection.sendall(encode_frame(Kind.AUTHORITY_REPLY, self._reply))
+                        connection.sendall(encode_frame(FrameKind.AUTHORITY_REPLY, self._reply))
 
     def stop(self) -> None:
         self._listener.shutdown(socket.SHUT_RDWR)
@@ -287,7 +289,7 @@ def test_an_impostor_never_sees_the_secret(tmp_path: Path, authority: Authority,
     impostor = Impostor(tmp_path / "impostor", reply, own)
     try:
         with pytest.raises(ClusterError):
-            ask_to_join(
+            request_join(
                 (("127.0.0.1", impostor.port),),
                 authority_sha256=fingerprint(good),
                 check_member=lambda _: None,
@@ -296,7 +298,7 @@ def test_an_impostor_never_sees_the_secret(tmp_path: Path, authority: Authority,
     finally:
         impostor.stop()
 
-    assert impostor.caught == [Kind.AUTHORITY_REQUEST]
+    assert impostor.caught == [FrameKind.AUTHORITY_REQUEST]
 
 
 def test_only_one_certificate_is_ever_taken(authority: Authority) -> None:

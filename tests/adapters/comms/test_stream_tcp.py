@@ -14,7 +14,6 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.comms.asking import ask_to_join, authorities_of
 from clussvc.comms.authority import (
     AdminIdentity,
     Authority,
@@ -26,8 +25,9 @@ from clussvc.comms.authority import (
     server_context,
     signed_by,
 )
+from clussvc.comms.request import fetch_authorities, request_join
 from clussvc.comms.stream_tcp import StreamCallbacks, StreamTransport
-from clussvc.comms.wire import STRANGER_FRAME_BYTES_MAX, Kind, encode_frame
+from clussvc.comms.wire import ANONYMOUS_FRAME_BYTES_MAX, FrameKind, encode_frame
 from clussvc.model.errors import ClusterError
 from tests.waiting import wait_until
 
@@ -46,9 +46,9 @@ class Member:
     def __init__(self, folder: Path, authority: Authority, node_id: int, *, port: int | None = None) -> None:
         self.node_id = node_id
         self.port = port or free_port()
-        self.heard: queue.Queue[tuple[int, Kind, bytes]] = queue.Queue()
+        self.heard: queue.Queue[tuple[int, FrameKind, bytes]] = queue.Queue()
         self.connected: set[int] = set()
-        self.on_message: Callable[[int, Kind, bytes], object] = lambda *_: None
+        self.on_message: Callable[[int, FrameKind, bytes], object] = lambda *_: None
         self.on_connected: Callable[[int], None] = self.connected.add
         folder.mkdir(parents=True, exist_ok=True)
         key, request = new_signing_request(f"n{node_id}")
@@ -83,7 +83,7 @@ class Member:
             ),
         )
 
-    def hear(self, node_id: int, kind: Kind, payload: bytes) -> None:
+    def hear(self, node_id: int, kind: FrameKind, payload: bytes) -> None:
         self.on_message(node_id, kind, payload)
         self.heard.put((node_id, kind, payload))
 
@@ -115,21 +115,21 @@ def test_members_exchange_messages_in_order(pair: tuple[Member, Member]) -> None
     """Both directions, empty and large."""
     one, two = pair
     for payload in (b"", b"x" * 1_000_000, b"last"):
-        assert one.transport.send(2, Kind.RAFT, payload)
-    assert two.transport.send(1, Kind.RAFT, b"back")
+        assert one.transport.send(2, FrameKind.RAFT, payload)
+    assert two.transport.send(1, FrameKind.RAFT, b"back")
 
     assert [two.heard.get(timeout=TIMEOUT_S)[2] for _ in range(3)] == [b"", b"x" * 1_000_000, b"last"]
-    assert one.heard.get(timeout=TIMEOUT_S) == (2, Kind.RAFT, b"back")
+    assert one.heard.get(timeout=TIMEOUT_S) == (2, FrameKind.RAFT, b"back")
 
 
 def test_what_cannot_be_sent_is_said(pair: tuple[Member, Member]) -> None:
     """An unknown peer, and one that is gone."""
     one, two = pair
-    assert not one.transport.send(9, Kind.RAFT, b"nobody")
+    assert not one.transport.send(9, FrameKind.RAFT, b"nobody")
     two.transport.stop()
     wait_until(lambda: not one.connected)
 
-    assert not one.transport.send(2, Kind.RAFT, b"gone")
+    assert not one.transport.send(2, FrameKind.RAFT, b"gone")
 
 
 def test_a_peer_that_comes_back_is_found(pair: tuple[Member, Member], tmp_path: Path, authority: Authority) -> None:
@@ -142,7 +142,7 @@ def test_a_peer_that_comes_back_is_found(pair: tuple[Member, Member], tmp_path: 
     again.know(one)
     try:
         wait_until(lambda: one.connected == {2})
-        assert one.transport.send(2, Kind.RAFT, b"hello again")
+        assert one.transport.send(2, FrameKind.RAFT, b"hello again")
         assert again.heard.get(timeout=TIMEOUT_S)[2] == b"hello again"
     finally:
         again.transport.stop()
@@ -189,9 +189,9 @@ def is_closed(stream: ssl.SSLSocket, after: bytes = b"") -> bool:
 @pytest.mark.parametrize(
     "data",
     [
-        encode_frame(Kind.RAFT, b"let me in"),
+        encode_frame(FrameKind.RAFT, b"let me in"),
         b"\xff\xff\xff\xff\x01",
-        struct.pack(">IB", STRANGER_FRAME_BYTES_MAX + 1, Kind.JOIN_REQUEST),
+        struct.pack(">IB", ANONYMOUS_FRAME_BYTES_MAX + 1, FrameKind.JOIN_REQUEST),
         b"GET / HTTP/1.1\r\n\r\n",
     ],
 )
@@ -211,7 +211,7 @@ def test_another_clusters_node_is_refused(pair: tuple[Member, Member], tmp_path:
     context.load_cert_chain(foreign.tls["certificate"], foreign.tls["key"])
     foreign.transport.stop()
     with raw_client(one, context) as stream:
-        assert is_closed(stream, encode_frame(Kind.RAFT, b"let me in"))
+        assert is_closed(stream, encode_frame(FrameKind.RAFT, b"let me in"))
     wait_until(lambda: one.transport.statistics().counts.get("refused.handshake") == 1)
     assert one.heard.empty()
 
@@ -234,7 +234,7 @@ def test_joining_checks_the_fingerprint_before_the_secret_is_sent(
     one, _ = pair
     contacts = (("127.0.0.1", free_port()), ("127.0.0.1", one.port))
     seen: list[NodeIdentity] = []
-    reply, certificate = ask_to_join(
+    reply, certificate = request_join(
         contacts,
         authority_sha256=fingerprint(authority.pair.certificate),
         check_member=seen.append,
@@ -245,7 +245,7 @@ def test_joining_checks_the_fingerprint_before_the_secret_is_sent(
     assert certificate == authority.pair.certificate
     assert seen == [NodeIdentity(cluster_id="cid", node_id=1)]
     with pytest.raises(ClusterError) as caught:
-        ask_to_join(contacts, authority_sha256="00" * 32, check_member=seen.append, request=b"secret")
+        request_join(contacts, authority_sha256="00" * 32, check_member=seen.append, request=b"secret")
     assert caught.value.code == "join-untrusted"
     assert one.transport.statistics().counts["stranger.join_request"] == 1
 
@@ -254,7 +254,7 @@ def test_joining_names_the_contacts_that_did_not_answer() -> None:
     """Nobody there."""
     port = free_port()
     with pytest.raises(ClusterError, match=str(port)) as caught:
-        ask_to_join((("127.0.0.1", port),), authority_sha256="", check_member=lambda _: None, request=b"")
+        request_join((("127.0.0.1", port),), authority_sha256="", check_member=lambda _: None, request=b"")
 
     assert caught.value.code == "join-unreachable"
 
@@ -313,7 +313,7 @@ def test_a_network_on_which_the_peer_is_not_heard_is_left(pair: tuple[Member, Me
     wait_until(lambda: counts("left.network") == 1 and counts("connected") == 3 and one.connected == {2})
     one.transport.avoid({2: frozenset({first, second})})
     one.transport.avoid({})
-    assert one.transport.send(2, Kind.RAFT, b"through the other one")
+    assert one.transport.send(2, FrameKind.RAFT, b"through the other one")
     assert two.heard.get(timeout=TIMEOUT_S)[2] == b"through the other one"
     assert counts("left.network") == 1, "there is no better one"
 
@@ -323,7 +323,7 @@ def test_who_was_evicted_is_told(pair: tuple[Member, Member]) -> None:
     one, two = pair
     one.transport.set_peers({})
     # A connection that is there already is looked at again when something arrives on it.
-    two.transport.send(1, Kind.RAFT, b"who am I?")
+    two.transport.send(1, FrameKind.RAFT, b"who am I?")
     wait_until(lambda: one.transport.statistics().counts.get("refused.unknown-member", 0) >= 2)
     assert two.evicted_by == []
     assert set(one.unknown) == {2}
@@ -337,7 +337,7 @@ def test_who_was_evicted_is_told(pair: tuple[Member, Member]) -> None:
 def test_members_meet_at_any_date(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, begins: str) -> None:
     """To one whose clock is wrong, the certificates of all others have ended, or are not valid yet."""
     wrong = datetime.fromisoformat(f"{begins}T00:00:00+00:00")
-    monkeypatch.setattr("clussvc.comms.authority.BEGIN", wrong)
+    monkeypatch.setattr("clussvc.comms.authority.VALID_FROM", wrong)
     monkeypatch.setattr("clussvc.comms.authority.today", lambda: wrong)
     authority = Authority.create(cluster_id="cid", cluster_name="TEST")
     one, two = Member(tmp_path / "1", authority, 1), Member(tmp_path / "2", authority, 2)
@@ -346,7 +346,7 @@ def test_members_meet_at_any_date(monkeypatch: pytest.MonkeyPatch, tmp_path: Pat
             member.transport.start()
             member.know(other)
         wait_until(lambda: one.connected == {2} and two.connected == {1})
-        reply, _ = ask_to_join(
+        reply, _ = request_join(
             (("127.0.0.1", one.port),),
             authority_sha256=fingerprint(authority.pair.certificate),
             check_member=lambda _: None,
@@ -372,20 +372,22 @@ def test_names_of_many_bytes_are_cut() -> None:
 def test_a_peer_that_takes_connections_and_closes_them_is_not_reached(pair: tuple[Member, Member]) -> None:
     """Each of them is there for a moment, as with a certificate that the other side refuses."""
     one, two = pair
-    wait_until(lambda: not one.transport.unreached() and not two.transport.unreached())
+    wait_until(lambda: not one.transport.unreachable() and not two.transport.unreachable())
     one.transport.set_peers({})
-    two.transport.send(1, Kind.RAFT, b"a stranger by now")
-    wait_until(lambda: 1 in two.transport.unreached())
+    two.transport.send(1, FrameKind.RAFT, b"a stranger by now")
+    wait_until(lambda: 1 in two.transport.unreachable())
     before = two.transport.statistics().counts["connected"]
     while two.transport.statistics().counts["connected"] < before + 3:
-        assert 1 in two.transport.unreached()
+        assert 1 in two.transport.unreachable()
         time.sleep(0.002)
 
 
 def test_the_way_to_a_peer_that_is_not_reached_is_named(pair: tuple[Member, Member]) -> None:
     one, two = pair
     two.transport.stop()
-    wait_until(lambda: f"TCP port {two.port} of 127.0.0.1 refuses connections" in one.transport.unreached().get(2, ""))
+    wait_until(
+        lambda: f"TCP port {two.port} of 127.0.0.1 refuses connections" in one.transport.unreachable().get(2, "")
+    )
 
 
 def test_new_certificates_are_used_without_a_restart(
@@ -407,7 +409,7 @@ def test_new_certificates_are_used_without_a_restart(
     wait_until(lambda: two.connected == {1})
 
     assert two.transport.certificates() == {1: ssl.PEM_cert_to_DER_cert(certificate.decode())}
-    assert list(authorities_of([("127.0.0.1", one.port), ("127.0.0.1", free_port())])) == [renewed.pair.certificate]
+    assert list(fetch_authorities([("127.0.0.1", one.port), ("127.0.0.1", free_port())])) == [renewed.pair.certificate]
 
 
 def test_connections_that_stand_end_with_the_trust_in_their_authority(pair, tmp_path):
@@ -415,8 +417,8 @@ def test_connections_that_stand_end_with_the_trust_in_their_authority(pair, tmp_
     new = Member(tmp_path / "new", Authority.create(cluster_id="cid", cluster_name="NEW"), 1)
     new.transport.stop()
     one.transport.use_certificates(server_context(**new.tls, require_client=False), client_context(**new.tls), b"")
-    one.transport.shake_hands_again()
-    two.transport.send(1, Kind.WHEREABOUTS, b"late")
+    one.transport.reconnect_all()
+    two.transport.send(1, FrameKind.ADDRESSES, b"late")
     wait_until(lambda: not one.connected and not two.connected)
 
 
@@ -430,7 +432,9 @@ def test_a_certificate_of_another_cluster_is_said_to_be_the_reason(tmp_path: Pat
             member.know(other)
         for member, other in ((one, two), (two, one)):
             wait_until(
-                lambda member=member, other=other: "certificate" in member.transport.unreached().get(other.node_id, "")  # type: ignore[misc]
+                lambda member=member, other=other: (
+                    "certificate" in member.transport.unreachable().get(other.node_id, "")
+                )  # type: ignore[misc]
             )
     finally:
         one.transport.stop()

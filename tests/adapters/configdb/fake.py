@@ -27,7 +27,7 @@ class MemoryConfigStore:
 
     def history(self, *, after: int, limit: int, only: Selection = EVERYTHING) -> list[HistoryEntry]:
         listed = [self._events[cursor] for cursor in sorted(self._events) if cursor > after]
-        found, limit = [each for each in listed if only.takes(each)], max(1, min(limit, 1_000))
+        found, limit = [each for each in listed if only.matches(each)], max(1, min(limit, 1_000))
         return found[-limit:] if only.newest else found[:limit]
 
     def last_cursor(self) -> int:

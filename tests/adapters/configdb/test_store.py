@@ -24,7 +24,7 @@ from clussvc import codec
 from clussvc.configdb import tables
 from clussvc.configdb.migrations import runner
 from clussvc.configdb.store import SqliteConfigStore
-from clussvc.global_update.forms import LATER_FIELDS
+from clussvc.global_update.format_versions import LATER_FIELDS
 from clussvc.model.config import Config, FailoverRequest, FenceDevice, Group, JoinToken, Move, Network, Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId, RequestId, ResourceId

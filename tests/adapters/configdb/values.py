@@ -21,12 +21,12 @@ from clussvc.model.config import (
     ReloadFailure,
     Resource,
 )
-from clussvc.model.copies import History, Position, Standing
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import NOBODY, Author, HistoryEntry, Record, ValueChange
 from clussvc.model.reports import Report, Severity
+from clussvc.model.resources.replicas import ReplicaStatus, WalHistory, WalPosition
 from clussvc.model.settings import PROFILES
 from clussvc.model.states import MoveCause, ResourceState
 
@@ -77,8 +77,10 @@ def every_field(cls: type[Any], **given: st.SearchStrategy[Any]) -> st.SearchStr
 
 
 _BY_TYPE["tuple[Interface, ...]"] = st.lists(every_field(Interface), max_size=2).map(tuple)
-_BY_TYPE["tuple[Standing, ...]"] = st.lists(every_field(Standing), max_size=2).map(tuple)
-_BY_TYPE["History | None"] = st.none() | st.builds(History, position=every_field(Position), allotted=st.integers(0, 9))
+_BY_TYPE["tuple[ReplicaStatus, ...]"] = st.lists(every_field(ReplicaStatus), max_size=2).map(tuple)
+_BY_TYPE["History | None"] = st.none() | st.builds(
+    WalHistory, position=every_field(WalPosition), allotted=st.integers(0, 9)
+)
 
 _MOVES = every_field(Move)
 _REQUESTED = every_field(FailoverRequest)

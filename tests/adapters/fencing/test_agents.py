@@ -13,7 +13,7 @@ import pytest
 
 from clussvc.fencing.agents import (
     OUTPUT_BYTES_MAX,
-    ask_monitor,
+    check_device,
     find_agent,
     read_metadata,
     run_agent,
@@ -76,7 +76,7 @@ def test_off_is_asked_for_afterwards(make: Maker) -> None:
     assert heard == ["ip=x", "action=off", "ip=x", "action=status"]
     switch_on(agent, {}, timeout_ms=10_000)
     assert Path(f"{agent}.power").read_text() == "on\n"
-    ask_monitor(agent, {}, timeout_ms=10_000)
+    check_device(agent, {}, timeout_ms=10_000)
 
 
 def test_metadata(make: Maker) -> None:
@@ -98,7 +98,7 @@ def test_an_agent_that_fails_says_why(make: Maker) -> None:
     for call in (
         lambda: switch_off(agent, {}, timeout_ms=10_000, verify=True),
         lambda: switch_on(agent, {}, timeout_ms=10_000),
-        lambda: ask_monitor(agent, {}, timeout_ms=10_000),
+        lambda: check_device(agent, {}, timeout_ms=10_000),
     ):
         error = failure_of(call)
         assert error.code == "fence-failed"
@@ -216,4 +216,4 @@ def test_an_agent_of_the_collection(tmp_path: Path) -> None:
     device = {"status_file": str(tmp_path / "status"), "type": "file", "nodename": "N2"}
     switch_on("fence_dummy", device, timeout_ms=60_000)
     switch_off("fence_dummy", device, timeout_ms=60_000, verify=True)
-    ask_monitor("fence_dummy", device, timeout_ms=60_000)
+    check_device("fence_dummy", device, timeout_ms=60_000)

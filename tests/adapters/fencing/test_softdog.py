@@ -36,7 +36,7 @@ def softdog() -> Iterator[None]:
 def test_a_stop_in_order_disarms_it(softdog: None) -> None:
     """And closing it without a word does not, as when the service dies."""
     watchdog = Watchdog(DEVICE, timeout_s=30)
-    assert (watchdog.can_be_stopped, watchdog.outlives_its_feeder, watchdog.timeout_s) == (True, True, 30)
+    assert (watchdog.can_be_stopped, watchdog.supports_magic_close, watchdog.timeout_s) == (True, True, 30)
     assert STATE.read_text().strip() == "active"
     assert watchdog.disarm() == 0
     assert STATE.read_text().strip() == "inactive"

@@ -26,7 +26,7 @@ class Clock:
         return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000
 clock = Clock()
 watchdog = Watchdog(pathlib.Path(sys.argv[1]), timeout_s=int(sys.argv[2]))
-print(watchdog.identity, watchdog.timeout_s, watchdog.outlives_its_feeder, flush=True)
+print(watchdog.identity, watchdog.timeout_s, watchdog.supports_magic_close, flush=True)
 feeder = WatchdogFeeder(watchdog, clock)
 feeder.start()
 """
@@ -35,11 +35,11 @@ feeder.start()
 SERVICE = """
 import sys
 from clussvc.model.settings import PROFILES
-from clussvc.service.fences import Fences
+from clussvc.service.workers.fencing import FencingManager
 class Clock:
     def now_ms(self):
         return 0
-fences = Fences((f"watchdog:{sys.argv[1]}:{sys.argv[2]}",), Clock(), print, print, holds_quorum=bool, record=print)
+fences = FencingManager((f"watchdog:{sys.argv[1]}:{sys.argv[2]}",), Clock(), print, print, holds_quorum=bool, record=print)
 print(*fences.open(PROFILES["wan"]), sep="\\n", flush=True)
 """
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.linux import archives
-from clussvc.linux.archives import marks_of, pack, unpack
+from clussvc.linux.archives import change_signature, pack, unpack
 from clussvc.model.errors import ClusterError
 
 
@@ -58,7 +58,7 @@ def test_a_single_file(tmp_path: Path) -> None:
 
 
 def test_every_change_is_seen_without_reading(shop: Path) -> None:
-    seen = [marks_of(shop)]
+    seen = [change_signature(shop)]
     for change in (
         lambda: (shop / "main.conf").write_text("port = 81\n"),
         lambda: (shop / "key").chmod(0o640),
@@ -66,7 +66,7 @@ def test_every_change_is_seen_without_reading(shop: Path) -> None:
         lambda: (shop / "sites" / "c").unlink(),
     ):
         change()
-        seen.append(marks_of(shop))
+        seen.append(change_signature(shop))
     assert len(set(seen)) == len(seen)
 
 
@@ -84,7 +84,7 @@ def test_what_cannot_follow(shop: Path, monkeypatch: pytest.MonkeyPatch) -> None
         pack(shop)
     monkeypatch.setattr(archives, "ENTRIES_MAX", 3)
     with pytest.raises(ClusterError, match="more than 3 files"):
-        marks_of(shop)
+        change_signature(shop)
     monkeypatch.undo()
     os.mkfifo(shop / "pipe")
     with pytest.raises(ClusterError, match="is a FIFO"):

@@ -7,8 +7,8 @@ import time
 
 import pytest
 
-from clussvc.linux.neighbours import Neighbour
-from tests.adapters.quorum.elsewhere import Elsewhere
+from clussvc.linux.net.neighbours import Neighbour
+from tests.adapters.quorum.tgt_target import NamespaceThread
 
 pytestmark = [
     pytest.mark.namespaces,
@@ -20,7 +20,7 @@ LONG_S = 30
 @pytest.fixture
 def scene():
     """What waits for news of 10.1.0.9 and tells how long it has; what changes the table; what ends a wait."""
-    machine, bell = Elsewhere(), os.eventfd(0)
+    machine, bell = NamespaceThread(), os.eventfd(0)
 
     def ip(*lines):
         machine.call(subprocess.run, ["ip", "-batch", "-"], input="\n".join(lines).encode(), check=True)

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux import rtnetlink
-from clussvc.linux.rtnetlink import Address
-from tests.adapters.quorum.elsewhere import Elsewhere
+from clussvc.linux.net import rtnetlink
+from clussvc.linux.net.rtnetlink import Address
+from tests.adapters.quorum.tgt_target import NamespaceThread
 
 pytestmark = [
     pytest.mark.namespaces,
@@ -31,9 +31,9 @@ LISTS = 12
 
 
 @pytest.fixture
-def machine() -> Iterator[Elsewhere]:
+def machine() -> Iterator[NamespaceThread]:
     """A machine with all these addresses."""
-    machine = Elsewhere()
+    machine = NamespaceThread()
     try:
         lines = ["link add eth0 type veth peer name peer", "link set eth0 up"]
         lines += [f"address add 10.1.{number}.1/32 dev eth0" for number in range(CHANGING)]
@@ -44,7 +44,7 @@ def machine() -> Iterator[Elsewhere]:
         machine.close()
 
 
-def test_what_was_there_all_the_time_is_in_every_list(machine: Elsewhere, tmp_path: Path) -> None:
+def test_what_was_there_all_the_time_is_in_every_list(machine: NamespaceThread, tmp_path: Path) -> None:
     """Others come and go while the list is read. The kernel counts how far it has come, so that it passes over as many
     as have gone before them."""
     changes = tmp_path / "changes"
@@ -67,7 +67,7 @@ def test_what_was_there_all_the_time_is_in_every_list(machine: Elsewhere, tmp_pa
     assert {STEADY} == set(seen)
 
 
-def test_extensions_wake_only_who_wants_to_hear_of_additions(machine: Elsewhere) -> None:
+def test_extensions_wake_only_who_wants_to_hear_of_additions(machine: NamespaceThread) -> None:
     """Whoever holds an address extends its lifetime twice a second; the kernel tells of it as of a new one."""
     index = next(link.index for link in machine.call(rtnetlink.links) if link.name == "eth0")
     address = Address(index=index, address=ipaddress.IPv4Address("10.3.0.1"), prefix=32)

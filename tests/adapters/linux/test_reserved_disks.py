@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.insight.findings import of_reservations
-from clussvc.linux.reservations import Reservations
-from clussvc.linux.reserved_disks import holds, key_of, take_over, tells_reservations, whole_disk
-from clussvc.linux.volumes import split_name
+from clussvc.insight.findings import reservation_findings
+from clussvc.linux.storage.reservations import Reservations
+from clussvc.linux.storage.reserved_disks import holds, key_of, reports_reservations, take_over, whole_disk
+from clussvc.linux.storage.volumes import split_name
 from clussvc.model.errors import ClusterError
 from tests.adapters.quorum.fake_disks import KernelDisk
 
@@ -79,6 +79,6 @@ def test_volumes_are_known_by_their_names(disk: str, names: object) -> None:
 
 def test_validation_names_who_sees_no_reservations(tmp_path):
     seen = {"A": {"/dev/a": True, "/dev/b": True}, "B": {"/dev/a": True, "/dev/b": False}}
-    seen["C"] = {str(each): tells_reservations(str(each)) for each in (tmp_path, tmp_path / "none")}
-    good, bad = of_reservations({node: {"disks": disks} for node, disks in seen.items()})
+    seen["C"] = {str(each): reports_reservations(str(each)) for each in (tmp_path, tmp_path / "none")}
+    good, bad = reservation_findings({node: {"disks": disks} for node, disks in seen.items()})
     assert (good.level, bad.level) == ("pass", "warning") and "/dev/b shows no persistent reservations to B" in bad.text

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux import volumes
+from clussvc.linux.storage import volumes
 from clussvc.model.errors import ClusterError
 
 

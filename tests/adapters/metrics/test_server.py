@@ -10,13 +10,7 @@ from dataclasses import replace
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from clussvc.global_update.update import (
-    CreateGroup,
-    CreateResource,
-    MoveGroup,
-    OfflineResource,
-    OnlineGroup,
-)
+from clussvc.global_update.updates import CreateGroup, CreateResource, MoveGroup, OfflineResource, OnlineGroup
 from clussvc.metrics import server as metrics_server
 from clussvc.metrics.server import MetricsServer
 from clussvc.model.ids import GroupId, NodeId, ResourceId
@@ -166,7 +160,7 @@ def test_a_group_elsewhere(node, access):
 )
 def test_bad_questions(node, sent, answer, monkeypatch):
     """They are refused, or given up after a while; the next one is answered."""
-    monkeypatch.setattr(metrics_server, "ASK_S", 0.3)
+    monkeypatch.setattr(metrics_server, "REQUEST_TIMEOUT_S", 0.3)
     with socket.create_connection(("127.0.0.1", node.port), timeout=10) as client:
         client.sendall(sent)
         assert client.recv(100).startswith(answer)
@@ -177,7 +171,7 @@ def test_many_that_say_nothing(node):
     idle = [socket.create_connection(("127.0.0.1", node.port), timeout=10) for _ in range(80)]
     try:
         assert [ask(node, "/health")[0] for _ in range(3)] == [200] * 3
-        idle[0].settimeout(metrics_server.ASK_S / 2)
+        idle[0].settimeout(metrics_server.REQUEST_TIMEOUT_S / 2)
         assert idle[0].recv(1) == b"", "the oldest has made room"
     finally:
         for each in idle:

@@ -57,10 +57,10 @@ def test_on_and_off(switch, access, port):
 @pytest.mark.parametrize("value", ["soon", "-1", 65_536, "9" * 5_000, ("1", "2")])
 def test_a_value_that_is_no_port(switch, access, value):
     switch.follow(with_port(access, value))
-    assert "MetricsPort" in until(lambda: switch.trouble)
+    assert "MetricsPort" in until(lambda: switch.problem)
 
 
 def test_a_port_that_is_taken(switch, access):
     with socket.create_server(("127.0.0.1", 0)) as other:
         switch.follow(with_port(access, str(other.getsockname()[1])))
-        assert "set MetricsPort to another port" in until(lambda: switch.trouble)
+        assert "set MetricsPort to another port" in until(lambda: switch.problem)

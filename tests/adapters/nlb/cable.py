@@ -14,8 +14,8 @@ from ipaddress import IPv4Address
 from types import TracebackType
 from typing import Self
 
-from clussvc.linux import arp
-from tests.adapters.quorum.elsewhere import Elsewhere
+from clussvc.linux.net import arp
+from tests.adapters.quorum.tgt_target import NamespaceThread
 
 HERE_MAC = "52:54:00:00:00:01"
 THERE_MAC = "52:54:00:00:00:02"
@@ -25,7 +25,7 @@ class Cable:
     """``here`` is the host (192.0.2.1, 2001:db8::1), ``there`` its neighbour (.2); the adapters are called eth0."""
 
     def __init__(self) -> None:
-        self.here, self.there = Elsewhere(), Elsewhere()
+        self.here, self.there = NamespaceThread(), NamespaceThread()
 
     def lay(self) -> None:
         """Make both adapters."""
@@ -52,7 +52,7 @@ class Cable:
         self.here.close()
         self.there.close()
 
-    def ip(self, *words: str, on: Elsewhere | None = None) -> str:
+    def ip(self, *words: str, on: NamespaceThread | None = None) -> str:
         """Run ip(8) at one end."""
         done = (on or self.here).call(
             subprocess.run, ["ip", *words], check=True, capture_output=True, text=True, timeout=20
@@ -94,7 +94,7 @@ class SnoopingCable(Cable):
         """The link addresses that a question for an IPv4 address brings."""
         answers = set()
         listener = self.there.call(
-            arp.Listener, "eth0", bytes.fromhex(THERE_MAC.replace(":", "")), IPv4Address(address)
+            arp.ArpListener, "eth0", bytes.fromhex(THERE_MAC.replace(":", "")), IPv4Address(address)
         )
         with listener:
             listener.probe()

@@ -17,14 +17,15 @@ from typing import Any
 
 import pytest
 
-from clussvc.linux.rtnetlink import links
+from clussvc.linux.net.rtnetlink import links
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import HostId, ResourceId
-from clussvc.nlb.card import card, settings
-from clussvc.nlb.heartbeat import MembershipHeartbeat, encode, frame
+from clussvc.nlb.config.parameters import ClusterParameters, InterfaceAddress
+from clussvc.nlb.host.control_socket import HostConnection
 from clussvc.nlb.mac import OperationMode
-from clussvc.nlb.parameters import ClusterParameters, InterfaceAddress
-from clussvc.resources.types.balancer_socket import Connection
+from clussvc.nlb.nic import interface as card
+from clussvc.nlb.nic import sysctl
+from clussvc.nlb.protocol.heartbeat import MembershipHeartbeat, encode, frame
 from tests.adapters.nlb.cable import THERE_MAC, Cable, SnoopingCable, TapCable
 from tests.waiting import wait_until
 
@@ -73,7 +74,7 @@ def prepare(
 
     def hold() -> None:
         link = card.find_link(interface, address.address)
-        settings.hold(folder, interface, settings.settings_for(link, links(), cluster))
+        sysctl.acquire_settings(folder, interface, sysctl.settings_for(link, links(), cluster))
 
     cable.here.call(hold)
 
@@ -97,15 +98,15 @@ class Process:
 
     def listens(self) -> bool:
         try:
-            Connection(self.folder, self.resource).close()
+            HostConnection(self.folder, self.resource).close()
         except ClusterError:
             return False
         return True
 
     def ask(self, **question: Any) -> dict[str, Any]:
-        connection = Connection(self.folder, self.resource)
+        connection = HostConnection(self.folder, self.resource)
         try:
-            return connection.ask(question)
+            return connection.request(question)
         finally:
             connection.close()
 
@@ -161,7 +162,7 @@ def test_facts_that_make_no_host_are_refused(process: Process) -> None:
 def test_lines_that_are_no_questions_are_refused(process: Process, tmp_path: Path) -> None:
     """Nonsense, other forms, unknown words; the process goes on."""
     for line in (b"nonsense\n", b"[]\n", b'{"ask": "everything"}\n', b"\xff\xfe\n", b'{"ask": ["facts"]}\n'):
-        connection = Connection(tmp_path, RESOURCE)
+        connection = HostConnection(tmp_path, RESOURCE)
         connection._socket.sendall(line)
         assert "refused" in json.loads(connection._socket.recv(1000))
         connection.close()
@@ -456,9 +457,9 @@ def test_a_host_that_was_asked_aside_comes_back_by_itself(tmp_path: Path) -> Non
         try:
             process.tell(facts(OperationMode="multicast"))
             below = cable.here.call(socket.if_nametoindex, "eth0")
-            connection = Connection(tmp_path, RESOURCE)
-            assert {"aside": False} == connection.ask({"ask": "step_aside", "below": 1})
-            assert {"aside": True} == connection.ask({"ask": "step_aside", "below": below})
+            connection = HostConnection(tmp_path, RESOURCE)
+            assert {"aside": False} == connection.request({"ask": "step_aside", "below": 1})
+            assert {"aside": True} == connection.request({"ask": "step_aside", "below": below})
             assert "" == process.ask(ask="health")["trouble"]
             assert "xdp" not in cable.ip("link", "show", "above")
             wait_until(lambda: "xdp" in cable.ip("link", "show", "above"), "it stays aside")

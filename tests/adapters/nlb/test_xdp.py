@@ -18,7 +18,7 @@ from clussvc.model.ids import HostId
 from clussvc.nlb.filter import binding
 from clussvc.nlb.filter.binding import XdpFilter
 from clussvc.nlb.filter.netlink import xdp_programs
-from clussvc.nlb.filter_table import FlowState, FlowTimes, Reason, RuleBuckets, Verdict, all_to
+from clussvc.nlb.packets.filter_table import FlowState, FlowTimes, FrameVerdict, Reason, RuleBuckets, all_to
 from tests.adapters.nlb.conftest import Wire, ip
 from tests.packets.frames import ACK, CLUSTER_MAC, FIN, OWN_MAC, RST, SYN, Packet
 from tests.packets.tables import table
@@ -101,7 +101,7 @@ def test_connections_are_known_and_outlive_a_move(kernel_filter: XdpFilter) -> N
     kernel_filter.load(moved)
     asked = {"client": flow.client, "client_port": 40_000, "server": flow.server, "server_port": 80}
     decision = kernel_filter.explain(**asked, opens=False)  # type: ignore[arg-type]
-    assert (decision.verdict, decision.reason) == (Verdict.ACCEPT, Reason.KNOWN_CONNECTION)
+    assert (decision.verdict, decision.reason) == (FrameVerdict.ACCEPT, Reason.KNOWN_CONNECTION)
     assert decision.bucket == bucket and decision.owner == 2
     assert kernel_filter.test_run(connection.but(flags=ACK).frame())[0]
     assert not kernel_filter.test_run(connection.but(flags=ACK, source_port=41_000).frame())[0]
@@ -131,15 +131,15 @@ def test_connections_without_a_socket_are_forgotten(
                 for packet in (live, live.but(source_port=1), live.but(target_port=9090)):
                     assert kernel_filter.test_run(packet.frame())[0]
 
-                assert kernel_filter.forget_lost() == 1
+                assert kernel_filter.forget_stale_flows() == 1
                 left = {(flow.client_port, flow.server_port) for flow in kernel_filter.flows()}
                 assert {(here[1], 8080), (here[1], 9090)} <= left
                 assert (1, 8080) not in left
                 monkeypatch.setattr(binding, "_SILENT_MS", 5_000)
                 kernel_filter.test_run(live.but(source_port=2).frame())
-                assert kernel_filter.forget_lost() == 0
+                assert kernel_filter.forget_stale_flows() == 0
                 monkeypatch.setattr(binding, "_SILENT_MS", -60_000)
-                assert kernel_filter.forget_lost() == 1
+                assert kernel_filter.forget_stale_flows() == 1
     assert wire.inside
 
 
@@ -293,7 +293,7 @@ def test_frames_arrive_or_not(kernel_filter: XdpFilter, wire: Wire) -> None:
         kernel_filter.explain(client=ip_address(p.source), server=ip_address(p.target), client_port=1, server_port=80)
         for p in packets
     ]
-    wanted = [p.frame() for p, answer in zip(packets, asked, strict=True) if answer.verdict is Verdict.ACCEPT]
+    wanted = [p.frame() for p, answer in zip(packets, asked, strict=True) if answer.verdict is FrameVerdict.ACCEPT]
 
     with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(0x0800)) as receiver:
         receiver.bind((wire.inside, 0))

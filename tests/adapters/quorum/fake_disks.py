@@ -12,7 +12,7 @@ from collections.abc import Hashable
 from pathlib import Path
 from typing import Literal
 
-from clussvc.linux.reservations import (
+from clussvc.linux.storage.reservations import (
     CLEAR,
     NVME_ID,
     NVME_IO,
@@ -28,7 +28,7 @@ from clussvc.linux.reservations import (
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
 from clussvc.quorum.devices.block_device import BlockDevice
-from clussvc.quorum_disk.layout import SECTOR_BYTES
+from clussvc.quorum.disk.layout import SECTOR_BYTES
 from tests.adapters.quorum.reservations import CONFLICT, GOOD, Reservations
 
 NVME_CONFLICT = 0x4083

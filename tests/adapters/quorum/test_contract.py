@@ -7,8 +7,8 @@ from collections.abc import Callable
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.quorum_disk.layout import SECTOR_BYTES
-from tests.adapters.quorum.places import (
+from clussvc.quorum.disk.layout import SECTOR_BYTES
+from tests.adapters.quorum.device_fixtures import (
     KINDS,
     KINDS_WITH_RESERVATIONS,
     SIZE_BYTES,

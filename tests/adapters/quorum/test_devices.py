@@ -15,8 +15,8 @@ from typing import Any
 
 import pytest
 
-from clussvc.global_update.disk.device_worker import DeviceWorker
-from clussvc.linux.reservations import (
+from clussvc.consensus.disk.device_worker import DeviceWorker
+from clussvc.linux.storage.reservations import (
     CLEAR,
     NVME_ID,
     NVME_IO,
@@ -33,14 +33,11 @@ from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.ports import QuorumDevice
 from clussvc.quorum.devices import create_file, iscsi, open_device, shared_file
 from clussvc.quorum.devices.block_device import BlockDevice
-from clussvc.quorum.devices.facts import FileSystem
+from clussvc.quorum.devices.discovery import FileSystem
 from clussvc.quorum.devices.iscsi import session_number
-from clussvc.quorum_disk.layout import Superblock, encode_superblock
-from clussvc.quorum_disk.messages import DiskFailed, DiskRequest, Preempt, Read, Register, Reserve, Write
-from tests.adapters.quorum.elsewhere import Target
-from tests.adapters.quorum.fake_disks import KernelDisk
-from tests.adapters.quorum.odd_target import NAME, POWER_ON, Oddities, OddTarget
-from tests.adapters.quorum.places import (
+from clussvc.quorum.disk.layout import Superblock, encode_superblock
+from clussvc.quorum.disk.messages import DiskFailed, DiskRequest, Preempt, Read, Register, Reserve, Write
+from tests.adapters.quorum.device_fixtures import (
     SIZE_BYTES,
     Open,
     detach,
@@ -52,6 +49,9 @@ from tests.adapters.quorum.places import (
     sector,
     target,
 )
+from tests.adapters.quorum.fake_disks import KernelDisk
+from tests.adapters.quorum.fake_iscsi_target import NAME, POWER_ON, FakeIscsiTarget, Quirks
+from tests.adapters.quorum.tgt_target import TgtTarget
 
 __all__ = ["loop", "machines", "target"]
 
@@ -61,7 +61,7 @@ __all__ = ["loop", "machines", "target"]
 
 @needs_target
 @pytest.mark.parametrize("way", ["gone", "hangs"])
-def test_a_target_that_does_not_answer_is_lost(target: Target, machines: Open, way: str) -> None:
+def test_a_target_that_does_not_answer_is_lost(target: TgtTarget, machines: Open, way: str) -> None:
     """The call ends within its bound, and a new session works as soon as the target does."""
     device = machines(1)
     device.write(1, sector("before"))
@@ -84,17 +84,17 @@ def test_a_target_that_does_not_answer_is_lost(target: Target, machines: Open, w
 
 
 @pytest.fixture
-def odd(request: pytest.FixtureRequest) -> Iterator[OddTarget]:
+def odd(request: pytest.FixtureRequest) -> Iterator[FakeIscsiTarget]:
     """A target with the peculiarities that the test names."""
     if not iscsi.available():
         pytest.skip("needs libiscsi (Debian and Ubuntu: libiscsi7)")
-    made = OddTarget(Oddities(**getattr(request, "param", {})), size_bytes=SIZE_BYTES)
+    made = FakeIscsiTarget(Quirks(**getattr(request, "param", {})), size_bytes=SIZE_BYTES)
     yield made
     made.close()
 
 
-def connect(odd: OddTarget, machine: int = 1) -> Any:
-    return open_device(odd.place, initiator=initiator(machine), timeout_ms=5_000)
+def connect(odd: FakeIscsiTarget, machine: int = 1) -> Any:
+    return open_device(odd.url, initiator=initiator(machine), timeout_ms=5_000)
 
 
 @pytest.mark.parametrize(
@@ -112,13 +112,13 @@ def connect(odd: OddTarget, machine: int = 1) -> Any:
     ],
     indirect=["odd"],
 )
-def test_what_is_written_outlives_a_loss_of_power(odd: OddTarget, forces: bool, flush: int | None) -> None:
+def test_what_is_written_outlives_a_loss_of_power(odd: FakeIscsiTarget, forces: bool, flush: int | None) -> None:
     """However the target can be made to keep it; and in one way only, so that nothing costs twice."""
     device = connect(odd)
     device.write(3, sector("first"))
-    del odd.asked[:]
+    del odd.opcodes[:]
     device.write(4, sector("second"))
-    assert odd.asked == [0x8A] + [flush] * (flush is not None)
+    assert odd.opcodes == [0x8A] + [flush] * (flush is not None)
     odd.lose_power()
     assert device.read(3, 2) == sector("first") + sector("second")
     assert device.forces_writes is forces
@@ -130,7 +130,7 @@ def test_what_is_written_outlives_a_loss_of_power(odd: OddTarget, forces: bool, 
     [{"told_fua": False, "obeys_fua": False, "flushes": ()}, {"told_fua": None, "obeys_fua": False, "flushes": ()}],
     indirect=True,
 )
-def test_a_target_that_may_lose_writes_is_no_quorum_disk(odd: OddTarget) -> None:
+def test_a_target_that_may_lose_writes_is_no_quorum_disk(odd: FakeIscsiTarget) -> None:
     """And nothing is written on it."""
     device = connect(odd)
     with pytest.raises(ClusterError) as caught:
@@ -140,12 +140,12 @@ def test_a_target_that_may_lose_writes_is_no_quorum_disk(odd: OddTarget) -> None
     device.close()
 
 
-def test_a_target_says_what_it_has_to_say_first(odd: OddTarget) -> None:
+def test_a_target_says_what_it_has_to_say_first(odd: FakeIscsiTarget) -> None:
     """After a change of power, of others' registrations and so on, more than one thing; then it does what was asked."""
     device = connect(odd)
-    odd.odd.senses += [POWER_ON, (6, 0x2A03), (6, 0x2A01), (6, 0x3F0E), (2, 0x0401), (0xB, 0x4700)]
+    odd.quirks.senses += [POWER_ON, (6, 0x2A03), (6, 0x2A01), (6, 0x3F0E), (2, 0x0401), (0xB, 0x4700)]
     device.write(3, sector("x"))
-    odd.odd.busy = 3
+    odd.quirks.busy = 3
     assert device.read(3, 1) == sector("x")
     device.close()
 
@@ -154,10 +154,10 @@ def test_a_target_says_what_it_has_to_say_first(odd: OddTarget) -> None:
     ("sense", "words"),
     [((3, 0x1100), "MEDIUM|\\(3\\)"), ((7, 0x2700), "DATA"), ((2, 0x3A00), "NOT READY"), ((4, 0x4400), "HARDWARE")],
 )
-def test_a_failure_is_told_at_once(odd: OddTarget, sense: tuple[int, int], words: str) -> None:
+def test_a_failure_is_told_at_once(odd: FakeIscsiTarget, sense: tuple[int, int], words: str) -> None:
     """Asking again would only take time."""
     device = connect(odd)
-    odd.odd.senses += [sense]
+    odd.quirks.senses += [sense]
     with pytest.raises(ClusterError, match=words) as caught:
         device.read(3, 1)
     assert caught.value.code == "device-lost"
@@ -165,25 +165,25 @@ def test_a_failure_is_told_at_once(odd: OddTarget, sense: tuple[int, int], words
     device.close()
 
 
-def test_a_target_that_is_always_busy_is_lost(odd: OddTarget) -> None:
+def test_a_target_that_is_always_busy_is_lost(odd: FakeIscsiTarget) -> None:
     device = connect(odd)
-    odd.odd.busy = 1_000
+    odd.quirks.busy = 1_000
     with pytest.raises(ClusterError, match="busy") as caught:
         device.read(3, 1)
     assert caught.value.code == "device-lost"
-    assert odd.odd.busy > 900
+    assert odd.quirks.busy > 900
     device.close()
 
 
 @pytest.mark.parametrize("odd", [{"reservations": False}], indirect=True)
-def test_a_target_without_reservations_says_so(odd: OddTarget) -> None:
+def test_a_target_without_reservations_says_so(odd: FakeIscsiTarget) -> None:
     device = connect(odd)
     assert (device.reservations, device.registrants()) == (False, None)
     device.write(3, sector("x"))
     device.close()
 
 
-def test_each_disk_of_a_node_has_a_session_of_its_own(odd: OddTarget) -> None:
+def test_each_disk_of_a_node_has_a_session_of_its_own(odd: FakeIscsiTarget) -> None:
     """And the same one each time: a target goes by the initiator's name and this number. A second session of one number
     would end the first."""
     first = connect(odd)
@@ -198,12 +198,12 @@ def test_each_disk_of_a_node_has_a_session_of_its_own(odd: OddTarget) -> None:
 
 
 @needs_target
-def test_two_disks_of_one_target_do_not_disturb_each_other(target: Target) -> None:
+def test_two_disks_of_one_target_do_not_disturb_each_other(target: TgtTarget) -> None:
     """The real one ends a session when another one of the same name and number begins."""
     other = target.add_disk()
 
     def both() -> bytes:
-        one = open_device(target.place, initiator=initiator(1), timeout_ms=5_000)
+        one = open_device(target.url, initiator=initiator(1), timeout_ms=5_000)
         two = open_device(other, initiator=initiator(1), timeout_ms=5_000)
         one.write(1, sector("one"))
         two.write(1, sector("two"))
@@ -212,7 +212,7 @@ def test_two_disks_of_one_target_do_not_disturb_each_other(target: Target) -> No
         two.close()
         return said
 
-    assert target.elsewhere.call(both) == sector("one") + sector("two")
+    assert target.namespace.call(both) == sector("one") + sector("two")
 
 
 def test_a_missing_library_is_named_with_its_package(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -234,10 +234,10 @@ CLUSTER = "c" * 32
 QUORUM = Quorum(kind=QuorumKind.DISK, device="/disk", disk=f"{7:016x}", sectors=2048, reservations=True)
 
 
-class Asker:
+class SyncWorker:
     """A worker of the quorum disk whose requests are performed at once."""
 
-    def __init__(self, odd: OddTarget, machine: int) -> None:
+    def __init__(self, odd: FakeIscsiTarget, machine: int) -> None:
         self.device: QuorumDevice | None = None
 
         def opened() -> QuorumDevice:
@@ -258,11 +258,11 @@ class Asker:
 
 @pytest.mark.parametrize("odd", [{"strangers": True}, {"strangers": False}], indirect=True)
 @pytest.mark.parametrize("preempted", [False, True])
-def test_a_broken_session_costs_the_disk_only_if_somebody_took_over(odd: OddTarget, preempted: bool) -> None:
+def test_a_broken_session_costs_the_disk_only_if_somebody_took_over(odd: FakeIscsiTarget, preempted: bool) -> None:
     """On targets that know a node again and on those that do not."""
     block = Superblock(cluster=CLUSTER, cluster_name="", disk=7, sectors=2048, prepared_ms=0)
     odd.medium[:4096] = encode_superblock(block)
-    owner, other = Asker(odd, 1), Asker(odd, 2)
+    owner, other = SyncWorker(odd, 1), SyncWorker(odd, 2)
     assert [owner.ask(Register(key=11)), owner.ask(Reserve(key=11)), other.ask(Register(key=22))] == ["", "", ""]
     odd.drop_sessions()
     assert owner.ask(Write(sector=600, data=sector("x"))) == "device-lost"

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.global_update.disk.disk_thread import DiskLogThread
+from clussvc.consensus.disk.thread import DiskLogThread
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import LAN, disk_timing
 from clussvc.ports import Outcome, OutcomeKind
 from clussvc.quorum.devices.shared_file import SharedFile, create_file
-from clussvc.quorum_disk.layout import DISK_BYTES_MIN, SECTOR_BYTES, Superblock, encode_superblock, used_sectors
-from clussvc.quorum_disk.messages import DiskNews, Held, Lost
+from clussvc.quorum.disk.layout import DISK_BYTES_MIN, SECTOR_BYTES, Superblock, encode_superblock, used_sectors
+from clussvc.quorum.disk.messages import DiskEvent, DiskLeaseRenewed, DiskLost
 
 LIMIT_S = 20.0
 CLUSTER = "c" * 32
@@ -117,11 +117,11 @@ class Member:
         gate.open = self.gate
         return gate
 
-    def told(self, what: DiskNews) -> None:
+    def told(self, what: DiskEvent) -> None:
         """What the core would hear."""
-        if isinstance(what, Held):
+        if isinstance(what, DiskLeaseRenewed):
             self.owns.set()
-        elif isinstance(what, Lost):
+        elif isinstance(what, DiskLost):
             self.lost.set()
 
     def fatal(self, error: Exception) -> None:
@@ -201,7 +201,7 @@ def test_a_failure_on_any_thread_ends_the_log(owner: Member) -> None:
 
 
 def test_it_ends_while_the_device_hangs(owner: Member, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("clussvc.global_update.disk.device_worker.STOP_TIMEOUT_S", 0.2)
+    monkeypatch.setattr("clussvc.consensus.disk.device_worker.STOP_TIMEOUT_S", 0.2)
     owner.gate.clear()
     owner.propose(b"first")
     owner.log.stop()

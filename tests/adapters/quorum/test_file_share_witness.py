@@ -9,29 +9,29 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.events import Event, WitnessSeen
-from clussvc.membership.witness_watch import AskWitness, WitnessAnswered
+from clussvc.core.events import Event, WitnessChecked
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.witness import Witness
-from clussvc.quorum.devices import FileShareWitness, Writer, prepare_witness
+from clussvc.quorum.devices import FileShareWitness, WitnessWriter, prepare_witness
 from clussvc.quorum.devices import file_share_witness as module
-from clussvc.quorum.devices.facts import file_system_of, mount_source_of
-from clussvc.quorum.devices.file_share_witness import hosted_by, server_of
-from clussvc.quorum.stand_in import Decision
-from clussvc.service.witness import WitnessKeeper
+from clussvc.quorum.devices.discovery import file_system_of, mount_source_of
+from clussvc.quorum.devices.file_share_witness import server_of, why_not_independent
+from clussvc.quorum.virtual_voter import WitnessDecision
+from clussvc.quorum.witness import QueryWitness, WitnessAnswered
+from clussvc.service.workers.witness import WitnessManager
 
 TOKEN = "0123456789abcdef"
 CLUSTER = "cluster-1"
 N1, N2, N3, N4 = (NodeId(number) for number in (1, 2, 3, 4))
 
 
-def writer(node: int, boot: int = 1) -> Writer:
-    return Writer(node=NodeId(node), boot=boot)
+def writer(node: int, boot: int = 1) -> WitnessWriter:
+    return WitnessWriter(node=NodeId(node), boot=boot)
 
 
-def wanted(dropped: NodeId, version: int = 7) -> Decision:
-    return Decision(version=version, voters=frozenset({N1, N2}), dropped=dropped)
+def wanted(dropped: NodeId, version: int = 7) -> WitnessDecision:
+    return WitnessDecision(version=version, voters=frozenset({N1, N2}), dropped=dropped)
 
 
 @pytest.fixture
@@ -69,10 +69,12 @@ def test_the_first_decision_stands_for_everybody_and_for_ever(witness: Witness) 
 def test_of_many_at_once_one_decides(witness: Witness) -> None:
     """Eight threads with eight wishes, forty versions: all are told the same."""
     for version in range(40):
-        told: list[Decision] = []
+        told: list[WitnessDecision] = []
         gate = threading.Barrier(8)
 
-        def ask(node: int, version: int = version, told: list[Decision] = told, gate: threading.Barrier = gate) -> None:
+        def ask(
+            node: int, version: int = version, told: list[WitnessDecision] = told, gate: threading.Barrier = gate
+        ) -> None:
             gate.wait()
             told.append(seen_by(witness, node).decide(wanted(N1 if node % 2 else N2, version)))
 
@@ -197,12 +199,12 @@ def test_who_serves_the_share_is_looked_at(monkeypatch: pytest.MonkeyPatch) -> N
     monkeypatch.setattr(module, "mount_source_of", lambda path: mount_source_of(path, MOUNTS))
     monkeypatch.setattr(module, "_addresses_of", lambda name: {"192.0.2.2"} if name == "node2.example" else set())
 
-    assert hosted_by("/mnt/nfs/folder", ("NODE1", "192.0.2.1")) == ""
-    assert hosted_by("/mnt/smb", ("NODE1", "192.0.2.1")) == ""
-    assert "of this machine alone (ext4)" in hosted_by("/srv", ())
-    assert "served by a node of this cluster (192.0.2.90)" in hosted_by("/mnt/nfs", ("NODE1", "192.0.2.90"))
-    assert "served by a node of this cluster (192.0.2.2)" in hosted_by("/mnt/own", ("NODE2", "192.0.2.2"))
-    assert "served by a node of this cluster (filer)" in hosted_by("/mnt/smb", ("FILER",))
+    assert why_not_independent("/mnt/nfs/folder", ("NODE1", "192.0.2.1")) == ""
+    assert why_not_independent("/mnt/smb", ("NODE1", "192.0.2.1")) == ""
+    assert "of this machine alone (ext4)" in why_not_independent("/srv", ())
+    assert "served by a node of this cluster (192.0.2.90)" in why_not_independent("/mnt/nfs", ("NODE1", "192.0.2.90"))
+    assert "served by a node of this cluster (192.0.2.2)" in why_not_independent("/mnt/own", ("NODE2", "192.0.2.2"))
+    assert "served by a node of this cluster (filer)" in why_not_independent("/mnt/smb", ("FILER",))
 
 
 def test_a_share_of_this_machine_is_refused_under_every_name_of_it(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -210,7 +212,7 @@ def test_a_share_of_this_machine_is_refused_under_every_name_of_it(monkeypatch: 
     monkeypatch.setattr(module, "file_system_of", lambda path: file_system_of(path, MOUNTS))
     for server, own in (("127.0.0.1", True), ("::1", True), ("192.0.2.77", False), ("2001:db8::7", False)):
         monkeypatch.setattr(module, "mount_source_of", lambda path, server=server: f"[{server}]:/share")
-        assert ("served by this node itself" in hosted_by("/mnt/nfs", ("NODE1",))) is own
+        assert ("served by this node itself" in why_not_independent("/mnt/nfs", ("NODE1",))) is own
 
 
 def test_a_folder_of_this_machine_needs_force(tmp_path: Path) -> None:
@@ -220,19 +222,19 @@ def test_a_folder_of_this_machine_needs_force(tmp_path: Path) -> None:
 
 def test_the_thread_answers_and_looks_after_the_share(witness: Witness) -> None:
     inbox: queue.Queue[Event] = queue.Queue()
-    keeper = WitnessKeeper(CLUSTER, writer(1), inbox.put)
+    keeper = WitnessManager(CLUSTER, writer(1), inbox.put)
     keeper.watch(witness)
-    assert inbox.get(timeout=30) == WitnessSeen(trouble="")
-    keeper.ask(AskWitness(witness=witness, version=7, voters=frozenset({N1, N2}), drop=None))
+    assert inbox.get(timeout=30) == WitnessChecked(trouble="")
+    keeper.submit(QueryWitness(witness=witness, version=7, voters=frozenset({N1, N2}), drop=None))
     assert inbox.get(timeout=30) == WitnessAnswered(version=7, decision=None)
-    keeper.ask(AskWitness(witness=witness, version=7, voters=frozenset({N1, N2}), drop=N2))
+    keeper.submit(QueryWitness(witness=witness, version=7, voters=frozenset({N1, N2}), drop=N2))
     assert inbox.get(timeout=30) == WitnessAnswered(version=7, decision=wanted(N2))
     lost = Witness(path=witness.path, token="f" * 16)
     keeper.watch(lost)
     seen = inbox.get(timeout=30)
-    assert isinstance(seen, WitnessSeen)
+    assert isinstance(seen, WitnessChecked)
     assert "no witness of this cluster" in seen.trouble
-    keeper.ask(AskWitness(witness=lost, version=7, voters=frozenset({N1, N2}), drop=N2))
+    keeper.submit(QueryWitness(witness=lost, version=7, voters=frozenset({N1, N2}), drop=N2))
     answer = inbox.get(timeout=30)
     assert isinstance(answer, WitnessAnswered)
     assert answer.decision is None

@@ -8,33 +8,33 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.global_update.disk.device_worker import DeviceWorker, check_identity
-from clussvc.global_update.disk.disk_thread import reservation_key
+from clussvc.consensus.disk.device_worker import DeviceWorker, check_identity
+from clussvc.consensus.disk.thread import reservation_key
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
-from clussvc.quorum.devices.facts import DeviceFacts
-from clussvc.quorum_disk.layout import (
+from clussvc.quorum.devices.discovery import DeviceFacts
+from clussvc.quorum.disk.layout import (
     DISK_BYTES_MIN,
     FIRST_AREA_SECTOR,
     SECTOR_BYTES,
-    Slot,
+    NodeSlot,
     Superblock,
     decode_superblock,
     encode_slot,
     encode_superblock,
     slot_sector,
 )
-from clussvc.quorum_disk.messages import DiskFailed, Read, Register, Reserve, Write
+from clussvc.quorum.disk.messages import DiskFailed, Read, Register, Reserve, Write
 from clussvc.setup import quorum_choice
-from clussvc.setup.node_file import NodeFile
-from clussvc.setup.quorum_choice import Wanted, choose
+from clussvc.setup.node_config import NodeConfig
+from clussvc.setup.quorum_choice import QuorumRequest, choose
 from tests.adapters.quorum.fake_disks import KernelDisk, MemoryDisk
 
 OURS, OTHERS = "d9a6711baebd41b591887906406e16f2", "0123456789abcdef0123456789abcdef"
 PLACE = "/dev/quorum"
-WANTED = Wanted(place=PLACE)
-FORCED = Wanted(place=PLACE, force=True)
+WANTED = QuorumRequest(place=PLACE)
+FORCED = QuorumRequest(place=PLACE, force=True)
 Setting = Callable[[MemoryDisk], None]
 
 
@@ -44,11 +44,11 @@ def disk() -> MemoryDisk:
 
 
 @pytest.fixture
-def file(tmp_path: Path, disk: MemoryDisk, monkeypatch: pytest.MonkeyPatch) -> NodeFile:
+def file(tmp_path: Path, disk: MemoryDisk, monkeypatch: pytest.MonkeyPatch) -> NodeConfig:
     """A node that finds the disk at its place."""
     monkeypatch.setattr(quorum_choice, "open_device", lambda place, **_: disk.open(1))
-    monkeypatch.setattr(quorum_choice, "examine", lambda place: DeviceFacts(place=place))
-    return NodeFile(
+    monkeypatch.setattr(quorum_choice, "examine", lambda place: DeviceFacts(path=place))
+    return NodeConfig(
         cluster="PAYROLL",
         cluster_id=OURS,
         node="NODE1",
@@ -61,7 +61,7 @@ def file(tmp_path: Path, disk: MemoryDisk, monkeypatch: pytest.MonkeyPatch) -> N
     )
 
 
-def refused(wanted: Wanted, file: NodeFile, pause: Callable[[float], None]) -> str:
+def refused(wanted: QuorumRequest, file: NodeConfig, pause: Callable[[float], None]) -> str:
     with pytest.raises(ClusterError) as caught:
         choose(wanted, file, generation=5, pause=pause)
     assert caught.value.code == "device-unsuitable"
@@ -77,7 +77,7 @@ def superblock(cluster: str, *, generation: int = 0) -> Superblock:
 
 
 def write_slot(disk: MemoryDisk, counter: int, *, hold_ms: int = 1_000) -> None:
-    slot = Slot(node=NodeId(3), boot=1, counter=counter, epoch=4, held=True, hold_ms=hold_ms)
+    slot = NodeSlot(node=NodeId(3), boot=1, counter=counter, epoch=4, held=True, hold_ms=hold_ms)
     at = slot_sector(NodeId(3), counter % 4) * SECTOR_BYTES
     disk.content[at : at + SECTOR_BYTES] = encode_slot(slot, 77)
 
@@ -133,7 +133,7 @@ FOREIGN = pytest.mark.parametrize(
 
 @FOREIGN
 def test_what_is_not_ours_is_refused_and_left_alone(
-    file: NodeFile, disk: MemoryDisk, setting: Setting, words: list[str]
+    file: NodeConfig, disk: MemoryDisk, setting: Setting, words: list[str]
 ) -> None:
     """With the reason and the way out; not a byte and not a registration is changed, and nobody waits."""
     setting(disk)
@@ -150,7 +150,7 @@ def test_what_is_not_ours_is_refused_and_left_alone(
 
 @FOREIGN
 def test_force_overrules_it_when_nobody_uses_the_disk(
-    file: NodeFile, disk: MemoryDisk, setting: Setting, words: list[str]
+    file: NodeConfig, disk: MemoryDisk, setting: Setting, words: list[str]
 ) -> None:
     """What was reserved or registered is gone: such a key could write on the disk whoever owns it."""
     setting(disk)
@@ -189,7 +189,7 @@ def register_one_more(disk: MemoryDisk) -> None:
     ids=lambda value: getattr(value, "__name__", None),
 )
 def test_not_even_force_takes_a_disk_that_somebody_uses(
-    file: NodeFile, disk: MemoryDisk, setting: Setting, use: Setting, words: str
+    file: NodeConfig, disk: MemoryDisk, setting: Setting, use: Setting, words: str
 ) -> None:
     """As far as can be seen: by looking twice."""
     setting(disk)
@@ -205,7 +205,7 @@ def test_not_even_force_takes_a_disk_that_somebody_uses(
     assert seen == [(bytes(disk.content), disk.state.keys)]
 
 
-def test_an_owner_with_a_long_hold_is_watched_for_so_long(file: NodeFile, disk: MemoryDisk) -> None:
+def test_an_owner_with_a_long_hold_is_watched_for_so_long(file: NodeConfig, disk: MemoryDisk) -> None:
     of_another_cluster(disk)
     write_slot(disk, 2, hold_ms=20_000)
     paused: list[float] = []
@@ -213,7 +213,7 @@ def test_an_owner_with_a_long_hold_is_watched_for_so_long(file: NodeFile, disk: 
     assert paused == [22.0]
 
 
-def test_what_the_cluster_itself_has_registered_is_no_hindrance(file: NodeFile, disk: MemoryDisk) -> None:
+def test_what_the_cluster_itself_has_registered_is_no_hindrance(file: NodeConfig, disk: MemoryDisk) -> None:
     """Such as a preparation that was broken off. It is cleared, so that no old key can write."""
     key = reservation_key(OURS, 2, 7)
     disk.state.register(9, 0, key, ignore=True)
@@ -224,17 +224,17 @@ def test_what_the_cluster_itself_has_registered_is_no_hindrance(file: NodeFile, 
 
 @pytest.mark.parametrize("force", [False, True])
 def test_a_disk_in_use_on_this_machine_is_never_taken(
-    file: NodeFile, disk: MemoryDisk, force: bool, monkeypatch: pytest.MonkeyPatch
+    file: NodeConfig, disk: MemoryDisk, force: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for use in ("sdb1 is mounted at /srv", "sdb is used as swap", "sdb is a part of md0", "/dev/loop3 is made of it"):
-        monkeypatch.setattr(quorum_choice, "examine", lambda place, use=use: DeviceFacts(place=place, used_by=use))
+        monkeypatch.setattr(quorum_choice, "examine", lambda place, use=use: DeviceFacts(path=place, used_by=use))
         said = refused(replace(WANTED, force=force), file, lambda seconds: None)
         assert use in said and "another disk" in said
     assert not disk.content.strip(b"\0")
 
 
 @pytest.mark.parametrize("force", [False, True])
-def test_a_disk_that_is_too_small_is_never_taken(file: NodeFile, disk: MemoryDisk, force: bool) -> None:
+def test_a_disk_that_is_too_small_is_never_taken(file: NodeConfig, disk: MemoryDisk, force: bool) -> None:
     del disk.content[-SECTOR_BYTES:]
     said = refused(replace(WANTED, force=force), file, lambda seconds: None)
     assert PLACE in said and "50 MB" in said and "larger" in said
@@ -243,7 +243,7 @@ def test_a_disk_that_is_too_small_is_never_taken(file: NodeFile, disk: MemoryDis
 
 @pytest.mark.parametrize("taken", [False, True])
 def test_a_device_that_does_not_tell_its_registrants_is_tried(
-    file: NodeFile, tmp_path: Path, taken: bool, monkeypatch: pytest.MonkeyPatch
+    file: NodeConfig, tmp_path: Path, taken: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The kernel has no call for it on some disks: whether it can be reserved shows whether somebody else has."""
     place = tmp_path / "disk"
@@ -268,10 +268,10 @@ def test_a_device_that_does_not_tell_its_registrants_is_tried(
 
 
 @pytest.fixture
-def quorum(file: NodeFile, disk: MemoryDisk) -> Quorum:
+def quorum(file: NodeConfig, disk: MemoryDisk) -> Quorum:
     """The quorum of the cluster, whose disk is prepared, and has been used by node 3."""
     made = choose(WANTED, file, generation=5)
-    slot = Slot(node=NodeId(3), boot=1, counter=1)
+    slot = NodeSlot(node=NodeId(3), boot=1, counter=1)
     at = slot_sector(NodeId(3), 1) * SECTOR_BYTES
     disk.content[at : at + SECTOR_BYTES] = encode_slot(slot, int(made.disk, 16))
     return made
@@ -366,7 +366,7 @@ def test_a_damaged_disk_that_is_not_the_clusters_is_never_repaired(disk: MemoryD
 
 
 def test_the_present_disk_is_not_looked_at_again(
-    file: NodeFile, disk: MemoryDisk, quorum: Quorum, monkeypatch: pytest.MonkeyPatch
+    file: NodeConfig, disk: MemoryDisk, quorum: Quorum, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The service has it open: another look would be refused, or end its session."""
 

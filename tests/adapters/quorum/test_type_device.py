@@ -16,22 +16,22 @@ from typing import ClassVar
 
 import pytest
 
-from clussvc.global_update.disk.device_worker import DeviceWorker
-from clussvc.global_update.disk.disk_thread import DiskLogThread
+from clussvc.consensus.disk.device_worker import DeviceWorker
+from clussvc.consensus.disk.thread import DiskLogThread
 from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import LOOPBACK, disk_timing
 from clussvc.ports import Outcome, OutcomeKind
 from clussvc.quorum.devices import open_device, type_device
 from clussvc.quorum.devices.type_device import TypeDevice, TypeProcess
-from clussvc.quorum.devices.type_protocol import LENGTH, Done, Lost, Release, TypePlace, frame, parse_place
-from clussvc.quorum_disk import messages
-from clussvc.quorum_disk.layout import Superblock, encode_superblock
-from clussvc.quorum_disk.messages import DiskFailed, DiskRequest, Held, Read, Register, Write
-from clussvc.service.quorum_type_main import Host
-from clussvc.setup.node_file import NodeFile
-from clussvc.setup.quorum_choice import Wanted, choose
-from tests.adapters.quorum.places import sector
+from clussvc.quorum.devices.type_protocol import LENGTH, Done, Lost, Release, TypeUrl, frame, parse_url
+from clussvc.quorum.disk import messages
+from clussvc.quorum.disk.layout import Superblock, encode_superblock
+from clussvc.quorum.disk.messages import DiskFailed, DiskLeaseRenewed, DiskRequest, Read, Register, Write
+from clussvc.service.quorum_type_main import QuorumTypeServer
+from clussvc.setup.node_config import NodeConfig
+from clussvc.setup.quorum_choice import QuorumRequest, choose
+from tests.adapters.quorum.device_fixtures import sector
 from tests.adapters.quorum.type_site import install, install_locked_file
 from tests.waiting import wait_until
 
@@ -148,14 +148,14 @@ def code_of(call: Callable[[], object]) -> str:
     ],
 )
 def test_a_type_is_written_as_a_place(place: str, found: tuple[str, dict[str, str]] | None) -> None:
-    wanted = None if found is None else TypePlace(type=found[0], properties=found[1])
-    assert wanted == parse_place(place)
+    wanted = None if found is None else TypeUrl(type=found[0], properties=found[1])
+    assert wanted == parse_url(place)
 
 
 @pytest.mark.parametrize("place", ["a://x?y", "a://x?=1", "a://x?b=1&b=2"])
 def test_a_place_that_is_written_wrongly_is_refused(place: str) -> None:
     with pytest.raises(ClusterError, match="write each property once") as caught:
-        parse_place(place)
+        parse_url(place)
     assert caught.value.code == "device-unsuitable"
 
 
@@ -278,7 +278,7 @@ def test_a_node_that_is_gone_has_nothing_any_more(site: Path, tmp_path: Path) ->
 def test_the_log_of_a_cluster_is_prepared_on_it(site: Path, tmp_path: Path) -> None:
     """As on any disk: empty at first, and refused when it is another cluster's."""
     place = f"locked-file://{tmp_path}/quorum?SizeMB=64"
-    file = NodeFile(
+    file = NodeConfig(
         cluster="PAYROLL",
         cluster_id="c" * 32,
         node="NODE1",
@@ -289,11 +289,11 @@ def test_the_log_of_a_cluster_is_prepared_on_it(site: Path, tmp_path: Path) -> N
         data=tmp_path,
         socket=tmp_path / "socket",
     )
-    quorum = choose(Wanted(place=place), file)
+    quorum = choose(QuorumRequest(place=place), file)
     assert (quorum.kind, quorum.device, quorum.reservations) == (QuorumKind.DISK, place, True)
     before = (tmp_path / "quorum").read_bytes()
     with pytest.raises(ClusterError, match="quorum disk of this very cluster"):
-        choose(Wanted(place=place), file)
+        choose(QuorumRequest(place=place), file)
     assert (tmp_path / "quorum").read_bytes() == before
 
 
@@ -416,7 +416,7 @@ def test_the_far_end_takes_nothing_but_questions() -> None:
 def run_host(connection: socket.socket) -> int:
     """A far end whose threads end this process only when they are needed for that."""
 
-    class Patient(Host):
+    class Patient(QuorumTypeServer):
         _watchdog = staticmethod(lambda seconds: None)
 
     def find(name: str) -> type[object]:
@@ -432,7 +432,7 @@ def test_what_was_won_anew_was_lost_before(started: Callable[[str], TypeProcess]
     """The process of the owner crashed; another node may have owned the quorum until it was there again."""
     process = started("odd-quorum://crash")
     block = Superblock(cluster="c" * 32, cluster_name="", disk=7, sectors=2048, prepared_ms=0)
-    quorum = Quorum(kind=QuorumKind.DISK, device=process.place, disk=f"{7:016x}", sectors=2048, reservations=True)
+    quorum = Quorum(kind=QuorumKind.DISK, device=process.url, disk=f"{7:016x}", sectors=2048, reservations=True)
 
     def opened() -> TypeDevice:
         device = TypeDevice(process, ends=False)
@@ -497,11 +497,11 @@ class Member:
         self.log.start()
         self.log.contest(wanted=True, client_networks=1)
 
-    def told(self, what: messages.DiskNews) -> None:
+    def told(self, what: messages.DiskEvent) -> None:
         """What the core would hear."""
-        if isinstance(what, Held):
+        if isinstance(what, DiskLeaseRenewed):
             self.held.set()
-        elif isinstance(what, messages.Lost):
+        elif isinstance(what, messages.DiskLost):
             self.because = what.because
             self.held.clear()
             self.lost.set()

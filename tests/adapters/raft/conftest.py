@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.global_update.raft.replicator import RaftSettings
+from clussvc.consensus.raft.api import RaftSettings
 from tests.adapters.raft.world import SETTINGS, World
 
 MakeWorld = Callable[..., World]

@@ -11,8 +11,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from clussvc.global_update.raft import wire
-from clussvc.global_update.raft.replicator import OutcomeKind, RaftSettings
+from clussvc.consensus.raft import wire
+from clussvc.consensus.raft.api import OutcomeKind, RaftSettings
 from tests.adapters.raft.stock import StockCluster, commands, stock_library
 from tests.adapters.raft.world import World
 
@@ -121,13 +121,13 @@ def message_kind(frame: bytes | Mapping[str, Any]) -> str:
     match wire.decode(frame):
         case wire.Append() | wire.Alive() | wire.Chunk():
             return "append_entries"
-        case wire.Reply() | wire.ChunkReply():
+        case wire.AppendReply() | wire.ChunkReply():
             return "next_node_idx"
         case wire.VoteRequest():
             return "request_vote"
         case wire.VoteReply():
             return "response_vote"
-        case wire.Forward():
+        case wire.ForwardRequest():
             return "apply_command"
         case wire.ForwardReply():
             return "apply_command_response"

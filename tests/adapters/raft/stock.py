@@ -30,8 +30,8 @@ from pysyncobj.journal import createJournal
 from pysyncobj.node import Node
 from pysyncobj.transport import Transport
 
-from clussvc.global_update.raft.library import install
-from clussvc.global_update.raft.replicator import Outcome, OutcomeKind
+from clussvc.consensus.raft.api import Outcome, OutcomeKind
+from clussvc.consensus.raft.library import install
 
 CLOCK_READ_S = 20e-6
 TICK_S = 0.01

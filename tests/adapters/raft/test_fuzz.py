@@ -7,7 +7,7 @@ from collections import Counter
 
 import pytest
 
-from clussvc.global_update.raft.replicator import Outcome, OutcomeKind, RaftSettings
+from clussvc.consensus.raft.api import Outcome, OutcomeKind, RaftSettings
 from tests.adapters.raft.conftest import MakeWorld
 from tests.adapters.raft.world import World
 

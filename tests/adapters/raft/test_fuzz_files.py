@@ -13,10 +13,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clussvc.global_update.raft.entries import Entry, command_entry_bytes
-from clussvc.global_update.raft.journal import Journal, JournalIdentity
-from clussvc.global_update.raft.snapshot_file import Snapshot, decode_snapshot, encode_snapshot
-from clussvc.global_update.raft.storage import DiskStorage
+from clussvc.consensus.raft.persistence.entries import Entry, command_entry_bytes
+from clussvc.consensus.raft.persistence.journal import Journal, JournalIdentity
+from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, decode_snapshot, encode_snapshot
+from clussvc.consensus.raft.persistence.storage import DiskStorage
 from clussvc.model.errors import ClusterError
 from clussvc.native import crc32c
 

@@ -13,11 +13,11 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from clussvc.global_update.raft import wire
-from clussvc.global_update.raft.entries import NO_OPERATION, command_entry_bytes
-from clussvc.global_update.raft.replicator import RaftSettings, RaftThread
-from clussvc.global_update.raft.snapshot_file import Snapshot, encode_snapshot
-from clussvc.global_update.raft.transfers import CHUNK_BYTES, CHUNKS_MAX
+from clussvc.consensus.raft import wire
+from clussvc.consensus.raft.api import RaftSettings, RaftThread
+from clussvc.consensus.raft.persistence.entries import NO_OPERATION, command_entry_bytes
+from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, encode_snapshot
+from clussvc.consensus.raft.protocol.snapshot_sender import CHUNK_BYTES, CHUNKS_MAX
 from tests.adapters.raft.conftest import MakeWorld
 from tests.adapters.raft.pair import commands, ours
 from tests.adapters.raft.test_thread import Counter
@@ -29,15 +29,15 @@ MESSAGES: tuple[wire.Message, ...] = (
     wire.Append(3, 2, 1, 1, ((NO_OPERATION, 2, 3), (command_entry_bytes(b"x"), 3, 3)), 1.5),
     wire.Append(3, 2, None, None, (), 1.5),
     wire.Alive(3, 1.5),
-    wire.Reply(3, 4, True, False, 1.5),
+    wire.AppendReply(3, 4, True, False, 1.5),
     wire.Chunk(3, 1, 20, 2, 0, 2, b"piece", 1.5),
     wire.ChunkReply(3, 1, 0, 1.5),
     wire.PreVote(1, 4, 3, 3),
     wire.PreVoteReply(1, 3, True),
     wire.VoteRequest(4, 3, 3),
     wire.VoteReply(4),
-    wire.Newer(5),
-    wire.Forward(7, 1, b"command"),
+    wire.NewerTerm(5),
+    wire.ForwardRequest(7, 1, b"command"),
     wire.ForwardReply(7, 1, "committed", 3, b"result"),
 )
 REASONS = frozenset(
@@ -207,12 +207,12 @@ def stale_messages(term: int) -> st.SearchStrategy[wire.Message]:
     return st.one_of(
         st.builds(wire.Append, old, naturals, naturals, st.just(0), st.just(()), stamps),
         st.builds(wire.Alive, old, stamps),
-        st.builds(wire.Reply, old, naturals, st.booleans(), st.booleans(), stamps),
+        st.builds(wire.AppendReply, old, naturals, st.booleans(), st.booleans(), stamps),
         st.builds(wire.Chunk, old, naturals, naturals, naturals, naturals, naturals, st.binary(max_size=9), stamps),
         st.builds(wire.ChunkReply, old, naturals, naturals, stamps),
         st.builds(wire.VoteRequest, old, naturals, naturals),
         st.builds(wire.VoteReply, old),
-        st.builds(wire.Newer, old),
+        st.builds(wire.NewerTerm, old),
         st.builds(wire.ForwardReply, naturals, naturals, st.text(max_size=9), naturals, st.binary(max_size=9)),
     )
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.global_update.raft import wire
-from clussvc.global_update.raft.beginning import JOURNAL_NAME, SNAPSHOT_NAME
-from clussvc.global_update.raft.entries import NO_OPERATION, command_entry_bytes
-from clussvc.global_update.raft.replicator import Outcome, OutcomeKind, RaftSettings
+from clussvc.consensus.raft import wire
+from clussvc.consensus.raft.api import Outcome, OutcomeKind, RaftSettings
+from clussvc.consensus.raft.persistence.entries import NO_OPERATION, command_entry_bytes
+from clussvc.consensus.raft.persistence.initial_snapshot import JOURNAL_NAME, SNAPSHOT_NAME
 from clussvc.model.errors import ClusterError
 from tests.adapters.raft.conftest import MakeWorld
 from tests.adapters.raft.world import World
@@ -150,10 +150,10 @@ def test_s9_reply_of_an_older_term_counts_for_nothing(make_world: MakeWorld) -> 
     world.tap = lambda sender, receiver, frame: False
     world.frames.clear()
     for peer in (a, b):
-        world.inject(peer, leader, wire.encode(wire.Reply(term - 1, 1_000, False, True, world.now_s)))
+        world.inject(peer, leader, wire.encode(wire.AppendReply(term - 1, 1_000, False, True, world.now_s)))
     world.run(0.05)
     assert commit == world.node(leader).statistics().commit_index
-    world.inject(a, leader, wire.encode(wire.Reply(term + 5, 1, False, False, world.now_s)))
+    world.inject(a, leader, wire.encode(wire.AppendReply(term + 5, 1, False, False, world.now_s)))
     world.run(0.01)
     assert not world.node(leader).statistics().is_leader
     assert term + 5 == world.node(leader).statistics().term
@@ -253,7 +253,7 @@ def test_snapshot_answer_lost_is_asked_again(make_world: MakeWorld) -> None:
     def lose(sender: int, receiver: int, frame: bytes) -> bool:
         nonlocal lost
         message = wire.decode(frame)
-        if sender == lagging and isinstance(message, wire.Reply) and message.success and lost < 1:
+        if sender == lagging and isinstance(message, wire.AppendReply) and message.success and lost < 1:
             lost += 1
             return False
         return True
@@ -430,7 +430,7 @@ def test_a_forwarded_command_survives_the_leader(make_world: MakeWorld) -> None:
         b"\x02\x91\xa1n",
         b"\x01\xff\xff",
         b"\x80\x02cos\nsystem\n.",
-        wire.encode(wire.Newer(3))[:-1],
+        wire.encode(wire.NewerTerm(3))[:-1],
         b"\x01" + b"\x92\xa1n\xff",
         wire.encode(wire.Append(9, 9, 5, 9, ((NO_OPERATION, 7, 9),), 0.0)),
         wire.encode(wire.Append(9, 9, 5, 9, ((NO_OPERATION, 6, 8),), 0.0)),
@@ -479,7 +479,7 @@ def test_a_stale_leader_is_told(make_world: MakeWorld) -> None:
     entries = ((command_entry_bytes(b"old"), 3, term - 1),)
     world.inject(leader, follower, wire.encode(wire.Append(term - 1, 0, 2, term - 1, entries, 0.0)))
     world.run(0.01)
-    assert wire.Newer(term) in answers
+    assert wire.NewerTerm(term) in answers
 
 
 def test_nobody_waits_for_a_leader_that_is_certainly_dead(make_world: MakeWorld) -> None:

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clussvc.global_update.raft.entries import (
+from clussvc.consensus.raft.persistence.entries import (
     NO_OPERATION,
     Entry,
     command_entry_bytes,
@@ -19,9 +19,9 @@ from clussvc.global_update.raft.entries import (
     membership_change,
     membership_entry_bytes,
 )
-from clussvc.global_update.raft.journal import Journal, JournalIdentity, reconcile
-from clussvc.global_update.raft.snapshot_file import Snapshot, decode_snapshot, encode_snapshot
-from clussvc.global_update.raft.storage import DiskStorage
+from clussvc.consensus.raft.persistence.journal import Journal, JournalIdentity, reconcile
+from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, decode_snapshot, encode_snapshot
+from clussvc.consensus.raft.persistence.storage import DiskStorage
 from clussvc.model.errors import ClusterError
 from tests.adapters.raft.world import VirtualDisk
 

@@ -8,8 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.global_update.raft.replicator import Outcome, OutcomeKind, RaftSettings, RaftThread, beginning
-from clussvc.global_update.raft.stored_log import begin_offline, read_stored_log
+from clussvc.consensus.raft.api import Outcome, OutcomeKind, RaftSettings, RaftThread
+from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
+from clussvc.consensus.raft.persistence.stored_log import initialize_offline, read_stored_log
 from clussvc.model.errors import ClusterError
 
 SETTINGS = RaftSettings(election_timeout_ms=600, heartbeat_ms=100, compaction_entries=100)
@@ -183,8 +184,8 @@ def test_a_node_joins_a_log_that_began_with_a_state(tmp_path: Path) -> None:
     trio = Trio(tmp_path)
     image = b"\n".join(b"old %d" % number for number in range(5))
     for node_id in (1, 2):
-        snapshot = beginning(cluster_id="threads", members=frozenset({1, 2}), index=1_000, image=image)
-        begin_offline(tmp_path / str(node_id), snapshot, node_id=node_id)
+        snapshot = initial_snapshot(cluster_id="threads", members=frozenset({1, 2}), index=1_000, image=image)
+        initialize_offline(tmp_path / str(node_id), snapshot, node_id=node_id)
     for node_id in (1, 2):
         trio.start(node_id, first_boot=False)
     for number in range(3):
@@ -237,7 +238,7 @@ def test_a_failing_state_machine_ends_the_node(tmp_path: Path) -> None:
 
 def test_another_release_of_the_library_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Safety was shown for one release only; the message says how to get it."""
-    monkeypatch.setattr("clussvc.global_update.raft.library.VERSION", "0.3.18")
+    monkeypatch.setattr("clussvc.consensus.raft.library.VERSION", "0.3.18")
     with pytest.raises(ClusterError, match=r"pip install pysyncobj==0\.3\.17"):
         one_node(tmp_path, Counter(), lambda error: None)
 

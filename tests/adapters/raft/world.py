@@ -14,11 +14,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from clussvc.global_update.raft.beginning import JOURNAL_NAME, SNAPSHOT_NAME
-from clussvc.global_update.raft.replicator import Outcome, OutcomeKind, RaftNode, RaftSettings
-from clussvc.global_update.raft.storage import AppendFile
-from clussvc.global_update.raft.values import NO_PAST, Past
-from clussvc.quorum.stand_in import split
+from clussvc.consensus.raft.api import Outcome, OutcomeKind, RaftNode, RaftSettings
+from clussvc.consensus.raft.persistence.initial_snapshot import JOURNAL_NAME, SNAPSHOT_NAME
+from clussvc.consensus.raft.persistence.storage import AppendFile
+from clussvc.consensus.raft.values import NO_PRIOR_PROGRESS, PriorProgress
+from clussvc.quorum.virtual_voter import split_members
 
 SETTINGS = RaftSettings(election_timeout_ms=300, heartbeat_ms=60, compaction_entries=1_000)
 CLUSTER = "cluster-under-test"
@@ -69,15 +69,15 @@ class VirtualDisk:
         path.write_bytes(data)
 
     def replace(self, path: Path, data: bytes) -> None:
-        self.sync_folder(path.parent)
+        self.sync_directory(path.parent)
         fresh = path.with_name(path.name + ".new")
         self.write_synced(fresh, data)
         self._operate()
         fresh.rename(path)
         self._synced[path] = len(data)
-        self.sync_folder(path.parent)
+        self.sync_directory(path.parent)
 
-    def sync_folder(self, folder: Path) -> None:
+    def sync_directory(self, folder: Path) -> None:
         self._operate()
         snapshot = folder / SNAPSHOT_NAME
         self._names[snapshot] = snapshot.read_bytes() if snapshot.exists() else None
@@ -204,7 +204,12 @@ class World:
     # Machines.
 
     def boot(
-        self, node_id: int, members: frozenset[int] | None = None, *, joining: bool = False, past: Past = NO_PAST
+        self,
+        node_id: int,
+        members: frozenset[int] | None = None,
+        *,
+        joining: bool = False,
+        past: PriorProgress = NO_PRIOR_PROGRESS,
     ) -> RaftNode:
         """Start a machine, for the first time or again."""
         if node_id not in self.machines:
@@ -422,7 +427,7 @@ class World:
             if machine.node is None:
                 self.boot(node_id)
         self.lead()
-        members = split(self.node(self.lead()).members)[0]
+        members = split_members(self.node(self.lead()).members)[0]
         last = b"last-%d" % self.rng.getrandbits(40)
         self.commit(min(members), last)
         self.settle(lambda: all(last in self.history(node_id) for node_id in members), limit_s)

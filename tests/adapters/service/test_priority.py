@@ -10,10 +10,10 @@ import pytest
 
 SAY = """
 import os, sys
-from clussvc.service.priority import give_priority_back, take_priority
-print("\\n".join(take_priority(int(sys.argv[1]))))
+from clussvc.service.priority import reset_priority, raise_priority
+print("\\n".join(raise_priority(int(sys.argv[1]))))
 print("policy", os.sched_getscheduler(0), os.getpriority(os.PRIO_PROCESS, 0))
-give_priority_back()
+reset_priority()
 print("policy", os.sched_getscheduler(0), os.getpriority(os.PRIO_PROCESS, 0))
 """
 
@@ -56,7 +56,7 @@ def test_priority_is_taken_and_given_back(lease_ms: int, taken: str) -> None:
 
 def test_a_thread_that_waits_for_the_interpreter_gets_it_soon() -> None:
     """With Python's default, three threads that compute kept the core waiting for 30 ms each time."""
-    code = "import sys; from clussvc.service.priority import take_priority; take_priority(500)"
+    code = "import sys; from clussvc.service.priority import raise_priority; raise_priority(500)"
     done = subprocess.run(
         [sys.executable, "-c", f"{code}; print(sys.getswitchinterval())"], capture_output=True, text=True, check=True
     )
@@ -66,12 +66,12 @@ def test_a_thread_that_waits_for_the_interpreter_gets_it_soon() -> None:
 
 CHANGE = """
 import os, threading
-from clussvc.service.priority import change_priority, take_priority
+from clussvc.service.priority import change_priority, raise_priority
 def policies():
     threads = map(int, os.listdir("/proc/self/task"))
     return sorted((os.sched_getscheduler(each), os.getpriority(os.PRIO_PROCESS, each)) for each in threads)
 end = threading.Event()
-if any("priority" in each for each in take_priority(500)):
+if any("priority" in each for each in raise_priority(500)):
     raise SystemExit(77)
 threading.Thread(target=end.wait).start()
 def native():
@@ -110,7 +110,7 @@ def test_every_thread_follows_another_lease() -> None:
 @pytest.mark.parametrize(("shell", "nice"), [('exec "$@"', "-6"), ('"$@"; true', "0")], ids=["its own", "a shell's"])
 def test_the_session_has_priority_if_it_is_that_of_the_service(shell: str, nice: str) -> None:
     """Between sessions the nice value of a thread counts for nothing."""
-    code = "from clussvc.service.priority import *; print(take_priority(500), open('/proc/self/autogroup').read())"
+    code = "from clussvc.service.priority import *; print(raise_priority(500), open('/proc/self/autogroup').read())"
     words = ["sh", "-c", shell, "-", sys.executable, "-c", code]
     said = subprocess.run(words, start_new_session=True, capture_output=True, text=True, check=True).stdout
     if "priority over others" in said:

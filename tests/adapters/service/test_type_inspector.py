@@ -9,14 +9,14 @@ import sys
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.service import type_inspector
-from clussvc.service.type_inspector import TypeInspector
+from clussvc.service.resource_types import inspector as type_inspector
+from clussvc.service.resource_types.inspector import TypeInspector
 from tests.adapters.quorum.type_site import install, install_marker_file
 
 ODD = """
 import os, time
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.generic_application import GenericApplication
+from clussvc.resources.types.application.generic_application import GenericApplication
 
 class Odd(GenericApplication):
     info = ResourceTypeInfo(name="Odd", description="", private=(PropertyInfo(name="Does", kind="S"),))
@@ -67,7 +67,7 @@ def test_a_check_may_do_anything(inspector, monkeypatch):
     assert inspector.problems("Odd", {"Does": "raise"}) == ["RuntimeError: no way"]
     for does, limit_s, words in (("end", 60.0, "its process ended"), ("hang", 1.0, "nothing came within 1 s")):
         with monkeypatch.context() as patch:
-            patch.setattr(type_inspector, "ANSWER_S", limit_s)
+            patch.setattr(type_inspector, "REPLY_TIMEOUT_S", limit_s)
             with pytest.raises(ClusterError, match=words) as caught:
                 inspector.problems("Odd", {"Does": does})
         assert caught.value.code == "type-stuck"

@@ -16,20 +16,20 @@ import pytest
 
 from clussvc import codec
 from clussvc.configdb.store import SqliteConfigStore
-from clussvc.global_update.raft.replicator import beginning
-from clussvc.global_update.raft.stored_log import begin_offline
+from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
+from clussvc.consensus.raft.persistence.stored_log import initialize_offline
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.witness import Witness
-from clussvc.resources.monitor.leftovers import note_occupied
+from clussvc.resources.monitor.failsafe.dirty_marker import mark_dirty
 from clussvc.service.main import main
 from clussvc.setup import cleanup
-from clussvc.setup.cleanup import Cleaned, force_cleanup
-from clussvc.setup.lifecycle import create_cluster, join_cluster, read_birth, service_lock, write_birth
-from clussvc.setup.node_file import NodeFile, cleanup_mark, read_node_file, write_node_file
-from tests.adapters.monitor.conftest import alive, marked, read_pid, wait_until
+from clussvc.setup.bootstrap import create_cluster, join_cluster, read_bootstrap, service_lock, write_bootstrap
+from clussvc.setup.cleanup import CleanupResult, force_cleanup
+from clussvc.setup.node_config import NodeConfig, cleanup_marker, read_node_config, write_node_config
+from tests.adapters.resources.conftest import alive, marked, read_pid, wait_until
 from tests.unit.groups.samples import cluster, node
 
 CLUSTER = "c" * 32
@@ -41,7 +41,7 @@ class Machine:
 
     def __init__(self, folder: Path, *, config: Config | None = None) -> None:
         self.config = folder / "node.toml"
-        self.file = NodeFile(
+        self.file = NodeConfig(
             cluster="C",
             cluster_id=CLUSTER,
             node="NODE1",
@@ -54,13 +54,13 @@ class Machine:
         )
         create_cluster(self.config, self.file, profile="loopback")
         for generation in (0, 3):
-            snapshot = beginning(
+            snapshot = initial_snapshot(
                 cluster_id=CLUSTER,
                 members=frozenset({1}),
                 index=4,
                 image=codec.encode_config(config or cluster(node(1))),
             )
-            begin_offline(self.file.log_folder(generation), snapshot, node_id=1)
+            initialize_offline(self.file.log_directory(generation), snapshot, node_id=1)
         if config is not None:
             store = SqliteConfigStore(self.file.database)
             store.save(4, config, [])
@@ -71,13 +71,13 @@ class Machine:
         with socket.socket(socket.AF_UNIX) as listener:
             listener.bind(str(self.file.socket))
 
-    def clean(self, reached: Callable[[str], None] = lambda step: None) -> Cleaned:
+    def clean(self, reached: Callable[[str], None] = lambda step: None) -> CleanupResult:
         return force_cleanup(self.config, reached=reached)
 
     def starts_with(self) -> str:
         """The code with which a start is refused; nothing here can start."""
         with pytest.raises(ClusterError) as caught:
-            read_birth(read_node_file(self.config))
+            read_bootstrap(read_node_config(self.config))
         return caught.value.code
 
     def left(self) -> set[str]:
@@ -113,7 +113,7 @@ def test_it_can_be_repeated_and_needs_no_cluster(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     machine.clean()
     before = {entry.name for entry in machine.file.data.iterdir()}
-    assert Cleaned(node="", removed=(), remains=()) == machine.clean()
+    assert CleanupResult(node="", removed=(), remains=()) == machine.clean()
     assert before == {entry.name for entry in machine.file.data.iterdir()}
 
 
@@ -158,10 +158,10 @@ def test_a_crash_after_any_step(tmp_path: Path) -> None:
             refused_as_unfinished(machine)
         if "birth.json" in steps[: count + 1]:
             # Even if somebody puts the node file back, and believes that this was all.
-            mark = cleanup_mark(machine.config)
+            mark = cleanup_marker(machine.config)
             noted = mark.read_bytes() if mark.exists() else b""
             mark.unlink(missing_ok=True)
-            write_node_file(machine.config, machine.file)
+            write_node_config(machine.config, machine.file)
             assert "birth-damaged" == machine.starts_with(), last
             machine.config.unlink()
             if noted:
@@ -252,7 +252,7 @@ def test_a_joiner_does_not_take_half_a_node(tmp_path: Path) -> None:
 
 
 def token() -> str:
-    from clussvc.comms.token import JoinToken, make_token
+    from clussvc.comms.join_token import JoinToken, make_token
 
     return make_token(
         JoinToken(
@@ -319,7 +319,7 @@ def test_another_data_folder_than_that_of_the_node(tmp_path: Path) -> None:
 
 def test_a_mark_that_cannot_be_read(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
-    cleanup_mark(machine.config).write_text("{")
+    cleanup_marker(machine.config).write_text("{")
     with pytest.raises(ClusterError, match="Remove it") as caught:
         machine.clean()
     assert "data-unknown" == caught.value.code
@@ -345,7 +345,7 @@ def test_what_remains_is_said(tmp_path: Path, config: Config | None, says: str) 
 def test_a_node_that_has_lost_its_memory_promises_nothing(tmp_path: Path) -> None:
     """It was the first node once; who came later stood in the database."""
     machine = Machine(tmp_path)
-    write_birth(machine.file, replace(read_birth(machine.file), log_made=True))
+    write_bootstrap(machine.file, replace(read_bootstrap(machine.file), log_made=True))
     machine.file.database.write_bytes(b"no database")
     assert any("Its other nodes may still count NODE1" in line for line in machine.clean().remains)
 
@@ -355,10 +355,10 @@ def test_a_node_that_has_lost_its_memory_promises_nothing(tmp_path: Path) -> Non
 SERVICE = """
 import sys, time
 from pathlib import Path
-from clussvc.resources.monitor.leftovers import note_occupied
-from tests.adapters.monitor.conftest import Driver, spec
+from clussvc.resources.monitor.failsafe.dirty_marker import mark_dirty
+from tests.adapters.resources.conftest import Driver, spec
 run = Path(sys.argv[1])
-note_occupied(run, "")
+mark_dirty(run, "")
 driver = Driver(run / "default").start()
 child = f"echo $$ > {run}/pid; exec sleep 1000"
 driver.online(spec("app", "Generic Application", CommandLine=f"sh -c \\"setsid sh -c '{child}' & exec sleep 1000\\""))
@@ -417,8 +417,8 @@ def test_a_monitor_that_is_at_work_is_waited_for(died: tuple[Machine, int, int])
 
 def test_nothing_is_removed_while_something_may_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     machine = Machine(tmp_path)
-    note_occupied(machine.file.run, "own")
-    monkeypatch.setattr(cleanup, "_terminated", lambda folder: "what is left of disk cannot be ended")
+    mark_dirty(machine.file.run, "own")
+    monkeypatch.setattr(cleanup, "_terminate_leftovers", lambda folder: "what is left of disk cannot be ended")
     whole = machine.left()
     with pytest.raises(ClusterError, match=r"disk cannot be ended.*restart the machine") as caught:
         machine.clean()

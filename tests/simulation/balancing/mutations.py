@@ -10,13 +10,13 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass
 
 from clussvc.model.ids import HostId
-from clussvc.nlb import heartbeat
-from clussvc.nlb.arbitration import Arbiter
-from clussvc.nlb.convergence import Convergence
-from clussvc.nlb.handover import Handover
-from clussvc.nlb.messages import Verdict
+from clussvc.nlb.protocol import heartbeat
+from clussvc.nlb.protocol.arbitration import Arbiter
+from clussvc.nlb.protocol.convergence import Convergence
+from clussvc.nlb.protocol.handover import Handover
+from clussvc.nlb.protocol.messages import ClaimVerdict
 from tests.simulation.balancing.story import FIRST_ARBITRATION_SEED, Ending, draw, tell
-from tests.simulation.mutation import broken_by
+from tests.simulation.mutations.base import broken_by
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,7 +45,7 @@ def _clean(self: Handover, peers: object, *, unheard: bool) -> tuple[int, ...]:
 
 
 def _quorum_does_not_matter(self: Convergence) -> str:
-    return "" if self._wanted.value == "started" and self._link and not self._ended else "it is stopped"
+    return "" if self._desired.value == "started" and self._link and not self._ended else "it is stopped"
 
 
 def _only_ends_standby(self: Arbiter, host: HostId) -> None:
@@ -65,7 +65,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         name="founds at once",
         what="A host that starts does not listen for others before it shares out.",
         caught_as=frozenset({"one taker"}),
-        broken=broken_by((Convergence, "_may_found", lambda *_: True)),
+        broken=broken_by((Convergence, "_has_listened", lambda *_: True)),
         seeds_max=40,
     ),
     Mutation(
@@ -86,7 +86,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         name="nobody is asked",
         what="The lowest host adopts a map without hearing that the others see what it sees.",
         caught_as=frozenset({"one taker", "one map", "connections stay"}),
-        broken=broken_by((Convergence, "_unlike", lambda *_: []), (Convergence, "_unready", lambda *_: [])),
+        broken=broken_by((Convergence, "_disagreeing", lambda *_: []), (Convergence, "_not_stable", lambda *_: [])),
         seeds_max=100,
     ),
     Mutation(
@@ -107,7 +107,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         name="keeps nothing",
         what="The former owner of a bucket forgets that it has connections there.",
         caught_as=frozenset({"connections stay"}),
-        broken=broken_by((Handover, "keep", lambda *_: None)),
+        broken=broken_by((Handover, "track_connections", lambda *_: None)),
         seeds_max=60,
     ),
     Mutation(
@@ -128,21 +128,21 @@ MUTATIONS: tuple[Mutation, ...] = (
         name="quorum does not matter",
         what="A host whose node has no quorum goes on.",
         caught_as=frozenset({"no quorum, no traffic"}),
-        broken=broken_by((Convergence, "_why_not", _quorum_does_not_matter)),
+        broken=broken_by((Convergence, "_why_excluded", _quorum_does_not_matter)),
         seeds_max=60,
     ),
     Mutation(
         name="new rules at once",
         what="A host takes buckets of new rules while another one decides by the old rules.",
         caught_as=frozenset({"one taker", "connections stay"}),
-        broken=broken_by((Handover, "_decides_alike", lambda *_: True)),
+        broken=broken_by((Handover, "_uses_same_rules", lambda *_: True)),
         seeds_max=60,
     ),
     Mutation(
         name="a member is a stranger",
         what="A member that has promised to adopt the map, and has not been heard since, counts as one without a map.",
         caught_as=frozenset({"one taker"}),
-        broken=broken_by((Handover, "may_take", lambda self, peer: peer.said.generation > 0)),
+        broken=broken_by((Handover, "may_take", lambda self, peer: peer.heartbeat.generation > 0)),
         seeds_max=4_000,
     ),
     Mutation(
@@ -157,7 +157,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         name="a grant lasts for ever",
         what="A host relies on a grant although it has heard the granting host again since.",
         caught_as=frozenset({"one taker"}),
-        broken=broken_by((Arbiter, "heard", _only_ends_standby)),
+        broken=broken_by((Arbiter, "record_heartbeat", _only_ends_standby)),
         seeds_max=200,
         first_seed=FIRST_ARBITRATION_SEED,
     ),
@@ -165,7 +165,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         name="grants and keeps serving",
         what="A host grants every claim and keeps its map.",
         caught_as=frozenset({"one taker"}),
-        broken=broken_by((Convergence, "_judge", lambda *_: Verdict.GRANTED)),
+        broken=broken_by((Convergence, "_judge", lambda *_: ClaimVerdict.GRANTED)),
         seeds_max=20,
         first_seed=FIRST_ARBITRATION_SEED,
     ),

@@ -12,8 +12,8 @@
 from __future__ import annotations
 
 from clussvc.model.ids import HostId
-from clussvc.nlb.messages import Passing, Table
-from clussvc.nlb.port_rule import FilteringMode
+from clussvc.nlb.config.port_rule import FilteringMode
+from clussvc.nlb.protocol.messages import OwnershipTable, RuleState
 from tests.simulation.balancing.segment import MS, Segment, Station
 
 STUCK_US = 320_000
@@ -41,7 +41,7 @@ class Referee:
         self.lease_until_us: dict[frozenset[HostId], int] = {}
         """For pairs that the cluster has separated: until when one of them may still have had quorum. Later the cut of
         the segment between them is no excuse."""
-        self._before: dict[HostId, tuple[Table | None, dict[int, int]]] = {}
+        self._before: dict[HostId, tuple[OwnershipTable | None, dict[int, int]]] = {}
         self.cuts_excuse = True
         """False where the cluster network carries claims: lost heartbeats never excuse two takers then."""
         self.checks = 0
@@ -57,7 +57,7 @@ class Referee:
         result = {}
         for port in self._probes:
             slot = table.slots[station.slot(table, port)]
-            if slot.passing is not Passing.DISABLED:
+            if slot.passing is not RuleState.DISABLED:
                 result[port] = _bits(slot.owners, station.host.host)
         return result
 
@@ -119,8 +119,8 @@ class Referee:
     def _watch_service(
         self,
         station: Station,
-        former: tuple[Table | None, dict[int, int]] | None,
-        table: Table | None,
+        former: tuple[OwnershipTable | None, dict[int, int]] | None,
+        table: OwnershipTable | None,
         bits: dict[int, int],
     ) -> None:
         """Nobody gives up a bucket without a reason."""
@@ -134,7 +134,7 @@ class Referee:
             return
         for port, had in former[1].items():
             slot = table.slots[station.slot(table, port)]
-            if had & ~bits.get(port, 0) and slot.passing is Passing.ENABLED:
+            if had & ~bits.get(port, 0) and slot.passing is RuleState.ENABLED:
                 raise BrokenPromise("service goes on", f"host {station.host.host} gave up buckets of port {port}")
 
     # --- connections ------------------------------------------------------------------------------------------------
@@ -150,7 +150,7 @@ class Referee:
                 lost.append(connection)
                 continue
             slot = table.slots[keeper.slot(table, connection.port)]
-            if slot.passing is Passing.DISABLED:
+            if slot.passing is RuleState.DISABLED:
                 lost.append(connection)
                 continue
             bit = 1 << connection.bucket
@@ -166,7 +166,7 @@ class Referee:
                 if theirs is None:
                     continue
                 there = theirs.slots[other.slot(theirs, connection.port)]
-                owns = there.owners[connection.bucket] == other.host.host and there.passing is not Passing.DISABLED
+                owns = there.owners[connection.bucket] == other.host.host and there.passing is not RuleState.DISABLED
                 if owns and not there.dirty & bit:
                     raise BrokenPromise(
                         "connections stay",

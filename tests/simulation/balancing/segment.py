@@ -2,8 +2,8 @@
 them have.
 
 Time is in whole microseconds of a true clock; each host sees milliseconds of its own, which runs a little fast or slow
-and begins somewhere. A host is a real :class:`~clussvc.nlb.convergence.Convergence` with a model of its filter: the
-table that it was told last, a deadman, and connections that go on where they were accepted.
+and begins somewhere. A host is a real :class:`~clussvc.nlb.protocol.convergence.Convergence` with a model of its
+filter: the table that it was told last, a deadman, and connections that go on where they were accepted.
 """
 
 from __future__ import annotations
@@ -16,39 +16,39 @@ from ipaddress import IPv4Address
 from random import Random
 
 from clussvc.model.ids import HostId
-from clussvc.nlb.convergence import Convergence
-from clussvc.nlb.heartbeat import (
+from clussvc.nlb.config.parameters import ClusterParameters, HostParameters, InterfaceAddress
+from clussvc.nlb.config.port_rule import PortRule, Protocol, find_rule
+from clussvc.nlb.protocol.convergence import Convergence
+from clussvc.nlb.protocol.heartbeat import (
+    FrameRefusal,
     HostName,
     MapPart,
     MembershipHeartbeat,
-    Refused,
     decode_any,
     encode,
     encode_compact,
     encode_maps,
 )
-from clussvc.nlb.messages import (
-    Action,
+from clussvc.nlb.protocol.messages import (
     ClaimAnswered,
-    ClientsHeard,
+    ClaimVerdict,
+    ClientTrafficSeen,
     ConnectionsReported,
-    Event,
-    HeartbeatHeard,
+    HeartbeatReceived,
     HeartbeatRefused,
-    MapsHeard,
-    Note,
-    Passing,
+    LogEvent,
+    MapsReceived,
+    NlbAction,
+    NlbEvent,
+    NlbTick,
+    OwnershipTable,
     QuorumChanged,
+    RuleState,
     SendClaim,
     SendHeartbeat,
     SendMaps,
-    Table,
-    Tick,
     UseTable,
-    Verdict,
 )
-from clussvc.nlb.parameters import ClusterParameters, HostParameters, InterfaceAddress
-from clussvc.nlb.port_rule import PortRule, Protocol, find_rule
 
 MS = 1_000
 """Microseconds."""
@@ -100,11 +100,11 @@ class Station:
     alive: bool = True
     life: int = 1
     paused: bool = False
-    inbox: list[Event] = field(default_factory=list)
-    table: Table | None = None
+    inbox: list[NlbEvent] = field(default_factory=list)
+    table: OwnershipTable | None = None
     valid_until_ms: int = -1
     wake_us: int | None = None
-    notes: list[Note] = field(default_factory=list)
+    notes: list[LogEvent] = field(default_factory=list)
     quorum: bool = True
     slots_of: tuple[PortRule, ...] = ()
     slots: dict[int, int] = field(default_factory=dict)
@@ -113,14 +113,14 @@ class Station:
         """Milliseconds of this host."""
         return self.offset_ms + (now_us + now_us * self.rate_ppm // 1_000_000) // MS
 
-    def filtering(self, now_us: int) -> Table | None:
+    def filtering(self, now_us: int) -> OwnershipTable | None:
         """The table by which the filter decides now; None: it takes nothing."""
         table = self.table
         if not self.alive or table is None or not table.active or self.clock(now_us) >= self.valid_until_ms:
             return None
         return table
 
-    def slot(self, table: Table, port: int) -> int:
+    def slot(self, table: OwnershipTable, port: int) -> int:
         """The slot of a port's rule."""
         if self.slots_of is not table.rules:
             self.slots_of, self.slots = table.rules, {}
@@ -190,7 +190,7 @@ class Segment:
             self.links[host.host, other] = Link()
             self.links[other, host.host] = Link()
         self.stations[host.host] = station
-        self.tell(station, Tick())
+        self.tell(station, NlbTick())
         self._look_at_connections(station)
         return station
 
@@ -208,7 +208,7 @@ class Segment:
         station.table, station.wake_us, station.valid_until_ms = None, None, -1
         station.inbox.clear()
         station.quorum = quorum
-        self.tell(station, Tick())
+        self.tell(station, NlbTick())
 
     def crash(self, station: Station) -> None:
         """The machine is gone at once, with all connections."""
@@ -225,10 +225,10 @@ class Segment:
         """The agent finds what has come in the meantime."""
         station.paused = False
         waiting, station.inbox = station.inbox, []
-        for event in waiting or [Tick()]:
+        for event in waiting or [NlbTick()]:
             self.tell(station, event)
 
-    def tell(self, station: Station, event: Event) -> None:
+    def tell(self, station: Station, event: NlbEvent) -> None:
         """An event for a host's machine."""
         if not station.alive:
             return
@@ -240,7 +240,7 @@ class Segment:
             station.quorum = event.held
         self.perform(station, station.machine.handle(event, station.clock(self.now_us)))
 
-    def perform(self, station: Station, actions: tuple[Action, ...]) -> None:
+    def perform(self, station: Station, actions: tuple[NlbAction, ...]) -> None:
         """Do what a machine wants."""
         changed = False
         for action in actions:
@@ -257,7 +257,7 @@ class Segment:
                         self.broadcast(station, payload)
                 case SendClaim():
                     self._carry_claim(station, action)
-                case Note():
+                case LogEvent():
                     station.notes.append(action)
         if changed:
             self.watch()
@@ -283,7 +283,7 @@ class Segment:
             if station.paused:
                 self.at(when_us + 5 * MS, lambda: self._wake(station))
             elif due is not None and due <= station.clock(self.now_us):
-                self.tell(station, Tick())
+                self.tell(station, NlbTick())
             else:
                 self._wake(station)
 
@@ -311,7 +311,7 @@ class Segment:
         """Deliver a claim and its verdict, each with a delay of its own."""
         machine = sender.machine
 
-        def answer(verdict: Verdict) -> None:
+        def answer(verdict: ClaimVerdict) -> None:
             if sender.machine is machine:
                 self.tell(sender, ClaimAnswered(host=sent.to, ticket=sent.ticket, verdict=verdict))
 
@@ -319,9 +319,9 @@ class Segment:
             target = self.stations.get(sent.to)
             if target is None or not target.alive:
                 # Nothing runs there. Whatever starts later has to send claims itself.
-                verdict = Verdict.UNREACHABLE
+                verdict = ClaimVerdict.UNREACHABLE
             elif target.paused:
-                verdict = Verdict.UNREACHABLE if target.filtering(self.now_us) is None else Verdict.RETRY
+                verdict = ClaimVerdict.UNREACHABLE if target.filtering(self.now_us) is None else ClaimVerdict.RETRY
             else:
                 verdict, actions = target.machine.answer_claim(sent.claim, target.clock(self.now_us))
                 self.perform(target, actions)
@@ -332,8 +332,8 @@ class Segment:
     def send_client_traffic(self, every_us: int) -> None:
         """From now on, tell the hosts that listen for clients that they have received some."""
         for host, station in self.stations.items():
-            if host not in self.without_clients and not station.paused and station.machine.is_in_doubt:
-                self.tell(station, ClientsHeard())
+            if host not in self.without_clients and not station.paused and station.machine.needs_client_polling:
+                self.tell(station, ClientTrafficSeen())
         self.at(self.now_us + every_us, lambda: self.send_client_traffic(every_us))
 
     # --- frames -----------------------------------------------------------------------------------------------------
@@ -369,10 +369,10 @@ class Segment:
         said = read(payload)
         match said:
             case MembershipHeartbeat():
-                self.tell(station, HeartbeatHeard(heartbeat=said, source=source))
+                self.tell(station, HeartbeatReceived(heartbeat=said, source=source))
             case MapPart():
-                self.tell(station, MapsHeard(part=said))
-            case Refused():
+                self.tell(station, MapsReceived(part=said))
+            case FrameRefusal():
                 self.refused += 1
                 self.tell(station, HeartbeatRefused(reason=said))
             case HostName():
@@ -406,7 +406,7 @@ class Segment:
             if table is None:
                 continue
             slot = table.slots[station.slot(table, port)]
-            if slot.owners[bucket] == station.host.host and slot.passing is not Passing.DISABLED:
+            if slot.owners[bucket] == station.host.host and slot.passing is not RuleState.DISABLED:
                 found.append(station)
         return found
 
@@ -428,6 +428,6 @@ class Segment:
 
 
 @lru_cache(maxsize=512)
-def read(payload: bytes) -> MembershipHeartbeat | MapPart | HostName | Refused:
+def read(payload: bytes) -> MembershipHeartbeat | MapPart | HostName | FrameRefusal:
     """What a payload means to every host of the cluster."""
     return decode_any(payload, KEY, ADDRESS.packed)

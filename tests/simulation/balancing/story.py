@@ -8,8 +8,10 @@ from dataclasses import dataclass, replace
 from random import Random
 
 from clussvc.model.ids import HostId
-from clussvc.nlb.arbitration import REPEAT_MS
-from clussvc.nlb.messages import (
+from clussvc.nlb.config.parameters import ClusterParameters, HostParameters, RuleNumber
+from clussvc.nlb.config.port_rule import PortRule, RuleScope, parse_rules
+from clussvc.nlb.protocol.arbitration import REPEAT_MS
+from clussvc.nlb.protocol.messages import (
     Control,
     HostsConfigured,
     HostsOnline,
@@ -19,8 +21,6 @@ from clussvc.nlb.messages import (
     QuorumChanged,
     RuleControl,
 )
-from clussvc.nlb.parameters import ClusterParameters, HostParameters, RuleNumber
-from clussvc.nlb.port_rule import PortRule, RuleScope, parse_rules
 from tests.simulation.balancing.referee import BrokenPromise, Referee, settle_us
 from tests.simulation.balancing.segment import MS, Segment, Station, parameters
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.nlb.messages import HostsOnline, NodesUp
+from clussvc.nlb.protocol.messages import HostsOnline, NodesUp
 from tests.simulation.balancing.mutations import MUTATIONS, hunt, named
 from tests.simulation.balancing.story import FIRST_ARBITRATION_SEED, Ending, Story, draw, tell
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.admin.dto import group_of
+from clussvc.admin.views.dto import group_of
 from clussvc.model.config import Move
 from clussvc.model.ids import NodeId
 from clussvc.model.states import MoveCause, ResourceState

@@ -7,9 +7,9 @@ import pytest
 from clussvc.admin.values import Assigned, common_changes, private_changes
 from clussvc.model.config import Group
 from clussvc.model.ids import GroupId
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report
-from clussvc.resources.types.ip_address import IPAddress
+from clussvc.resources.types.network.ip_address import IPAddress
 
 ADDRESS = IPAddress.info
 GROUP = Group(id=GroupId("g"), name="G")

@@ -37,7 +37,7 @@ from cluster_cli.session import Failed
 )
 def test_a_value_is_what_stands_there(text: str, value: object) -> None:
     """YAML 1.1 would make booleans, dates, fractions and octal numbers of most of these."""
-    assert documents.understood(f"X: {text}") == {"X": value}
+    assert documents.parse_yaml(f"X: {text}") == {"X": value}
 
 
 @pytest.mark.parametrize(
@@ -45,7 +45,7 @@ def test_a_value_is_what_stands_there(text: str, value: object) -> None:
 )
 def test_what_is_written_is_read(value: object) -> None:
     document = {"groups": {"no": {"X": value, "Y": [str(value), "z"]}}}
-    assert documents.understood(documents.written(document)) == document
+    assert documents.parse_yaml(documents.to_yaml(document)) == document
 
 
 @pytest.mark.parametrize(
@@ -79,7 +79,7 @@ def test_what_cannot_be_meant_names_the_line(tmp_path: Path, data: bytes, words:
 def test_a_short_file_of_endless_references_is_refused() -> None:
     lines = ["a0: &a0 {x: 1}"] + [f"a{n}: &a{n} {{x: *a{n - 1}, y: *a{n - 1}, z: *a{n - 1}}}" for n in range(1, 40)]
     with pytest.raises(ValueError, match="more than"):
-        documents.understood("\n".join(lines))
+        documents.parse_yaml("\n".join(lines))
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])

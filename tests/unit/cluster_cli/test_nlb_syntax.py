@@ -4,29 +4,29 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.nlb.port_rule import RuleScope
-from cluster_cli.nlb_syntax import COMMANDS, Scope, parse, usage
-from cluster_cli.syntax import SyntaxProblem
+from clussvc.nlb.config.port_rule import RuleScope
+from cluster_cli.grammar.syntax import SyntaxProblem
+from cluster_cli.nlb.syntax import COMMANDS, HostScope, parse, usage
 
 
 @pytest.mark.parametrize(
     ("line", "command", "scope"),
     [
-        ("query", "query", Scope()),
-        ("QUERY all local", "query", Scope()),
-        ("stop all global", "stop", Scope(everywhere=True)),
-        ("start 192.0.2.10", "start", Scope(cluster="192.0.2.10")),
-        ("start 192.0.2.10:2", "start", Scope(cluster="192.0.2.10", host="2")),
-        ("start web.example.com:192.0.2.2", "start", Scope(cluster="web.example.com", host="192.0.2.2")),
-        ("start 2001:db8::10", "start", Scope(cluster="2001:db8::10")),
-        ("start [2001:db8::10]:NODE1", "start", Scope(cluster="2001:db8::10", host="NODE1")),
-        ("params all", "params", Scope()),
-        ("params WEB", "params", Scope(cluster="WEB")),
-        ("drainstop /LOCAL", "drainstop", Scope()),
-        ("filter WEB tcp 192.0.2.1:1 192.0.2.10:80 /flags:syn", "explain", Scope()),
+        ("query", "query", HostScope()),
+        ("QUERY all local", "query", HostScope()),
+        ("stop all global", "stop", HostScope(everywhere=True)),
+        ("start 192.0.2.10", "start", HostScope(cluster="192.0.2.10")),
+        ("start 192.0.2.10:2", "start", HostScope(cluster="192.0.2.10", host="2")),
+        ("start web.example.com:192.0.2.2", "start", HostScope(cluster="web.example.com", host="192.0.2.2")),
+        ("start 2001:db8::10", "start", HostScope(cluster="2001:db8::10")),
+        ("start [2001:db8::10]:NODE1", "start", HostScope(cluster="2001:db8::10", host="NODE1")),
+        ("params all", "params", HostScope()),
+        ("params WEB", "params", HostScope(cluster="WEB")),
+        ("drainstop /LOCAL", "drainstop", HostScope()),
+        ("filter WEB tcp 192.0.2.1:1 192.0.2.10:80 /flags:syn", "explain", HostScope()),
     ],
 )
-def test_scopes(line: str, command: str, scope: Scope) -> None:
+def test_scopes(line: str, command: str, scope: HostScope) -> None:
     """Whom a command is for."""
     invocation = parse(line.split())
 
@@ -36,14 +36,14 @@ def test_scopes(line: str, command: str, scope: Scope) -> None:
 @pytest.mark.parametrize(
     ("line", "ports", "scope"),
     [
-        ("drain", RuleScope(), Scope()),
-        ("drain 80", RuleScope(port=80), Scope()),
-        ("drain all:80 WEB:2", RuleScope(for_all_vips=True, port=80), Scope(cluster="WEB", host="2")),
-        ("enable all:all all global", RuleScope(), Scope(everywhere=True)),
-        ("queryport 443 WEB", RuleScope(port=443), Scope(cluster="WEB")),
+        ("drain", RuleScope(), HostScope()),
+        ("drain 80", RuleScope(port=80), HostScope()),
+        ("drain all:80 WEB:2", RuleScope(for_all_vips=True, port=80), HostScope(cluster="WEB", host="2")),
+        ("enable all:all all global", RuleScope(), HostScope(everywhere=True)),
+        ("queryport 443 WEB", RuleScope(port=443), HostScope(cluster="WEB")),
     ],
 )
-def test_port_scopes(line: str, ports: RuleScope, scope: Scope) -> None:
+def test_port_scopes(line: str, ports: RuleScope, scope: HostScope) -> None:
     """Which rules a command is for; the scope of hosts follows."""
     invocation = parse(line.split())
 
@@ -54,7 +54,7 @@ def test_options_of_the_original_are_explained() -> None:
     """The password stands in the next word, as it always did, and is neither used nor shown."""
     invocation = parse(["query", "192.0.2.10", "/PASSW", "secret", "/PORT", "2504", "/TIMEOUT", "500"])
 
-    assert Scope(cluster="192.0.2.10") == invocation.scope
+    assert HostScope(cluster="192.0.2.10") == invocation.scope
     assert 2 == len(invocation.notes)
     assert "certificate" in invocation.notes[0]
     assert not any("secret" in note for note in invocation.notes)

@@ -8,7 +8,7 @@ import pytest
 
 from cluster_cli import render
 from cluster_cli.main import exit_code
-from cluster_cli.session import Failed, Progress, Session, wait_limit
+from cluster_cli.session import Failed, Session, WaitState, wait_limit
 
 
 @pytest.mark.parametrize(
@@ -103,24 +103,24 @@ def test_bad_wait_limits(argument: str) -> None:
 
 def test_a_failure_that_passes_is_not_believed() -> None:
     """A resource that fails and is restarted has not failed for the one who waits."""
-    seen = iter([Progress.PENDING, Progress.FAILED, Progress.PENDING, Progress.DONE])
+    seen = iter([WaitState.PENDING, WaitState.FAILED, WaitState.PENDING, WaitState.DONE])
 
-    assert Progress.DONE is Session().wait(lambda: next(seen), 60.0)
+    assert WaitState.DONE is Session().wait(lambda: next(seen), 60.0)
 
 
 def test_a_wait_ends() -> None:
     """With the limit, as pending, or as failed if that is how it stands then."""
-    assert Progress.PENDING is Session().wait(lambda: Progress.PENDING, 0.0)
-    assert Progress.FAILED is Session().wait(lambda: Progress.FAILED, 0.0)
+    assert WaitState.PENDING is Session().wait(lambda: WaitState.PENDING, 0.0)
+    assert WaitState.FAILED is Session().wait(lambda: WaitState.FAILED, 0.0)
 
 
 def test_a_standing_failure_ends_an_unlimited_wait() -> None:
     """Else /wait would never return for a resource that cannot start."""
     looks = itertools.count()
 
-    def look() -> Progress:
+    def look() -> WaitState:
         next(looks)
-        return Progress.FAILED
+        return WaitState.FAILED
 
-    assert Progress.FAILED is Session().wait(look, None)
+    assert WaitState.FAILED is Session().wait(look, None)
     assert next(looks) > 2

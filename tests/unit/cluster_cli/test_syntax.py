@@ -8,16 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster_cli.objects import OBJECTS, Argument
-from cluster_cli.syntax import (
-    FORMATS,
-    Assignment,
-    Invocation,
-    SyntaxProblem,
-    parse,
-    split_list,
-    usage,
-)
+from cluster_cli.grammar.objects import OBJECTS, Argument
+from cluster_cli.grammar.syntax import FORMATS, Assignment, Invocation, SyntaxProblem, parse, split_list, usage
 
 
 def understood(line: str) -> Invocation:
@@ -250,11 +242,13 @@ def test_usage_names_every_option() -> None:
     """The help of an object lists all of its options with their short forms."""
     for name, spec in OBJECTS.items():
         for option in spec.options:
-            text = usage(name, [option.name] if option.idle else [])
+            text = usage(name, [option.name] if option.windows_only else [])
             assert f"/{option.name}" in text
             assert all(f"/{alias}" in text for alias in option.aliases)
             assert option.help, f"{name} /{option.name} has no help"
-            assert option.argument is Argument.NONE or option.shown, f"{name} /{option.name} does not show its argument"
+            assert option.argument is Argument.NONE or option.argument_help, (
+                f"{name} /{option.name} does not show its argument"
+            )
     assert all(spec.name in usage(None) for spec in OBJECTS.values())
 
 

@@ -35,7 +35,7 @@ def added(tmp_path, monkeypatch):
     return tmp_path
 
 
-@pytest.mark.parametrize("name", [each.name for each in templates.every()])
+@pytest.mark.parametrize("name", [each.name for each in templates.all_templates()])
 def test_what_is_shipped_fits_the_types(name):
     """Every type and every property is one of the product."""
     types = {each.name: each for each in built_in_declarations()}

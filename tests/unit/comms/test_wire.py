@@ -11,15 +11,15 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from clussvc.comms.token import JoinToken, make_token, parse_token
-from clussvc.comms.wire import FrameDecoder, Kind, encode_frame
+from clussvc.comms.join_token import JoinToken, make_token, parse_token
+from clussvc.comms.wire import FrameDecoder, FrameKind, encode_frame
 from clussvc.model.errors import ClusterError
 
-kinds = st.sampled_from(list(Kind))
+kinds = st.sampled_from(list(FrameKind))
 
 
 @given(st.lists(st.tuples(kinds, st.binary(max_size=50)), max_size=8), st.integers(1, 7))
-def test_frames_survive_any_cutting(frames: list[tuple[Kind, bytes]], piece: int) -> None:
+def test_frames_survive_any_cutting(frames: list[tuple[FrameKind, bytes]], piece: int) -> None:
     """A stream may deliver bytes in any portions."""
     data = b"".join(encode_frame(kind, payload) for kind, payload in frames)
     decoder = FrameDecoder()
@@ -42,7 +42,7 @@ def test_malformed_frames_are_refused(data: bytes) -> None:
 @given(st.binary(max_size=200))
 def test_any_bytes_are_frames_or_refused(data: bytes) -> None:
     """Nothing else can happen: no other exception, and never more bytes out than came in."""
-    frames: list[tuple[Kind, bytes]] = []
+    frames: list[tuple[FrameKind, bytes]] = []
     with contextlib.suppress(ClusterError):
         frames = FrameDecoder(bytes_max=64).feed(data)
 

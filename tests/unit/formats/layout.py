@@ -43,7 +43,7 @@ def _lines(path, kind):
 
 def log_lines(tag_of, level):
     """The updates, the configuration, and the common properties that ``apply`` accepts at that level."""
-    from clussvc.global_update.update import Batch, Update
+    from clussvc.global_update.updates import Batch, Update
     from clussvc.model import properties
     from clussvc.model.config import Config
 

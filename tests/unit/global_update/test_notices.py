@@ -3,10 +3,10 @@
 from dataclasses import replace
 
 from clussvc.global_update.notice_queue import NoticeQueue
-from clussvc.global_update.update import SetResourceProperties
-from clussvc.model.monitoring import ReloadFailed, WarningChanged
+from clussvc.global_update.updates import SetResourceProperties
+from clussvc.model.monitor_messages import ReloadFailed, WarningChanged
 from clussvc.model.states import ResourceState
-from clussvc.resources.monitor.notices import EVENTS_PER_PERIOD, REWORD_PAUSE_MS, Notices
+from clussvc.resources.monitor.notices import EVENTS_PER_PERIOD, REWORD_PAUSE_MS, NoticeLimiter
 from tests.unit.global_update.world import APP, N1, N2, three_nodes
 
 OLD = {"CommandLine": "sleep 1000"}
@@ -68,7 +68,7 @@ def test_a_warning_is_one_event_and_ends_with_the_next_start():
 
 def test_a_talkative_resource_cannot_flood_the_log():
     reported, now_ms = [], 0
-    notices = Notices(APP, reported.append, lambda *_: None, lambda: now_ms)
+    notices = NoticeLimiter(APP, reported.append, lambda *_: None, lambda: now_ms)
     for number in range(100):
         notices.raise_warning("lag", f"{number} s behind")
         notices.report_event("again", error=False)

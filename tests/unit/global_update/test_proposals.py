@@ -12,11 +12,11 @@ from clussvc.global_update.proposals import (
     RETRY_PAUSE_MS,
     Decided,
     Dropped,
-    Proposals,
+    ProposalTracker,
     Propose,
     Reply,
 )
-from clussvc.global_update.update import Batch
+from clussvc.global_update.updates import Batch
 from clussvc.model import reports
 from clussvc.model.ids import NodeId, RequestId
 
@@ -27,7 +27,7 @@ ADMIN = RequestId("admin")
 
 @pytest.fixture
 def proposals():
-    return Proposals(NodeId(1), boot=5)
+    return ProposalTracker(NodeId(1), boot=5)
 
 
 def propose(proposals, purpose="report", now_ms=0):
@@ -51,9 +51,9 @@ def test_an_answer_of_the_log_makes_room_for_the_next_proposal(proposals, purpos
     request = propose(proposals, purpose)
 
     assert proposals.answered(request, refusal, 10) == [Decided(request=request, purpose=purpose, refusal=refusal)]
-    assert proposals.waits(purpose) is bool(pause_ms)
+    assert proposals.is_busy(purpose) is bool(pause_ms)
     proposals.overdue(10 + pause_ms)
-    assert not proposals.waits(purpose)
+    assert not proposals.is_busy(purpose)
 
 
 @pytest.mark.parametrize("certain", [True, False])
@@ -61,10 +61,10 @@ def test_what_the_service_lost_is_decided_anew_after_a_pause(proposals, certain)
     request = propose(proposals)
 
     assert failed(proposals, request, certain=certain) == [Dropped(purpose="report")]
-    assert proposals.waits("report")
+    assert proposals.is_busy("report")
     assert proposals.overdue(RETRY_PAUSE_MS - 1) == []
     assert proposals.overdue(RETRY_PAUSE_MS) == [Dropped(purpose="report")]
-    assert not proposals.waits("report")
+    assert not proposals.is_busy("report")
 
 
 def test_an_answer_that_never_comes_is_not_waited_for(proposals):
@@ -98,7 +98,7 @@ def test_a_command_that_was_not_made_is_proposed_again_under_its_id(proposals):
         (lambda one: failed(one, ADMIN, certain=True, now_ms=COMMAND_TIMEOUT_MS), "no-quorum"),
         (lambda one: one.overdue(COMMAND_TIMEOUT_MS + RETRY_PAUSE_MS), "outcome-unknown"),
         (lambda one: one.released("the lease was lost"), "outcome-unknown"),
-        (lambda one: one.log_left_unread() or failed(one, ADMIN, certain=True, now_ms=99_999), "outcome-unknown"),
+        (lambda one: one.log_replaced_unread() or failed(one, ADMIN, certain=True, now_ms=99_999), "outcome-unknown"),
     ],
     ids=["made", "refused", "nobody knows", "never made", "no answer", "released", "another log"],
 )
@@ -115,9 +115,9 @@ def test_a_log_that_was_left_gets_nothing_any_more(proposals):
     """The commands go to the next one at once; what the service wanted is decided anew."""
     propose(proposals)
     command(proposals)
-    proposals.log_left(7)
+    proposals.log_replaced(7)
 
-    assert not proposals.waits("report")
+    assert not proposals.is_busy("report")
     assert proposals.next_ms == 7
 
 

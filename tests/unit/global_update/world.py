@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from clussvc.global_update.apply import Applied, apply
-from clussvc.global_update.update import (
+from clussvc.global_update.apply.entry import Applied, apply
+from clussvc.global_update.updates import (
     AddDependency,
     AddJoinToken,
     AdmitNode,
     AssignGroup,
+    CreateCluster,
     CreateGroup,
     CreateResource,
-    FoundCluster,
     GroupReleased,
     NodeUp,
     Proposal,
@@ -32,7 +32,7 @@ WEB_1, WEB_2, WEB_3 = GroupId("web#1"), GroupId("web#2"), GroupId("web#3")
 SITE_1, SITE_2 = ResourceId("site#1"), ResourceId("site#2")
 DISK, APP, SITE = ResourceId("disk"), ResourceId("app"), ResourceId("site")
 SECRET = "a" * 64
-FOUND = FoundCluster(
+FOUND = CreateCluster(
     name="CLUSTER",
     timing_profile="lan",
     node_name="NODE1",

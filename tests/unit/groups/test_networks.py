@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from clussvc.groups.networks import cut_off, doubtful, network_of, on_this_node
+from clussvc.groups.networks import doubtful_network_nodes, failed_network_nodes, network_of, properties_on_node
 from clussvc.model.config import Config, Interface, Resource, default_network
 
 from .samples import N1, N2, N3, cluster, group, node, resource
@@ -69,22 +69,24 @@ def test_only_networks_of_clients_are_needed() -> None:
 
 def test_who_is_cut_off() -> None:
     config = two_networks(trouble="the link eth0 is down")
-    assert cut_off(config, [address("192.0.2.99")]) == {N1: "NODE1 has lost Cluster Network 1 (the link eth0 is down)"}
-    assert cut_off(config, [address("10.0.0.99")]) == {}
-    assert cut_off(two_networks(), [address("192.0.2.99")]) == {}
+    assert failed_network_nodes(config, [address("192.0.2.99")]) == {
+        N1: "NODE1 has lost Cluster Network 1 (the link eth0 is down)"
+    }
+    assert failed_network_nodes(config, [address("10.0.0.99")]) == {}
+    assert failed_network_nodes(two_networks(), [address("192.0.2.99")]) == {}
 
 
 def test_who_is_doubtful() -> None:
-    assert doubtful(two_networks(silent=(N2,)), [address("192.0.2.99")]) == {N1, N2}
-    assert cut_off(two_networks(silent=(N2,)), [address("192.0.2.99")]) == {}
-    assert doubtful(two_networks(), [address("192.0.2.99")]) == frozenset()
+    assert doubtful_network_nodes(two_networks(silent=(N2,)), [address("192.0.2.99")]) == {N1, N2}
+    assert failed_network_nodes(two_networks(silent=(N2,)), [address("192.0.2.99")]) == {}
+    assert doubtful_network_nodes(two_networks(), [address("192.0.2.99")]) == frozenset()
 
 
 def test_the_name_of_a_network_means_an_interface_on_each_node() -> None:
     config = two_networks()
     for member, adapter in ((N1, "heart1"), (N3, "heart3")):
-        assert on_this_node(config, address("10.0.0.99", "Heart"), member)["Network"] == adapter
-    assert on_this_node(config, address("10.0.0.99", "eth7"), N1)["Network"] == "eth7"
-    assert "Network" not in on_this_node(config, address("10.0.0.99"), N1)
+        assert properties_on_node(config, address("10.0.0.99", "Heart"), member)["Network"] == adapter
+    assert properties_on_node(config, address("10.0.0.99", "eth7"), N1)["Network"] == "eth7"
+    assert "Network" not in properties_on_node(config, address("10.0.0.99"), N1)
     untold = replace(config, nodes={**config.nodes, N1: replace(config.nodes[N1], interfaces=())})
-    assert on_this_node(untold, address("10.0.0.99", "Heart"), N1)["Network"] == ""
+    assert properties_on_node(untold, address("10.0.0.99", "Heart"), N1)["Network"] == ""

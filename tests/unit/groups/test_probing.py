@@ -7,11 +7,11 @@ from dataclasses import replace
 import pytest
 
 from clussvc import codec
-from clussvc.admin.probes import start_refusal
-from clussvc.global_update import update as updates
+from clussvc.admin.checks.probes import start_refusal
+from clussvc.global_update import updates
 from clussvc.groups.probing import conflicts, probe_for, with_alternatives
 from clussvc.model.config import Config
-from clussvc.model.probes import Activity, Evidence
+from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.states import ResourceState
 from tests.scenarios.test_planner import World
 from tests.unit.groups.samples import cluster, group, resource

@@ -7,9 +7,9 @@ from dataclasses import replace
 from clussvc.groups import providers
 from clussvc.groups.providers import providers_of
 from clussvc.model.config import Config, Resource
-from clussvc.model.monitoring import ResourceSpec
-from clussvc.model.resource_type import RegisteredType
-from clussvc.resources.monitor.provider import provider_in, providers_in
+from clussvc.model.monitor_messages import ResourceSpec
+from clussvc.model.resources.resource_type import RegisteredType
+from clussvc.resources.sdk.provider import provider_in, providers_in
 from clussvc.resources.types.catalogue import built_in_declarations
 
 from .samples import N1, cluster, group, node, resource

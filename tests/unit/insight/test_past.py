@@ -4,9 +4,9 @@ import re
 
 import pytest
 
-from clussvc.insight.past import fate_of
+from clussvc.insight.past import describe_node_loss
 from clussvc.insight.patterns import diagnose
-from clussvc.model.log_lines import LogLine
+from clussvc.model.service_log.lines import LogLine
 
 
 def line(second, event, rest="because=why", node="A"):
@@ -31,7 +31,7 @@ def line(second, event, rest="because=why", node="A"):
     ids=["reset", "paused", "an earlier reset is not blamed", "nor a later one", "no word"],
 )
 def test_the_fate_of_a_node_that_was_lost_in_second_100(log, truth):
-    assert re.search(truth, fate_of("A", 100_000, log))
+    assert re.search(truth, describe_node_loss("A", 100_000, log))
 
 
 def test_nodes_that_suffer_together_share_a_cause():

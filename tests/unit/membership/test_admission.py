@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.membership.admission import LEFTOVERS_TIMEOUT_MS, PHASES, STOP_TIMEOUT_MS, Admission, Ending
+from clussvc.membership.admission import LEFTOVERS_TIMEOUT_MS, PHASES, STOP_TIMEOUT_MS, Admission, Trigger
 from clussvc.model.config import Node
 from clussvc.model.ids import NodeId
 from clussvc.model.states import NodePhase
@@ -29,7 +29,7 @@ def asking():
     """Its question is open."""
     admission = Admission(leftovers=False, now_ms=0)
     admission.cleaned()
-    admission.ask()
+    admission.request_admission()
     return admission
 
 
@@ -38,21 +38,21 @@ def test_only_an_answer_of_the_log_lets_a_node_act():
     into_acting = {
         (phase, ending)
         for phase, row in PHASES.items()
-        for ending, way in row.ways.items()
+        for ending, way in row.transitions.items()
         if PHASES[way.to].acts and not row.acts
     }
 
-    assert into_acting == {(NodePhase.ASKING, Ending.ADMITTED)}
+    assert into_acting == {(NodePhase.ASKING, Trigger.ADMITTED)}
 
 
 def test_whoever_acts_can_be_made_to_let_go():
     for phase, row in PHASES.items():
         if row.acts:
-            assert row.ways[Ending.OVER].to is NodePhase.RELEASING, phase
+            assert row.transitions[Trigger.OVER].to is NodePhase.RELEASING, phase
 
 
 def test_every_phase_is_reached_and_every_rule_exists():
-    ways = [way for row in PHASES.values() for way in row.ways.values()]
+    ways = [way for row in PHASES.values() for way in row.transitions.values()]
     rules = {rule for way in ways for rule in re.findall(r"\bR\d", way.rule)}
 
     assert {way.to for way in ways} == {*NodePhase}
@@ -71,16 +71,16 @@ def test_every_phase_is_reached_and_every_rule_exists():
     ids=["the open question", "another question", "an earlier life", "declared down since"],
 )
 def test_an_answer_counts_for_the_open_question(asking, said, counts):
-    assert asking.answered(said, BOOT) is counts
+    assert asking.is_granted(said, BOOT) is counts
 
 
 def test_a_gap_in_the_lease_closes_the_question(asking):
-    asking.close_question()
+    asking.cancel_request()
 
-    assert not asking.answered(known(), BOOT)
-    asking.ask()
-    assert not asking.answered(known(), BOOT)
-    assert asking.answered(known(attempt=2), BOOT)
+    assert not asking.is_granted(known(), BOOT)
+    asking.request_admission()
+    assert not asking.is_granted(known(), BOOT)
+    assert asking.is_granted(known(attempt=2), BOOT)
 
 
 @pytest.mark.parametrize(
@@ -91,7 +91,7 @@ def test_a_gap_in_the_lease_closes_the_question(asking):
 def test_a_member_is_one_as_long_as_the_log_says_so(asking, said, over):
     asking.admitted(3)
 
-    assert bool(asking.why_over(said)) is over
+    assert bool(asking.why_membership_ended(said)) is over
 
 
 def test_a_node_that_cannot_clean_up_says_so_once():

@@ -10,14 +10,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from clussvc.membership.connectivity import (
-    LinkSeen,
-    clients_reached,
+    LinkStatus,
+    connected_pairs,
+    has_new_fault,
     interface_states,
     network_state,
     own_view,
     subnets,
-    talk_somewhere,
-    worse,
+    working_client_networks,
 )
 from clussvc.model.config import Config, Interface, Network, Node, default_network
 from clussvc.model.ids import ClusterId, NodeId
@@ -204,9 +204,9 @@ def test_without_the_internal_role_only_a_nodes_own_word_counts(config: Config) 
 def test_who_talks_somewhere() -> None:
     """Two networks: missing each other on one harms nobody."""
     config = cluster(2, networks=2, misses={(1, 2)})
-    assert talk_somewhere(config) == {frozenset((N1, N2))}
-    assert talk_somewhere(cluster(2, misses={(1, 2)})) == frozenset()
-    assert talk_somewhere(cluster(2, troubled={1})) == frozenset()
+    assert connected_pairs(config) == {frozenset((N1, N2))}
+    assert connected_pairs(cluster(2, misses={(1, 2)})) == frozenset()
+    assert connected_pairs(cluster(2, troubled={1})) == frozenset()
 
 
 def test_subnets() -> None:
@@ -220,11 +220,11 @@ def test_subnets() -> None:
 def seen_by_first(
     config: Config,
     *,
-    links: dict[int, LinkSeen] | None = None,
+    links: dict[int, LinkStatus] | None = None,
     heard: Collection[tuple[NodeId, int]] = ((N2, 0), (N3, 0), (N2, 1), (N3, 1)),
     lately: Collection[NodeId] = (N2, N3),
 ) -> list[tuple[str, tuple[int, ...]]]:
-    view = own_view(config, N1, links=links or {}, heard=heard, lately=lately)
+    view = own_view(config, N1, links=links or {}, heard=heard, recently_heard=lately)
     return [(each.trouble, each.silent) for each in view]
 
 
@@ -246,13 +246,13 @@ def test_a_node_that_is_heard_nowhere_is_no_matter_of_networks() -> None:
 
 
 def test_a_link_that_is_down_says_it_all() -> None:
-    link = LinkSeen(prefix=24, adapter="eth0", trouble="the link is down")
+    link = LinkStatus(prefix=24, adapter="eth0", trouble="the link is down")
     config = cluster(3, networks=2)
-    view = own_view(config, N1, links={0: link}, heard=[(N2, 1), (N3, 1)], lately=[N2, N3])
+    view = own_view(config, N1, links={0: link}, heard=[(N2, 1), (N3, 1)], recently_heard=[N2, N3])
     assert view[0] == Interface(position=0, address="10.0.0.1", prefix=24, adapter="eth0", trouble="the link is down")
-    assert worse(config.nodes[N1].interfaces, view)
-    assert not worse(view, view)
-    assert not worse(view, config.nodes[N1].interfaces)
+    assert has_new_fault(config.nodes[N1].interfaces, view)
+    assert not has_new_fault(view, view)
+    assert not has_new_fault(view, config.nodes[N1].interfaces)
 
 
 def test_a_node_that_has_told_of_its_own_trouble_is_not_missed() -> None:
@@ -269,21 +269,21 @@ def test_nobody_is_missed_where_nobody_sends() -> None:
     [
         (3, {}, (), 2),
         (1, {}, (), 1),
-        (3, {0: LinkSeen(trouble="the link is down")}, (), 1),
+        (3, {0: LinkStatus(trouble="the link is down")}, (), 1),
         # Its own link works, but the others hear each other and not this node.
         (3, {}, ((2, 1), (3, 1), (1, 2), (1, 3)), 1),
-        (2, {1: LinkSeen(trouble="no ping target answers")}, (), 1),
+        (2, {1: LinkStatus(trouble="no ping target answers")}, (), 1),
     ],
 )
 def test_client_networks_that_work(
-    role: int, links: dict[int, LinkSeen], misses: tuple[tuple[int, int], ...], expected: int
+    role: int, links: dict[int, LinkStatus], misses: tuple[tuple[int, int], ...], expected: int
 ) -> None:
     config = cluster(3, networks=2, role=role, misses=misses)
-    assert clients_reached(config, N1, links) == expected
+    assert working_client_networks(config, N1, links) == expected
 
 
 def test_a_stranger_reaches_no_clients() -> None:
-    assert clients_reached(cluster(1), NodeId(9), {}) == 0
+    assert working_client_networks(cluster(1), NodeId(9), {}) == 0
 
 
 @pytest.mark.parametrize(

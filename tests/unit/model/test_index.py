@@ -8,9 +8,9 @@ from unittest import mock
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clussvc.global_update.apply import apply
-from clussvc.global_update.outcome import with_groups, with_resources
-from clussvc.global_update.update import Batch, CreateGroup, CreateResource, OnlineGroup, Proposal, Update
+from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.result import with_groups, with_resources
+from clussvc.global_update.updates import Batch, CreateGroup, CreateResource, OnlineGroup, Proposal, Update
 from clussvc.model import index
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
@@ -39,7 +39,7 @@ def test_every_answer_is_that_of_a_scan(steps: list[list[Resource]], asked_befor
         before, config = config.resources, with_resources(config, changed)
 
         scanned = [key for key, each in config.resources.items() if each is not before.get(key)]
-        assert scanned == index.differing(before, config.resources)
+        assert scanned == index.changed_keys(before, config.resources)
         for group in GROUPS:
             scanned = [each for each in config.resources.values() if each.group == group.id]
             assert scanned == list(config.resources_of(group.id))
@@ -72,7 +72,7 @@ def test_a_batch_scans_once() -> None:
         )
         for n in range(300)
     ]
-    with mock.patch.object(index, "_made", wraps=index._made) as scan:
+    with mock.patch.object(index, "_build_index", wraps=index._build_index) as scan:
         config = _applied(EMPTY, "creation", creation)
         config = _applied(config, "online", [OnlineGroup(group=GroupId(f"n{n}")) for n in range(100)])
 
@@ -85,10 +85,10 @@ def test_a_long_batch_elsewhere_costs_no_scan() -> None:
     config = with_resources(EMPTY, [Resource(id=ResourceId("r"), name="R", type="Generic Script", group=GROUPS[0].id)])
     index.index_of(config.resources)
     ahead = config
-    for ticket in range(3 * index.KEPT_MAX):
+    for ticket in range(3 * index.CACHED_MAX):
         ahead = with_resources(ahead, [replace(config.resources["r"], online_ticket=ticket)])
 
-    with mock.patch.object(index, "_made", wraps=index._made) as scan:
+    with mock.patch.object(index, "_build_index", wraps=index._build_index) as scan:
         assert config.resource_named("R") is config.resources["r"]
     assert not scan.called
 

@@ -6,20 +6,20 @@ import pytest
 
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import ClusterId, GroupId, NodeId, ResourceId
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties import (
     DWORD_MAX,
     PRIVATE_PROPERTIES_MAX,
     PROPERTIES,
     BadValue,
-    Stored,
+    StoredValue,
     as_number,
     common_changes,
     common_values,
     convert,
+    display_value,
     find_property,
     private_changes,
-    shown,
 )
 from clussvc.model.reports import Report
 from clussvc.model.settings import LAN, PROPERTY_BYTES_MAX, WAN
@@ -29,7 +29,7 @@ NODE = Node(id=NodeId(1), name="n1", addresses=("192.0.2.1",), port=3343)
 GROUP = Group(id=GroupId("g"), name="Group 0")
 RESOURCE = Resource(id=ResourceId("r"), name="Disk Q:", type="Generic Script", group=GROUP.id)
 
-ACCEPTED: list[tuple[str, str, PropertyValue, Stored]] = [
+ACCEPTED: list[tuple[str, str, PropertyValue, StoredValue]] = [
     ("group", "failoverTHRESHOLD", "0xA", 10),
     ("group", "FailoverThreshold", -1, DWORD_MAX),
     ("group", "FailoverPeriod", 1193, 1193),
@@ -74,7 +74,7 @@ REFUSED: list[tuple[str, str, PropertyValue]] = [
 
 
 @pytest.mark.parametrize(("kind", "name", "value", "stored"), ACCEPTED)
-def test_accepted(kind: str, name: str, value: PropertyValue, stored: Stored) -> None:
+def test_accepted(kind: str, name: str, value: PropertyValue, stored: StoredValue) -> None:
     """Names in any case, numbers in three spellings, and the stored form has its own type."""
     known = find_property(kind, name)
     assert known is not None
@@ -101,7 +101,7 @@ def test_what_is_shown_can_be_set_again(thing: Config | Node | Group | Resource)
         assert not isinstance(converted, BadValue)
         assert getattr(thing, known.attribute) == converted, known.name
         if not known.read_only:
-            assert shown(known, converted) == known.default, known.name
+            assert display_value(known, converted) == known.default, known.name
 
 
 def test_every_attribute_exists_and_is_named_once() -> None:

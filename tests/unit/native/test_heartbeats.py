@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from clussvc.native import Heartbeats
-from tests.unit.native.twin import CONTENT, HEADER, HEARING, Twin, signed
+from tests.unit.native.reference import CONTENT, HEADER, PEER_REPORT, ReferenceHeartbeats, signed
 
 KEY = b"k" * 16
 MEMBER = 2
@@ -80,7 +80,7 @@ def test_the_core_is_its_twin(script: list[tuple[str, int, int, bool]], phases: 
     """Byte by byte what is said, word by word what is heard, whatever is lost, doubled, late or bent."""
     others = {node: tuple(peer for peer in (1, 2, 3) if peer != node) for node in (1, 2, 3)}
     natives = {node: heartbeats(node, boot=node, peers=others[node], level=LEVELS[node]) for node in others}
-    twins = {node: Twin(node=node, boot=node, key=KEY, level=LEVELS[node]) for node in others}
+    twins = {node: ReferenceHeartbeats(node=node, boot=node, key=KEY, level=LEVELS[node]) for node in others}
     for node, twin in twins.items():
         twin.set_peers(others[node], 0)
     said: list[bytes] = []
@@ -197,8 +197,8 @@ ODD = [
     (datagram(1, sender=9), "stranger"),
     (datagram(1, sender=1), "stranger"),
     (datagram(1, body=CONTENT.pack(6, 0, 0, 0, 0, 0)), "malformed"),
-    (datagram(1, body=CONTENT.pack(MEMBER, 0, 0, 0, 0, 65) + bytes(HEARING.size)), "malformed"),
-    (datagram(1, body=CONTENT.pack(MEMBER, 0, 0, 0, 0, 2) + bytes(HEARING.size)), "malformed"),
+    (datagram(1, body=CONTENT.pack(MEMBER, 0, 0, 0, 0, 65) + bytes(PEER_REPORT.size)), "malformed"),
+    (datagram(1, body=CONTENT.pack(MEMBER, 0, 0, 0, 0, 2) + bytes(PEER_REPORT.size)), "malformed"),
     (datagram(1, body=CONTENT.pack(MEMBER, 0, 0, 0, 0, 0) + b"x"), "malformed"),
 ]
 
@@ -249,7 +249,7 @@ def test_a_node_that_left_and_came_back_cannot_be_replayed() -> None:
 def test_a_core_that_takes_nothing_loses_the_oldest() -> None:
     """The queue has a bound; what falls out of it is counted."""
     native = heartbeats(peers=tuple(range(2, 66)))
-    hearings = b"".join(HEARING.pack(node, 1, 1, 0, 0) for node in range(64))
+    hearings = b"".join(PEER_REPORT.pack(node, 1, 1, 0, 0) for node in range(64))
     for seq in range(1, 1_001):
         native.receive(datagram(seq, body=CONTENT.pack(MEMBER, 0, 0, 7, 1, 64) + hearings), seq)
     taken = [entry[4] for entry in native.take()]

@@ -15,11 +15,11 @@ from clussvc.nlb.bucket_map import (
     BUCKETS_LARGE,
     NOBODY,
     BucketMap,
-    counts,
+    bucket_counts,
     default_host,
     empty_map,
     from_bits,
-    moved,
+    moved_count,
     next_map,
     own_bits,
     single_owner,
@@ -70,8 +70,8 @@ def test_it_counts_like_its_twin(history: list[dict[HostId, int]], weights: dict
     former = after(history)
     mine, theirs = next_map(former, weights), twin(former, weights)
 
-    assert counts(theirs) == counts(mine)
-    assert moved(former, theirs) == moved(former, mine)
+    assert bucket_counts(theirs) == bucket_counts(mine)
+    assert moved_count(former, theirs) == moved_count(former, mine)
 
 
 @given(history=HISTORIES, weights=WEIGHTS, buckets=st.sampled_from(BUCKET_COUNTS))
@@ -123,7 +123,7 @@ def test_no_transfer_brings_two_hosts_nearer_to_their_shares(
     history: list[dict[HostId, int]], weights: dict[HostId, int], buckets: int
 ) -> None:
     """As exact as whole buckets can be."""
-    owned = counts(next_map(after(history, buckets), weights))
+    owned = bucket_counts(next_map(after(history, buckets), weights))
     total = sum(weights.values())
     takers = [host for host, weight in weights.items() if weight]
     for giver in takers:
@@ -143,7 +143,7 @@ def test_the_busiest_of_equal_hosts(buckets: int, limit: Fraction) -> None:
     owners = empty_map(buckets)
     for hosts in [*range(1, 33), *range(31, 0, -1)]:
         owners = next_map(owners, {HostId(number): 50 for number in range(1, hosts + 1)})
-        assert Fraction(max(counts(owners).values()) * hosts, buckets) <= limit
+        assert Fraction(max(bucket_counts(owners).values()) * hosts, buckets) <= limit
 
 
 def test_equal_hosts_share_to_a_bucket() -> None:
@@ -151,14 +151,14 @@ def test_equal_hosts_share_to_a_bucket() -> None:
     owners = empty_map(BUCKETS_LARGE)
     for hosts in [*range(1, 33), *range(31, 0, -1)]:
         owners = next_map(owners, {HostId(number): 7 for number in range(1, hosts + 1)})
-        owned = counts(owners).values()
+        owned = bucket_counts(owners).values()
         assert max(owned) - min(owned) <= 1
 
 
 @pytest.mark.parametrize("buckets", BUCKET_COUNTS)
 def test_weights_are_shares(buckets: int) -> None:
     """20 : 30 : 50, and a host that takes nothing new."""
-    owned = counts(next_map(empty_map(buckets), {HostId(1): 20, HostId(2): 30, HostId(3): 50, HostId(4): 0}))
+    owned = bucket_counts(next_map(empty_map(buckets), {HostId(1): 20, HostId(2): 30, HostId(3): 50, HostId(4): 0}))
 
     assert owned == {HostId(1): buckets * 20 // 100, HostId(2): buckets * 30 // 100, HostId(3): buckets * 50 // 100}
 

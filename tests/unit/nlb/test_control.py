@@ -6,6 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from clussvc.nlb.config.port_rule import PortRule, RuleScope, parse_scope
 from clussvc.nlb.control import (
     HOST_COMMANDS,
     ControlStatus,
@@ -17,7 +18,6 @@ from clussvc.nlb.control import (
     parse_wishes,
     wishes_texts,
 )
-from clussvc.nlb.port_rule import PortRule, RuleScope, parse_scope
 
 OK, ALREADY, DRAIN_STOP = ControlStatus.OK, ControlStatus.ALREADY, ControlStatus.DRAIN_STOP
 STARTED, STOPPED, DRAINING, SUSPENDED = HostWish

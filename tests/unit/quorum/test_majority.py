@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from clussvc.model.ids import NodeId
-from clussvc.quorum.majority import is_majority, losses_survived, needed
+from clussvc.quorum.majority import is_majority, losses_survived, votes_needed
 
 
 @pytest.mark.parametrize(
@@ -14,7 +14,7 @@ from clussvc.quorum.majority import is_majority, losses_survived, needed
 )
 def test_the_table(voters: int, majority: int, losses: int) -> None:
     """Even numbers of voters survive no more losses than the odd number below."""
-    assert needed(voters) == majority
+    assert votes_needed(voters) == majority
     assert losses_survived(voters) == losses
 
 

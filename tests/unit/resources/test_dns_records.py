@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from clussvc.resources.dns_records import check_names, read_key, read_server
+from clussvc.resources.dns_records import check_names, parse_server, parse_tsig_key
 
 GOOD = {"Name": "FS1", "DnsSuffix": "corp.test", "DnsServers": ("192.0.2.53",), "TsigKey": "cluster:c2VjcmV0"}
 
@@ -51,9 +51,9 @@ def test_values(changes, words):
     ],
 )
 def test_the_address_of_a_server(text, expected):
-    assert expected == read_server(text)
+    assert expected == parse_server(text)
 
 
 def test_a_key_is_written_as_for_nsupdate():
-    assert ("hmac-sha256", "cluster", "c2VjcmV0") == read_key("cluster:c2VjcmV0")
-    assert ("hmac-sha512", "k.corp", "c2VjcmV0") == read_key("hmac-sha512:k.corp:c2VjcmV0")
+    assert ("hmac-sha256", "cluster", "c2VjcmV0") == parse_tsig_key("cluster:c2VjcmV0")
+    assert ("hmac-sha512", "k.corp", "c2VjcmV0") == parse_tsig_key("hmac-sha512:k.corp:c2VjcmV0")

@@ -13,17 +13,17 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from clussvc import codec
-from clussvc.model.resource_type import (
-    Claim,
+from clussvc.model.resources.resource_type import (
+    ExclusiveClaim,
     PropertyInfo,
     TypeDeclaration,
     check_kinds,
     claimed,
     complete_private,
-    problem_with,
+    declaration_problem,
     stands_for,
 )
-from clussvc.resources.first_types import FIRST_TYPES, check_first
+from clussvc.resources.level0_types import LEVEL0_TYPES, check_level0
 from clussvc.resources.type_info import ResourceTypeInfo, check_private
 from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations
 from clussvc.resources.value_rules import prefix_length
@@ -43,7 +43,7 @@ def test_every_type_is_found_by_its_name(name):
     found = TypeCatalogue().find(name.upper())
 
     assert found.info.name == name
-    assert problem_with(BUILT_IN[name]) == ""
+    assert declaration_problem(BUILT_IN[name]) == ""
     assert codec.from_plain(TypeDeclaration, codec.to_plain(BUILT_IN[name])) == BUILT_IN[name]
 
 
@@ -61,10 +61,10 @@ def test_a_changed_declaration_has_another_version():
     assert present == {key: value for key, value in known.items() if key in present}, present
 
 
-@pytest.mark.parametrize("name", [known.name for known in FIRST_TYPES.values()])
+@pytest.mark.parametrize("name", [known.name for known in LEVEL0_TYPES.values()])
 def test_a_type_of_the_first_release_keeps_what_it_had(name):
     """Resources of that time go on with it, and its nodes may run them."""
-    first, now = FIRST_TYPES[name.casefold()].declaration, BUILT_IN[name]
+    first, now = LEVEL0_TYPES[name.casefold()].declaration, BUILT_IN[name]
     kept = {known.name: replace(known, doc="") for known in now.private}
 
     assert {known.name: known for known in first.private}.items() <= kept.items()
@@ -109,7 +109,7 @@ ROWS = [
 @pytest.mark.parametrize(("type_name", "values", "words"), ROWS)
 def test_values(type_name, values, words):
     """Good values have no problem; bad ones a sentence that names the property. The first release says the same."""
-    first = "; ".join(check_first(FIRST_TYPES[type_name.casefold()].declaration, values))
+    first = "; ".join(check_level0(LEVEL0_TYPES[type_name.casefold()].declaration, values))
     for found in (problems(type_name, values), first):
         assert words in found
         assert bool(words) == bool(found), found
@@ -162,7 +162,7 @@ def test_incomplete_values_pass_the_check_of_kinds():
 
 
 def test_what_is_claimed_is_written_in_one_way():
-    claim = Claim(kind="address", properties=("One", "More"))
+    claim = ExclusiveClaim(kind="address", properties=("One", "More"))
     info = TypeDeclaration(
         name="X",
         description="",
@@ -180,15 +180,15 @@ BAD = [
     ({"private": (*GOOD.private, PropertyInfo(name="SIZE", kind="S"))}, "two properties 'SIZE'"),
     ({"private": (PropertyInfo(name="Size", kind="D", default="large"),)}, "default of Size does not fit"),
     ({"private": tuple(PropertyInfo(name=f"P{n}", kind="S") for n in range(300))}, "at most 256"),
-    ({"claims": (Claim(kind="disk", properties=("Path",)),)}, "claims something by Path"),
+    ({"claims": (ExclusiveClaim(kind="disk", properties=("Path",)),)}, "claims something by Path"),
     ({"is_alive_interval_ms": 0}, "intervals"),
 ]
 
 
 @pytest.mark.parametrize(("changes", "words"), BAD)
 def test_a_declaration_that_cannot_be(changes, words):
-    assert problem_with(GOOD) == ""
-    assert words in problem_with(replace(GOOD, **changes))
+    assert declaration_problem(GOOD) == ""
+    assert words in declaration_problem(replace(GOOD, **changes))
 
 
 @given(st.integers(0, 32))

@@ -13,13 +13,13 @@ from clussvc.comms.authority import (
     Authority,
     NodeIdentity,
     client_context,
-    ends,
+    expiry_of,
     identity_of,
     new_signing_request,
     server_context,
 )
-from clussvc.service import certificates
-from clussvc.service.certificates import CertificateKeeper
+from clussvc.service.pki import certificates
+from clussvc.service.pki.certificates import CertificateManager
 from clussvc.tls import NO_CHECK_TIME
 
 FOUNDED = authority_module.today()
@@ -40,11 +40,11 @@ class Place:
         self.used: list[Authority] = []
         self.warnings: list[str] = []
         self.coordinates = coordinates
-        self.keeper = CertificateKeeper(
+        self.keeper = CertificateManager(
             folder,
             authority,
-            ask_others=lambda: self.others,
-            may_succeed=lambda: self.coordinates,
+            query_peers=lambda: self.others,
+            may_renew_authority=lambda: self.coordinates,
             use=self.used.append,
             warn=self.warnings.append,
         )
@@ -95,7 +95,7 @@ def test_nothing_is_touched_in_the_first_years(tmp_path: Path, authority: Author
     before = place.files()
     for date in (FOUNDED, FOUNDED + 6 * YEAR, FOUNDED - 50 * YEAR):
         set_date(monkeypatch, date)
-        place.keeper.look()
+        place.keeper.check()
 
     assert (place.files(), place.used, place.warnings) == (before, [], [])
 
@@ -105,11 +105,11 @@ def test_both_are_renewed_years_before_they_end(tmp_path: Path, authority: Autho
     old, new = Place(tmp_path / "1", authority, 1), Place(tmp_path / "2", authority, 2, coordinates=True)
     before = new.files()
     set_date(monkeypatch, FOUNDED + 7 * YEAR)
-    new.keeper.look()
+    new.keeper.check()
     after = new.files()
 
     assert after["node.key"] == before["node.key"]
-    assert all(ends(after[name]) > ends(before[name]) + 6 * YEAR for name in ("ca.pem", "node.pem"))
+    assert all(expiry_of(after[name]) > expiry_of(before[name]) + 6 * YEAR for name in ("ca.pem", "node.pem"))
     assert [each.pair.certificate for each in new.used] == [after["ca.pem"]]
     for dates in (False, True):
         assert (shake_hands(old, new, dates=dates).node_id, shake_hands(new, old, dates=dates).node_id) == (1, 2)
@@ -122,11 +122,11 @@ def test_all_nodes_come_to_one_certificate_of_the_authority(tmp_path: Path, auth
     set_date(monkeypatch, FOUNDED + 7 * YEAR)
     foreign = Authority.create(cluster_id="c", cluster_name="C").renewed().pair.certificate
     second.others = [foreign, b"rubbish"]
-    second.keeper.look()
+    second.keeper.check()
     assert second.files()["ca.pem"] == authority.pair.certificate
-    first.keeper.look()
+    first.keeper.check()
     second.others += [first.files()["ca.pem"]]
-    second.keeper.look()
+    second.keeper.check()
 
     assert second.files()["ca.pem"] == first.files()["ca.pem"] != authority.pair.certificate
 
@@ -135,7 +135,7 @@ def test_an_end_that_comes_near_is_told(tmp_path: Path, authority: Authority, mo
     """When nobody may renew the authority's certificate, as long as an older release takes part."""
     place = Place(tmp_path / "1", authority, 1)
     set_date(monkeypatch, FOUNDED + 9.5 * YEAR)
-    place.keeper.look()
+    place.keeper.check()
 
     assert len(place.warnings) == 1
     assert "authority ends on" in place.warnings[0]

@@ -10,7 +10,7 @@ import pytest
 
 from clussvc.model.errors import ClusterError
 from clussvc.service import main as program
-from clussvc.setup.lifecycle import service_lock
+from clussvc.setup.bootstrap import service_lock
 
 
 def refusal(cause: BaseException | None) -> ClusterError:
@@ -24,12 +24,12 @@ def test_a_passing_refusal_is_told_from_a_lasting_one() -> None:
     full = sqlite3.OperationalError("database or disk is full")
     full.sqlite_errorcode = sqlite3.SQLITE_FULL
     for cause in (OSError(errno.ENOSPC, ""), OSError(errno.EADDRNOTAVAIL, ""), refusal(OSError(errno.EROFS, "")), full):
-        assert program.may_pass(refusal(cause))
+        assert program.is_transient(refusal(cause))
     for cause in (None, OSError(errno.EACCES, ""), OSError(errno.EADDRINUSE, ""), sqlite3.OperationalError("locked")):
-        assert not program.may_pass(refusal(cause))
+        assert not program.is_transient(refusal(cause))
 
 
-@pytest.mark.parametrize(("reason", "pauses"), [(errno.ENOSPC, [program.PASSING_PAUSE_S]), (errno.EACCES, [])])
+@pytest.mark.parametrize(("reason", "pauses"), [(errno.ENOSPC, [program.TRANSIENT_PAUSE_S]), (errno.EACCES, [])])
 def test_only_a_passing_refusal_keeps_the_next_start_waiting(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], reason: int, pauses: list[float]
 ) -> None:
@@ -40,7 +40,7 @@ def test_only_a_passing_refusal_keeps_the_next_start_waiting(
     def refuse(path: Path) -> None:
         raise refusal(OSError(reason, ""))
 
-    monkeypatch.setattr(program, "read_node_file", refuse)
+    monkeypatch.setattr(program, "read_node_config", refuse)
     assert program.main(["run"]) == 1
     assert slept == pauses
     assert "write-failed" in capsys.readouterr().err

@@ -10,9 +10,9 @@ from unittest import mock
 
 import pytest
 
-from clussvc.actions import StopService
-from clussvc.events import Committed, Tick
-from clussvc.global_update.update import SetClusterProperties
+from clussvc.core.actions import StopService
+from clussvc.core.events import Committed, Tick
+from clussvc.global_update.updates import SetClusterProperties
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ClusterId, NodeId
@@ -125,12 +125,12 @@ def test_a_save_that_nobody_waits_for_leaves_a_start_the_processor(monkeypatch: 
 
 
 def test_the_writer_gives_way_to_a_slow_core_until_somebody_asks(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(runtime, "GIVE_WAY_S", 600)
-    monkeypatch.setattr(runtime, "GIVE_WAY_S_MAX", 600)
+    monkeypatch.setattr(runtime, "YIELD_S", 600)
+    monkeypatch.setattr(runtime, "YIELD_S_MAX", 600)
     monkeypatch.setattr(runtime, "CATCH_UP_MS", 10_000)
     store = SlowStore()
     writer = HistoryWriter(store, pytest.fail)
-    writer.give_way()
+    writer.yield_to_core()
     writer.add(1, CONFIG, [entry(1)])
     writer.wait(after=0, wait_ms=100)
     assert store.saved == []
@@ -141,11 +141,11 @@ def test_the_writer_gives_way_to_a_slow_core_until_somebody_asks(monkeypatch: py
 
 
 def test_the_writer_does_not_give_way_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(runtime, "GIVE_WAY_S", 600)
-    monkeypatch.setattr(runtime, "GIVE_WAY_S_MAX", 0.01)
+    monkeypatch.setattr(runtime, "YIELD_S", 600)
+    monkeypatch.setattr(runtime, "YIELD_S_MAX", 0.01)
     store = SlowStore()
     writer = HistoryWriter(store, pytest.fail)
-    writer.give_way()
+    writer.yield_to_core()
     writer.add(1, CONFIG, [entry(1)])
     writer.wait(after=0, wait_ms=10_000)
 
@@ -203,7 +203,7 @@ def test_a_slow_turn_has_the_writer_give_way(took_ms: int, gives_way: bool) -> N
         )
     loop._turn(Tick())
 
-    assert writer.return_value.give_way.called is gives_way
+    assert writer.return_value.yield_to_core.called is gives_way
 
 
 def test_the_lease_is_looked_after_between_the_lines_of_a_long_entry() -> None:
@@ -226,10 +226,10 @@ def test_the_lease_is_looked_after_between_the_lines_of_a_long_entry() -> None:
         log_record=lambda one: happened.append(one.cursor),
         take_heartbeats=tuple,
     )
-    loop.performs({})
+    loop.register_handlers({})
     records = (entry(0).record,) * 500
     loop._turn(Committed(index=1, proposal=SimpleNamespace(at_ms=0), config=CONFIG, refusal=None, records=records))
-    with mock.patch.object(runtime, "SpareTime"):
+    with mock.patch.object(runtime, "GcScheduler"):
         loop.run()
 
     assert happened.index("turn", 1) == 1 + runtime.LINES_PER_TURN_MAX

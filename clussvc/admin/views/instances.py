@@ -1,0 +1,78 @@
+"""What administration shows of parallel groups: one mapping for the group, with one for each instance inside."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from clussvc.admin.views import dto
+from clussvc.admin.views.dto import Plain
+from clussvc.global_update.instances import resource_instances
+from clussvc.global_update.refusals import instance_elsewhere, instance_required
+from clussvc.groups.reporting.status import has_instances, parallel_group_summary, resource_summary
+from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.ids import NodeId
+from clussvc.model.reports import Report
+from clussvc.model.states import GroupState, ResourceState
+from clussvc.model.view import LiveView
+
+
+def group_of(config: Config, group: Group, resources: Iterable[Resource], on: NodeId | None = None) -> Plain:
+    """A group as a mapping; one that is parallel with its instances, only with that on node ``on`` if given."""
+    if not has_instances(config, group):
+        return dto.group_of(config, group, resources)
+    shown = [dto.group_of(config, each, config.resources_of(each.id)) for each in config.instances_of(group.id)]
+    plain = dto.group_of(config, group, resources, parallel_group_summary(config, group))
+    return plain | {"instances": [one for one in shown if on is None or one["node_id"] == on]}
+
+
+def resource_of(config: Config, resource: Resource, view: LiveView, on: NodeId | None = None) -> Plain:
+    """A resource as a mapping; one of a parallel group with its copies, only with that on node ``on`` if given."""
+    plain = dto.resource_of(config, resource, view)
+    copies = resource_instances(config, resource)
+    if not config.groups[resource.group].parallel and not copies:
+        return plain
+    status = resource_summary(config, resource, view)
+    assert isinstance(status.state, GroupState)
+    shown = [dto.resource_of(config, copy, view) for copy in copies]
+    return plain | {
+        "node": status.node,
+        "state": _STATE_NAMES.get(status.state, status.state.value),
+        "state_number": _RESOURCE_STATES.get(status.state, ResourceState.UNKNOWN).number,
+        "detail": status.detail,
+        "moving": status.moving,
+        "instances": [
+            one for one, copy in zip(shown, copies, strict=True) if on is None or config.groups[copy.group].owned == on
+        ],
+    }
+
+
+_STATE_NAMES = {GroupState.PENDING: ResourceState.ONLINE_PENDING.value}
+_RESOURCE_STATES = {
+    GroupState.ONLINE: ResourceState.ONLINE,
+    GroupState.OFFLINE: ResourceState.OFFLINE,
+    GroupState.FAILED: ResourceState.FAILED,
+    GroupState.PENDING: ResourceState.ONLINE_PENDING,
+}
+"""What copies of a resource in different states are together; partly online is otherwise a state of groups alone."""
+
+
+def instance_on(config: Config, group: Group, node: Node) -> Group | Report:
+    """The instance of a parallel group that the node has; the group itself if it is none and the node has it."""
+    if not group.parallel:
+        return (
+            group
+            if group.owned == node.id
+            else instance_elsewhere(group.name, config.node_name(group.owned), node.name)
+        )
+    instances = config.instances_of(group.id)
+    found = next((each for each in instances if each.owned == node.id), None)
+    known = [f"{each.name} on {config.node_name(each.owned)}" for each in instances]
+    return found or instance_required("group", group.name, known)
+
+
+def resource_instance_on(config: Config, resource: Resource, node: Node) -> Resource | Report:
+    """The same for a resource."""
+    found = instance_on(config, config.groups[resource.group], node)
+    if isinstance(found, Report) or found.id == resource.group:
+        return found if isinstance(found, Report) else resource
+    return next(copy for copy in resource_instances(config, resource) if copy.group == found.id)

@@ -1,0 +1,31 @@
+"""The beginning and the end of a hold (:mod:`clussvc.model.maintenance_mode`)."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from clussvc.global_update.result import BY_ADMINISTRATOR, Accepted, Result, event_records
+from clussvc.global_update.updates import SetMaintenanceMode
+from clussvc.model.config import Config
+from clussvc.model.maintenance_mode import describe_maintenance, maintenance_target
+
+
+def set_maintenance_mode(config: Config, update: SetMaintenanceMode) -> Result:
+    """One that was prolonged meanwhile does not end by its former time. Refreshing the time left is no event."""
+    before, thing = config.holds.get(update.key, 0), maintenance_target(config, update.key)
+    until_ms = update.until_ms if thing else 0
+    if (before == until_ms and not update.left_ms) or update.expired_ms not in (0, before):
+        return Accepted(config=config)
+    holds = {key: end for key, end in sorted({**config.holds, update.key: until_ms}.items()) if end}
+    left = {
+        key: ms for key, ms in sorted({**config.holds_left, update.key: update.left_ms}.items()) if ms and key in holds
+    }
+    after, kind = replace(config, holds=holds, holds_left=left), update.key.partition("/")[0]
+    if thing is None or (update.left_ms and update.expired_ms):
+        return Accepted(config=after)
+    description = describe_maintenance(after, update.key) if until_ms else f"{kind} {thing.name} is held no more"
+    because = "its time is over" if update.expired_ms else BY_ADMINISTRATOR
+    return Accepted(
+        config=after,
+        records=event_records(f"{kind}.hold", f"The {description}.", kind=kind, thing=thing.name, because=because),
+    )

@@ -1,0 +1,53 @@
+"""``/forceleader`` for a Leadership of OCF agents, from functional level 2 on.
+
+Such a Leadership keeps no set of in-sync nodes, so ``in_step`` is free to name the forced node. That confines the group
+to the node, and tells the Leadership there to ignore the promotion score. It clears the set before it promotes.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from clussvc.global_update.apply.ownership import with_pending_move
+from clussvc.global_update.checks.eligibility import check_can_own
+from clussvc.global_update.instances import replicas_of
+from clussvc.global_update.result import BY_ADMINISTRATOR, Accepted, Result, event_records, with_groups, with_resources
+from clussvc.model.config import Config, Node, Resource
+from clussvc.model.reports import Severity, bad_argument
+from clussvc.model.resources.ocf_agents import OCF_TYPE
+from clussvc.model.states import MoveCause, ResourceState
+
+
+def uses_scores(config: Config, primary: Resource) -> bool:
+    """Whether the copies that the resource promotes are OCF agents."""
+    return any(replica.type == OCF_TYPE for replica in replicas_of(config, primary))
+
+
+def force_promotion(config: Config, primary: Resource, node: Node) -> Result:
+    """Permit one promotion on ``node`` whatever its score, and start the group there."""
+    group = config.groups[primary.group]
+    if primary.state is ResourceState.ONLINE and group.owned is not None:
+        owner = config.node_name(group.owned)
+        return bad_argument(f"{primary.name!r} is online on {owner}: move the group to change the primary.")
+    if not primary.persistent_state:
+        return bad_argument(f"{primary.name!r} is meant to be offline. Bring it online first, then force a node.")
+    online = (replica for replica in replicas_of(config, primary) if replica.state is ResourceState.ONLINE)
+    if all(config.groups[replica.group].owned != node.id for replica in online):
+        return bad_argument(f"{primary.name!r} cannot be forced to {node.name}: no copy of it is online there.")
+    forced = with_resources(config, [replace(primary, in_step=(node.id,), term=primary.term + 1)])
+    if (bad := check_can_own(forced, group, node.id)) is not None:
+        return bad
+    # The move is needed on the same node as well: it interrupts a Leadership that is waiting for a score.
+    moving = with_pending_move(group, node.id, MoveCause.OWNERS_CHANGED, f"an administrator forced {node.name} to lead")
+    return Accepted(
+        config=with_groups(forced, [moving]),
+        records=event_records(
+            "copies.forced",
+            f"{node.name} may lead {primary.name} whatever its promotion score, although its data may be stale.",
+            kind="resource",
+            thing=primary.name,
+            because=BY_ADMINISTRATOR,
+            severity=Severity.WARNING,
+            node=node.name,
+        ),
+    )

@@ -1,0 +1,54 @@
+"""Whether machines that are no nodes yet can be a cluster, and with what; by :mod:`clussvc.setup.survey`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from clussvc.insight.findings import FAIL, PASS, WARNING, Answers, Finding, machine_findings, reservation_findings
+from clussvc.insight.network_paths import NetworkPath, Networks
+from clussvc.model.settings import LAN, PROFILES, Timing
+
+
+def common_networks(facts: Answers, wanted: Sequence[str] = ()) -> Networks:
+    """The subnets in which each has an address of its own, which leaves out the bridges of containers.
+
+    Unless some are ``wanted``, those of IPv6 only if there are no others: they mostly lie on the same cables."""
+    found = {}
+    for subnet in wanted or next(iter(facts.values()))["homes"]:
+        addresses = {name: machine["homes"][subnet] for name, machine in facts.items() if subnet in machine["homes"]}
+        if len(set(addresses.values())) == len(facts):
+            found[subnet] = addresses
+    chosen = [each for each in found if wanted or ":" not in each] or list(found)
+    return {each: found[each] for each in (chosen if wanted or len(facts) > 1 else chosen[:1])}
+
+
+def timing_for(facts: Answers, paths: Sequence[NetworkPath]) -> Timing:
+    """The usual profile unless a disk or a way is too slow for it."""
+    slow_disk = any(machine["sync_ms"] > LAN.raft_election_ms / 3 for machine in facts.values())
+    return PROFILES["wan"] if slow_disk or any(each.get("ms", 0) > LAN.lease_ms / 10 for each in paths) else LAN
+
+
+def candidate_findings(facts: Answers, networks: Networks, listening: Answers, timing: Timing) -> Iterator[Finding]:
+    """All but the ways between them."""
+    for name, machine in facts.items():
+        yield from machine_findings(name, machine, timing)
+        if not machine["watchdog"]:
+            yield Finding(
+                WARNING, "fencing", f"{name} has no watchdog.", "Give it one, or create a fence device later."
+            )
+        for address in (address for address, port in listening[name]["ports"].items() if not port):
+            yield Finding(
+                FAIL, "networks", f"The port is taken on {address}.", "Free it, or choose another with /port."
+            )
+    if len({machine["version"] for machine in facts.values()}) > 1:
+        yield Finding(FAIL, "system", "The machines have different releases.", "Install the same on all.")
+    if not networks:
+        yield Finding(
+            FAIL, "networks", "They have no subnet in common.", "Use /create and /join on each, with /ipaddr."
+        )
+    yield from reservation_findings(facts)
+    for disk in sorted({disk for machine in facts.values() for disk in machine["disks"]}):
+        if missing := [name for name, machine in facts.items() if disk not in machine["disks"]]:
+            yield Finding(WARNING, "storage", f"{disk} is not seen by {', '.join(missing)}.", "Present it to all.")
+        else:
+            yield Finding(PASS, "storage", f"All see the empty disk {disk}.")

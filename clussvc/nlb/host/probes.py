@@ -1,0 +1,73 @@
+"""The health probes of a host: the machine that judges, and the questions that are under way."""
+
+from __future__ import annotations
+
+import selectors
+from collections.abc import Callable, Iterable
+from functools import partial
+
+from clussvc.nlb.config.port_rule import PortRule
+from clussvc.nlb.host.probe_connection import ProbeConnection
+from clussvc.nlb.mac import Address
+from clussvc.nlb.probe_health import HealthChange, ProbeHealth
+
+
+class ProbeRunner:
+    """For the loop of the host process: nothing here waits. At most one question for each rule is under way."""
+
+    def __init__(self, selector: selectors.BaseSelector, changed: Callable[[HealthChange], None]) -> None:
+        """``changed`` is called when a rule begins or ceases to be served here."""
+        self._selector = selector
+        self._changed = changed
+        self._health = ProbeHealth()
+        self._address: Address | None = None
+        self._connections: dict[str, ProbeConnection] = {}
+
+    def watch(self, rules: Iterable[PortRule], address: Address, now: int) -> None:
+        """These are the rules; those for all virtual addresses are asked about at ``address``."""
+        self._address = address
+        self._cancel(self._health.watch(rules, now))
+
+    @property
+    def answering(self) -> frozenset[str]:
+        """The titles of the rules that are served here."""
+        return self._health.answering
+
+    def failure(self, title: str) -> str:
+        """Why a rule is not served here; empty: it is, or has no probe."""
+        return self._health.failure(title)
+
+    @property
+    def deadline_ms(self) -> int | None:
+        """When :meth:`tick` is due; None: nothing is probed."""
+        return self._health.deadline_ms
+
+    def tick(self, now: int) -> None:
+        """Give up what takes too long, and begin what is due."""
+        late, changes = self._health.expire(now)
+        self._cancel(late)
+        for change in changes:
+            self._changed(change)
+        assert self._address is not None
+        for rule in self._health.begin(now):
+            assert rule.probe is not None
+            connection = self._connections[rule.title] = ProbeConnection(
+                self._selector, partial(self._ended, rule.title)
+            )
+            connection.start(rule.vip or self._address, rule.probed_port, rule.probe.path)
+
+    def close(self) -> None:
+        """Ask no more."""
+        self._cancel(tuple(self._connections))
+
+    def _cancel(self, titles: Iterable[str]) -> None:
+        for title in titles:
+            connection = self._connections.pop(title, None)
+            if connection is not None:
+                connection.cancel()
+
+    def _ended(self, title: str, why: str) -> None:
+        self._connections.pop(title, None)
+        change = self._health.finish(title, why)
+        if change is not None:
+            self._changed(change)

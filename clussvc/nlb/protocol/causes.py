@@ -1,0 +1,66 @@
+"""Where a load-balancing host stands with the others: whether the adopted map still holds, and if not, why."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from clussvc.model.ids import HostId
+from clussvc.nlb.protocol.agreement import Agreement, HostStatement
+from clussvc.nlb.protocol.history import name_hosts
+from clussvc.nlb.protocol.misconfiguration import ConvergenceCause
+from clussvc.nlb.protocol.peers import PeerSelection
+
+
+def is_settled(agreement: Agreement, selection: PeerSelection, mine: HostStatement) -> bool:
+    """Whether everybody is where the adopted map has put him, or is about to go there."""
+    if {mine.host, *selection.others} != agreement.members:
+        return False
+    if mine.weights != agreement.statements[mine.host].weights:
+        return False
+    for host, peer in selection.others.items():
+        basis = agreement.statements[host]
+        if peer.heartbeat.agreement != agreement.value or peer.heartbeat.members != agreement.members:
+            return False
+        there = peer.heartbeat.generation == agreement.generation
+        if there and (peer.statement.weights, peer.statement.boot) != (basis.weights, basis.boot):
+            return False
+        if not there and peer.statement != basis:
+            return False
+    return True
+
+
+def cause_of(
+    agreement: Agreement, selection: PeerSelection, mine: HostStatement, *, other_rules: bool
+) -> tuple[ConvergenceCause, str]:
+    """Why the adopted map does not hold any more. ``other_rules``: it is one for other rules than the present ones."""
+    me = mine.host
+    if other_rules:
+        return ConvergenceCause.MODIFIED_RULES, "the rules or parameters have changed"
+    if selection.blocked and selection.findings:
+        others = [host for host in selection.findings[0].hosts if host != me] or [me]
+        return selection.findings[0].cause, f"{name_hosts(others)} must not balance with the others as configured"
+    before, now = agreement.members, {me, *selection.others}
+    if before - now:
+        return ConvergenceCause.MEMBER_LOST, f"{name_hosts(before - now)} left or cannot be heard"
+    if now - before:
+        return ConvergenceCause.NEW_MEMBER, f"{name_hosts(now - before)} joins"
+    if mine.weights != agreement.statements[me].weights:
+        return ConvergenceCause.MODIFIED_PARAMETERS, "the weights of this host have changed"
+    for host, peer in selection.others.items():
+        if peer.statement.boot != agreement.statements[host].boot:
+            return ConvergenceCause.NEW_MEMBER, f"host {host} has been started anew"
+        if peer.statement.weights != agreement.statements[host].weights:
+            return ConvergenceCause.MODIFIED_PARAMETERS, f"the weights of host {host} have changed"
+    return ConvergenceCause.UNKNOWN, "another host sees other members"
+
+
+def stall_reports(members_by_host: Mapping[HostId, frozenset[HostId]], lasting_ms: int) -> tuple[str, ...]:
+    """Pairs of hosts of which one does not reckon with the other. ``said``: the members that each host announces."""
+    return tuple(
+        f"Host {one} does not hear host {other}, or does not admit it, and so no change has been agreed upon for"
+        f" {lasting_ms // 1000} s; everybody goes on with the former map. Look at what is"
+        " between the two, or stop one of them."
+        for one in sorted(members_by_host)
+        for other in sorted(members_by_host)
+        if one != other and other not in members_by_host[one]
+    )

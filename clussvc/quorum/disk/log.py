@@ -1,0 +1,337 @@
+"""The log on a quorum disk: one node's part, without a device, a clock or a socket.
+
+What the device answers, what other nodes say and the time go in; what is to be done comes out of
+:meth:`QuorumDiskLog.take`. Here the parts are put together: ``tasks`` says which request the device is given next,
+``slots`` and ``reservation`` are this node's place on the disk, ``contest`` and ``office`` win the ownership and keep
+it, ``reading`` and ``writing`` are the log there, ``followers`` and ``following`` are the two ends of what the owner
+and the others say to each other.
+
+Invariants:
+
+* an entry is applied, answered and sent to others only after the device has said that it is durable, and only while the
+  owner's hold runs at that moment. What was written and is not answered so may or may not come to be: it is unknown;
+* a hold is counted from the moment at which the request to write the slot was given away, and it counts only when a
+  reading begun after that writing has shown no contest for a later epoch;
+* the log goes on only where it was read to its end: a damaged one is never taken over;
+* the log has a last entry when the cluster changes to another quorum: whoever has applied it *retires* (owns, grants,
+  appends, applies and contests no more); if it held the disk it gives it free (docs/decisions/change-of-quorum.md);
+* every node applies every entry, in order, without gaps, and only on top of the same history. A node whose history
+  differs from the owner's, or that meets a second owner, raises Diverged (docs/decisions/quorum-disk.md).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, assert_never
+
+from clussvc.model.ids import NodeId
+from clussvc.model.quorum import NODE_NUMBER_MAX
+from clussvc.model.settings import DiskTiming
+from clussvc.quorum.disk import layout
+from clussvc.quorum.disk.applied_log import AppliedLog
+from clussvc.quorum.disk.followers import DiskFollowers
+from clussvc.quorum.disk.layout import BATCH_BYTES_MAX, Superblock
+from clussvc.quorum.disk.messages import (
+    Ack,
+    CommandCallback,
+    CommandResult,
+    DiskAction,
+    DiskFailed,
+    DiskStateMachine,
+    Entries,
+    Forward,
+    ForwardReply,
+    LogMark,
+    LogMessage,
+    OwnerAnnouncement,
+    SlotWritten,
+    SnapshotChunk,
+)
+from clussvc.quorum.disk.owner import DiskOwner
+from clussvc.quorum.disk.owner_lease import DiskRole, OwnerLease
+from clussvc.quorum.disk.owner_tracker import OwnerTracker
+from clussvc.quorum.disk.proposals import ForwardedCommands, PendingCommand
+from clussvc.quorum.disk.tasks import DiskContext, DiskOutbox
+from clussvc.quorum.disk.writer import QUORUM_CHANGED
+
+if TYPE_CHECKING:
+    import random
+
+FORWARDED_MS = 10_000
+"""How long the command of another node may wait for the disk."""
+
+
+class QuorumDiskLog:
+    """See the module. Not thread-safe: one thread owns it. ``now_ms`` never goes back."""
+
+    def __init__(
+        self,
+        *,
+        node: NodeId,
+        boot: int,
+        key: int,
+        superblock: Superblock,
+        timing: DiskTiming,
+        state: DiskStateMachine,
+        index: int,
+        log_bytes_max: int,
+        rng: random.Random,
+        now_ms: int,
+        born_ms: int | None = None,
+        reset_log: bool = False,
+        standby_reads: bool = True,
+    ) -> None:
+        """``key``: of persistent reservations; 0 when the device has none. ``index``: what ``state`` holds already.
+        ``born_ms``: when the node was started, if that was before now: it changes to this disk while it runs.
+        ``reset_log``: if the log turns out to be damaged, go on with ``state``.
+        ``standby_reads``: whether a node can read the disk while another one owns it."""
+        assert 1 <= node <= NODE_NUMBER_MAX
+        self._node = node
+        self._boot = boot
+        self._context = DiskContext(now_ms=now_ms, timing=timing)
+        self._out = DiskOutbox()
+        self._lease = OwnerLease()
+        self._forwarded = ForwardedCommands(self._context, boot)
+        self._applied = AppliedLog(state, index, applied=self._forwarded.applied)
+        self._followers = DiskFollowers(self._context, self._lease, self._applied, self._out)
+        self._tracker = OwnerTracker(self._context, self._applied, self._forwarded, self._out)
+        self._owner = DiskOwner(
+            node,
+            self._context,
+            self._lease,
+            self._applied,
+            self._followers,
+            self._tracker,
+            self._out,
+            block=superblock,
+            boot=boot,
+            born_ms=now_ms if born_ms is None else born_ms,
+            key=key,
+            log_bytes_max=log_bytes_max,
+            reset_log=reset_log,
+            standby_reads=standby_reads,
+            rng=rng,
+        )
+
+    # --- what goes in -----------------------------------------------------------------------------------------------
+
+    def answered(self, answer: bytes | DiskFailed, *, now_ms: int) -> None:
+        """What the device says to the request under way; empty for everything but a read."""
+        self._advance_clock(now_ms)
+        self._owner.answered(answer)
+        self._pump()
+
+    def tick(self, *, now_ms: int) -> None:
+        """Time has passed, and everything that has arrived was taken in."""
+        self._advance_clock(now_ms)
+        if self._tracker.leader not in (None, self._node) and self._tracker.timed_out:
+            self._tracker.forget_owner()
+        self._pump()
+
+    def contest(self, *, wanted: bool, client_networks: int, now_ms: int) -> None:
+        """Whether this node is to look after the disk, since it does not hear the owner, and to take it if it can;
+        and how many networks of clients work here."""
+        self._advance_clock(now_ms)
+        if wanted and not self._context.election_wanted:
+            self._owner.poll_now()
+        self._context.election_wanted, self._context.client_networks = wanted, client_networks
+        self._pump()
+
+    def give_back(self, *, now_ms: int) -> None:
+        """This node holds nothing and grants nothing any more: let another one have the disk."""
+        self._advance_clock(now_ms)
+        self._owner.give_back()
+        self._pump()
+
+    def set_log_bytes(self, log_bytes_max: int, *, now_ms: int) -> None:
+        """Let the log grow so far from now on before an image replaces it."""
+        self._advance_clock(now_ms)
+        self._owner.writer.limit(log_bytes_max)
+        self._pump()
+
+    def set_timing(self, timing: DiskTiming, *, now_ms: int) -> None:
+        """Use other timings from now on; a hold that runs keeps its end."""
+        self._advance_clock(now_ms)
+        self._context.timing = timing
+        self._pump()
+
+    def propose(self, command: bytes, *, timeout_ms: int, done: CommandCallback, now_ms: int) -> None:
+        """Have a command appended; ``done`` is told what became of it."""
+        self._advance_clock(now_ms)
+        leader = self._tracker.leader
+        waiting = PendingCommand(command=command, done=done, deadline_ms=now_ms + timeout_ms)
+        if self._applied.retired:
+            done(CommandResult.NOT_APPLIED, QUORUM_CHANGED)
+        elif layout.batch_bytes([command]) > BATCH_BYTES_MAX:
+            done(CommandResult.NOT_APPLIED, f"a command of {len(command)} bytes is too long for the log")
+        elif self._lease.role is DiskRole.OWNER:
+            self._owner.writer.enqueue(waiting)
+        elif leader is None or leader not in self._followers:
+            done(CommandResult.NOT_APPLIED, "no owner of the quorum disk is known")
+        elif self._forwarded.full:
+            done(CommandResult.NOT_APPLIED, "too many proposals of this node wait already")
+        else:
+            request = self._forwarded.add(waiting)
+            self._followers.send(leader, Forward(boot=self._boot, request=request, command=command))
+        self._pump()
+
+    def peer_connected(self, node: NodeId, *, now_ms: int) -> None:
+        """Another node can be reached."""
+        self._advance_clock(now_ms)
+        if self._applied.retired:
+            return
+        self._followers.connect(node)
+        if self._lease.role is DiskRole.OWNER:
+            self._followers.announce(node)
+        self._pump()
+
+    def peer_disconnected(self, node: NodeId, *, now_ms: int) -> None:
+        """Another node cannot be reached any more."""
+        self._advance_clock(now_ms)
+        self._followers.disconnect(node)
+        if node == self._tracker.leader:
+            self._tracker.forget_owner()
+        self._pump()
+
+    def received(self, sender: NodeId, message: LogMessage, *, now_ms: int) -> None:
+        """Another node says something; ``sender`` is authenticated."""
+        self._advance_clock(now_ms)
+        if self._applied.retired and not isinstance(message, Forward):
+            return
+        match message:
+            case OwnerAnnouncement():
+                self._accept_owner(sender, message.epoch)
+            case Entries():
+                self._receive_entries(sender, message)
+            case SnapshotChunk():
+                self._receive_snapshot(sender, message)
+            case Ack():
+                if self._lease.role is DiskRole.OWNER:
+                    self._followers.confirm(sender, message)
+            case Forward():
+                self._receive_forward(sender, message)
+            case ForwardReply():
+                self._forwarded.answered(message, applied_index=self._applied.index)
+            case LogMark():
+                if (sender, message.epoch) == (self._tracker.leader, self._tracker.epoch):
+                    self._applied.check_mark(message.index, message.mark)
+            case SlotWritten():
+                if (sender, message.epoch) == (self._tracker.leader, self._tracker.epoch):
+                    self._context.owner_wrote = sender, message.counter
+            case _:
+                assert_never(message)
+        self._pump()
+
+    # --- what comes out ---------------------------------------------------------------------------------------------
+
+    def take(self) -> list[DiskAction]:
+        """What is to be done, in order."""
+        return self._out.take()
+
+    @property
+    def deadline_ms(self) -> int:
+        """When the next :meth:`tick` is due."""
+        now_ms = self._context.now_ms
+        return max(now_ms + 1, min([now_ms + 1_000, *self._owner.deadlines_ms, *self._forwarded.deadlines_ms]))
+
+    @property
+    def role(self) -> DiskRole:
+        """What this node is to the disk now."""
+        return self._lease.role
+
+    @property
+    def epoch(self) -> int:
+        """The ownership under which this node acts, or did last."""
+        return self._lease.epoch
+
+    @property
+    def index(self) -> int:
+        """The last entry that this node has applied."""
+        return self._applied.index
+
+    @property
+    def finished(self) -> bool:
+        """Whether the last entry is applied, and nothing is left to be done."""
+        return self._applied.retired and self._owner.idle
+
+    @property
+    def leader(self) -> NodeId | None:
+        """Who owns the disk, as far as is known."""
+        return self._tracker.leader
+
+    # --- time -------------------------------------------------------------------------------------------------------
+
+    def _advance_clock(self, now_ms: int) -> None:
+        """Time passes before everything else: a hold that is over is over."""
+        assert now_ms >= self._context.now_ms, (now_ms, self._context.now_ms)
+        self._context.now_ms = now_ms
+        if self._lease.role is not DiskRole.FOLLOWING and now_ms >= self._lease.until_ms:
+            self._owner.lose("the quorum disk did not answer in time, so this node's hold on it has ended")
+        self._forwarded.expire()
+        self._owner.writer.expire()
+
+    def _pump(self) -> None:
+        """Begin what is due, and give the device its next request."""
+        self._owner.begin_due()
+        if self._lease.role is DiskRole.OWNER:
+            self._followers.serve()
+        self._owner.issue_request()
+
+    # --- what other nodes say ---------------------------------------------------------------------------------------
+
+    def _accept_owner(self, sender: NodeId, epoch: int) -> bool:
+        """The sender says that it is the owner; False if a later one is known."""
+        role = self._lease.role
+        if self._check_rival(sender, epoch):
+            return False
+        # A restored disk may have an owner with an earlier epoch than this node has seen.
+        leaderless = role is DiskRole.FOLLOWING and self._tracker.leader is None and self._tracker.timed_out
+        if (epoch < self._tracker.epoch and not leaderless) or (role is DiskRole.OWNER and epoch <= self._lease.epoch):
+            return False
+        if role is not DiskRole.FOLLOWING and epoch > self._lease.epoch:
+            self._owner.lose("another node owns the quorum disk")
+        self._tracker.record_contact()
+        self._tracker.follow(sender, epoch)
+        self._followers.send(sender, Ack(epoch=epoch, index=self._applied.index))
+        return True
+
+    def _check_rival(self, sender: NodeId, epoch: int) -> bool:
+        """Whether the sender is a second owner that takes precedence: the later epoch, then the lower node number."""
+        rival = self._owner.defends and (epoch, self._node) > (self._lease.epoch, sender)
+        if rival:
+            self._owner.check_rival(sender)
+        return rival
+
+    def _is_from_owner(self, sender: NodeId, epoch: int) -> bool:
+        if (sender, epoch) != (self._tracker.leader, self._tracker.epoch):
+            return self._accept_owner(sender, epoch)
+        self._tracker.record_contact()
+        return True
+
+    def _receive_entries(self, sender: NodeId, entries: Entries) -> None:
+        applied_log = self._applied
+        if self._is_from_owner(sender, entries.epoch) and entries.first_index <= applied_log.index + 1:
+            for number, command in enumerate(entries.commands):
+                if entries.first_index + number == applied_log.index + 1 and not applied_log.retired:
+                    applied_log.apply(applied_log.index + 1, command)
+            self._followers.send(sender, Ack(epoch=entries.epoch, index=applied_log.index))
+            if applied_log.retired:
+                self._owner.retire()
+
+    def _receive_snapshot(self, sender: NodeId, chunk: SnapshotChunk) -> None:
+        if self._is_from_owner(sender, chunk.epoch) and self._tracker.add_chunk(chunk):
+            self._followers.send(sender, Ack(epoch=chunk.epoch, index=self._applied.index))
+
+    def _receive_forward(self, sender: NodeId, forward: Forward) -> None:
+        def done(fate: CommandResult, detail: str) -> None:
+            answer = ForwardReply(
+                boot=forward.boot, request=forward.request, fate=fate, index=waiting.index, detail=detail
+            )
+            self._followers.send(sender, answer)
+
+        waiting = PendingCommand(command=forward.command, done=done, deadline_ms=self._context.now_ms + FORWARDED_MS)
+        if self._lease.role is not DiskRole.OWNER:
+            done(CommandResult.NOT_APPLIED, "this node does not own the quorum disk")
+        elif layout.batch_bytes([forward.command]) > BATCH_BYTES_MAX:
+            done(CommandResult.NOT_APPLIED, "the command is too long for the log")
+        else:
+            self._owner.writer.enqueue(waiting)

@@ -1,0 +1,220 @@
+"""The coordinator's steps that keep a tie-breaker in force: the witness, or a dropped vote
+(docs/decisions/tie-breakers.md).
+
+Pure. Two things change one step at a time and independently of each other, each by rules of its own: the voters in the
+configuration, whose leases and silences count, and the members of the log, whose journals do. Here is decided what is
+next for both, so that they end with the same voters and, if these are an even number, with a tie-breaker:
+
+```
+  closed --all up use this version; log = voters--> log takes in the stand-in --> open
+    ^                                                                              |
+    |   somebody is to join, to leave, or to get or lose a vote: CloseWitness      |
+    +------------------------------------------------------------------------------+
+    |   the witness has dropped a vote: DropVote                                   |
+    +------------------------------------------------------------------------------+
+  closed, with the stand-in of an earlier version in the log: the node whose vote was dropped leaves the log, then the
+  stand-in does, then nodes come and go as they are heard
+```
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+from clussvc.global_update.updates import CloseWitness, DropVote, OpenWitness, RemoveNode, SetVoter
+from clussvc.membership.heartbeat import HeartbeatTable
+from clussvc.membership.regroup import all_use_current_voters, next_change
+from clussvc.model.config import Config
+from clussvc.model.ids import NodeId
+from clussvc.model.settings import PROFILES
+from clussvc.model.states import HealthFault, NodePhase
+from clussvc.quorum.virtual_voter import (
+    WitnessDecision,
+    dropped_by,
+    dropped_vote_voter,
+    split_members,
+    version_of,
+    witness_voter,
+)
+
+FRESH_HEARTBEATS = 2
+"""Whoever is to take part in the log was heard within so many intervals; who was lost has been silent for longer."""
+SLOWEST_INTERVAL_MS = max(each.heartbeat_interval_ms for each in PROFILES.values())
+
+VoteChange = SetVoter | RemoveNode | OpenWitness | CloseWitness | DropVote
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class VoteStep:
+    """What is to change now: at most one thing in the configuration, and members of the log."""
+
+    update: VoteChange | None = None
+    add_log_members: tuple[NodeId, ...] = ()
+    remove_log_members: tuple[NodeId, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Situation:
+    config: Config
+    node: NodeId
+    nodes: frozenset[NodeId]
+    """The members of the log that are nodes."""
+    virtual_voter: NodeId | None
+    joiners: tuple[NodeId, ...]
+    leavers: tuple[NodeId, ...]
+    change: SetVoter | RemoveNode | None
+    """What else is to change among the voters and members."""
+    settled: bool
+    """Every node that is up uses the present version of the voters."""
+
+    @property
+    def change_pending(self) -> bool:
+        return bool(self.joiners or self.leavers or self.change)
+
+
+def next_step(
+    config: Config,
+    table: HeartbeatTable,
+    *,
+    node: NodeId,
+    log_members: frozenset[NodeId],
+    decision: WitnessDecision | None,
+    now_ms: int,
+) -> VoteStep:
+    """The next step towards what the nodes that are up, and the administrators, want."""
+    if config.quorum.on_disk:
+        # The log has no votes of its own, and the owner of the disk needs nobody's.
+        return VoteStep(update=next_change(config, table, node=node, now_ms=now_ms))
+    nodes, virtual_voter = split_members(log_members)
+    situation = _Situation(
+        config=config,
+        node=node,
+        nodes=nodes,
+        virtual_voter=virtual_voter,
+        joiners=tuple(
+            each for each in config.nodes if each not in nodes and _is_awaited(config, table, node, each, now_ms)
+        ),
+        leavers=tuple(sorted(member for member in nodes if _leaves_the_log(config, table, node, member, now_ms))),
+        change=next_change(config, table, node=node, now_ms=now_ms),
+        settled=all_use_current_voters(config, table, node=node, now_ms=now_ms),
+    )
+    step = _while_open(situation, decision) if config.witness_open else _while_closed(situation, decision)
+    unreachable = [each for each in situation.joiners if not _is_reachable(config, table, node, each, now_ms)]
+    return replace(step, add_log_members=tuple(each for each in step.add_log_members if each not in unreachable))
+
+
+def _is_reachable(
+    config: Config, table: HeartbeatTable, me: NodeId, node: NodeId, now_ms: int, interval_ms: int = 0
+) -> bool:
+    """Whether the node hears this one and is heard, at this moment: a member that the log takes in is needed at once,
+    and one that has just been lost must not be. Or others hear one that does not know of this node yet, since it was
+    away for long: it learns of this node from the log alone."""
+    fresh_ms = FRESH_HEARTBEATS * (interval_ms or config.timing.heartbeat_interval_ms)
+    heartbeat, silent_ms = table.last(node), table.silent_ms(node, now_ms)
+    if heartbeat is not None and heartbeat.fault is HealthFault.MUTE:
+        # Its silence would hold up the log.
+        return False
+    if heartbeat is not None and silent_ms is not None and silent_ms <= fresh_ms:
+        return any(report.node == me and report.seq and report.silent_ms <= fresh_ms for report in heartbeat.reports)
+    for other in config.nodes:
+        heartbeat, silent_ms = table.last(other), table.silent_ms(other, now_ms)
+        if heartbeat is None or silent_ms is None or silent_ms > fresh_ms:
+            continue
+        if any(report.node == node and report.seq and report.silent_ms <= fresh_ms for report in heartbeat.reports):
+            return True
+    return False
+
+
+def _is_awaited(config: Config, table: HeartbeatTable, me: NodeId, node: NodeId, now_ms: int) -> bool:
+    """Whether it lives by the profile that it may be using. Outside of the log it has not read of a faster one, and
+    seems lost between two of its heartbeats: the steps that make room for it would be done and undone by turns."""
+    last = table.last(node)
+    if last is not None and last.phase is NodePhase.ASKING and last.voters_version < config.timing_version:
+        return _is_reachable(config, table, me, node, now_ms, interval_ms=SLOWEST_INTERVAL_MS)
+    return _is_reachable(config, table, me, node, now_ms)
+
+
+def _leaves_the_log(config: Config, table: HeartbeatTable, me: NodeId, member: NodeId, now_ms: int) -> bool:
+    """Evicted; or, if votes are dynamic, down and without one. Not who is well and on the way back: a node that has
+    given up must follow the log for a while before it may ask, and never could if it were sent out again and again."""
+    known = config.nodes.get(member)
+    if known is None:
+        return member in config.evicted
+    if not config.dynamic_votes or known.up or known.voter:
+        return False
+    heartbeat = table.last(member)
+    healthy = heartbeat is not None and (heartbeat.phase, heartbeat.fault) == (NodePhase.ASKING, HealthFault.NONE)
+    return not (healthy and _is_reachable(config, table, me, member, now_ms))
+
+
+def _while_open(state: _Situation, decision: WitnessDecision | None) -> VoteStep:
+    config, version = state.config, state.config.voters_version
+    wanted = witness_voter(version)
+    if decision is not None and decision.version == version:
+        return VoteStep(update=DropVote(node=decision.dropped, voters_version=version))
+    if state.change_pending:
+        return VoteStep(update=CloseWitness(voters_version=version))
+    if state.virtual_voter is not None and state.virtual_voter != wanted:
+        return _remove_virtual_voter(state, decision)
+    if state.virtual_voter is None:
+        if state.nodes == config.voters:
+            return VoteStep(add_log_members=(wanted,))
+        return VoteStep(update=CloseWitness(voters_version=version))
+    return VoteStep()
+
+
+def _while_closed(state: _Situation, decision: WitnessDecision | None) -> VoteStep:
+    config, virtual_voter = state.config, state.virtual_voter
+    if virtual_voter is None:
+        return _without_tie_breaker(state)
+    if version_of(virtual_voter) == config.voters_version and config.witness.configured:
+        if state.change_pending or state.nodes != config.voters:
+            return VoteStep(update=state.change, remove_log_members=(virtual_voter,))
+        opened = OpenWitness(voters_version=config.voters_version) if state.settled else None
+        return VoteStep(update=opened)
+    dropped = dropped_by(virtual_voter)
+    if dropped is not None and dropped not in state.nodes and state.joiners == (dropped,) and len(state.nodes) % 2:
+        return VoteStep(update=state.change, add_log_members=state.joiners)
+    waits = not state.joiners and not state.leavers and (state.change is not None or not state.settled)
+    if waits and dropped in config.voters and state.nodes == config.voters and config.witness.configured:
+        # Until the witness can be opened for both of them, the log goes on without the one that has come.
+        return VoteStep(update=state.change)
+    in_force = dropped is not None and dropped not in config.voters and state.nodes == config.voters | {dropped}
+    wanted = config.dynamic_votes or config.witness.configured
+    if in_force and wanted and not state.joiners and not set(state.leavers) - {dropped}:
+        # As it should be; the node itself leaves the log when it is down.
+        return VoteStep(update=state.change, remove_log_members=state.leavers)
+    step = _remove_virtual_voter(state, decision)
+    return VoteStep(update=state.change, remove_log_members=step.remove_log_members)
+
+
+def _remove_virtual_voter(state: _Situation, decision: WitnessDecision | None) -> VoteStep:
+    """A tie-breaker that is over goes, but not before the node whose vote it had dropped: without that the others may
+    be no majority."""
+    assert state.virtual_voter is not None
+    dropped = dropped_by(state.virtual_voter)
+    if dropped is None and decision is not None and decision.version == version_of(state.virtual_voter):
+        dropped = decision.dropped if decision.voters == state.nodes else None
+    if dropped in state.nodes and dropped not in state.config.voters and dropped != state.node:
+        known = state.config.nodes.get(dropped) if dropped is not None else None
+        if dropped is not None and (known is None or not known.up or version_of(state.virtual_voter) is not None):
+            return VoteStep(remove_log_members=(dropped,))
+    return VoteStep(remove_log_members=(state.virtual_voter,))
+
+
+def _without_tie_breaker(state: _Situation) -> VoteStep:
+    config = state.config
+    ties = config.dynamic_votes or config.witness.configured
+    if ties and len(state.joiners) == 1 and not state.leavers and len(state.nodes) % 2:
+        # It is not to be needed at once: if it is lost again, those that are there go on.
+        return VoteStep(update=state.change, add_log_members=(dropped_vote_voter(state.joiners[0]),))
+    if state.change_pending:
+        return VoteStep(update=state.change, add_log_members=state.joiners, remove_log_members=state.leavers)
+    if not state.settled or len(state.nodes) % 2:
+        return VoteStep()
+    if config.witness.configured and state.nodes == config.voters:
+        return VoteStep(add_log_members=(witness_voter(config.voters_version),))
+    without_vote = state.nodes - config.voters
+    if config.dynamic_votes and len(without_vote) == 1 and config.voters <= state.nodes:
+        return VoteStep(add_log_members=(dropped_vote_voter(next(iter(without_vote))),))
+    return VoteStep()

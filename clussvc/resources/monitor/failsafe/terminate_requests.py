@@ -1,0 +1,98 @@
+"""Ends of everything: who wants them, who is told, and what they leave in the books.
+
+A command of the service, the end of the lease and the end of the service each begin one; :mod:`.ender` does the work.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+
+from clussvc.model.ids import ResourceId
+from clussvc.model.monitor_messages import DeadmanFired, EverythingTerminated, MonitorReport, TerminateEverything
+from clussvc.resources.monitor.failsafe.crash_cleanup import CrashCleanup
+from clussvc.resources.monitor.failsafe.deadman import StartGate
+from clussvc.resources.monitor.failsafe.self_fence import SelfFenceTimer
+from clussvc.resources.monitor.failsafe.terminator import Terminator
+from clussvc.resources.monitor.main_loop import MainLoop
+from clussvc.resources.monitor.state_table import StateTable
+
+Survivors = tuple[ResourceId, ...]
+"""Resources that could not be terminated."""
+
+
+class TerminateRequests:
+    """What begins an end may come from any thread; the answers are given in the main loop."""
+
+    def __init__(
+        self,
+        terminator: Terminator,
+        states: StateTable,
+        loop: MainLoop,
+        *,
+        gate: StartGate,
+        crash_cleanup: CrashCleanup,
+        self_fence: SelfFenceTimer | None,
+        report: Callable[[MonitorReport], None],
+    ) -> None:
+        self._terminator = terminator
+        self._states = states
+        self._loop = loop
+        self._gate = gate
+        self._crash_cleanup = crash_cleanup
+        self._self_fence = self_fence
+        self._report = report
+        self.in_progress = 0
+        """How many ends of everything are under way or not yet entered in the books; guarded by the gate's lock."""
+        self.unacknowledged = False
+        """Everything was ended for the lease, and the service has not confirmed that it knows; see DeadmanFired."""
+
+    def handle_command(self, command: TerminateEverything) -> None:
+        """The service wants everything to end."""
+
+        def answer(left: Survivors) -> None:
+            undoing = tuple(sorted(self._crash_cleanup.busy() - set(left))) if command.piecemeal else ()
+            self._report(EverythingTerminated(ticket=command.ticket, left=left, undoing=undoing))
+
+        self.unacknowledged = False
+        self.start_in_thread("ender", command.why, answer, piecemeal=command.piecemeal)
+
+    def handle_lease_expired(self, ended_ms: int) -> None:
+        """The deadman has fired, in whose thread this runs."""
+
+        def answer(left: Survivors) -> None:
+            self._report(DeadmanFired(lease_ended_ms=ended_ms, left=left))
+
+        self.unacknowledged = True
+        self.terminate_or_fence(ended_ms, "the lease of this node ended", answer)
+
+    def start_in_thread(
+        self, name: str, why: str, then: Callable[[Survivors], None], *, piecemeal: bool = False
+    ) -> None:
+        """End everything in a thread of that name."""
+        threading.Thread(
+            target=self.terminate_all, args=(why, then), kwargs={"piecemeal": piecemeal}, name=name, daemon=True
+        ).start()
+
+    def terminate_or_fence(self, lease_ended_ms: int, why: str, then: Callable[[Survivors], None]) -> None:
+        """End everything, which others rely on a release budget after the end of the lease. Returns when it is done."""
+        if self._self_fence is None:
+            self.terminate_all(why, then)
+            return
+        number = self._self_fence.arm(lease_ended_ms, why)
+        left = self.terminate_all(why, then)
+        self._self_fence.finish(number, clean=not left)
+
+    def terminate_all(self, why: str, then: Callable[[Survivors], None], *, piecemeal: bool = False) -> Survivors:
+        """End everything; returns when it is done, while ``then`` runs in the main loop."""
+        with self._gate.lock:
+            self.in_progress += 1
+        left = self._terminator.terminate_all(piecemeal=piecemeal)
+        self._loop.post(lambda: self._finish(why, left, then))
+        return left
+
+    def _finish(self, why: str, left: Survivors, then: Callable[[Survivors], None]) -> None:
+        with self._gate.lock:
+            self.in_progress -= 1
+        self._states.handle_all_terminated(why, left)
+        then(left)

@@ -1,0 +1,109 @@
+"""Runs a program to ask it something. Whatever it does, it ends in time, and nothing of it is left.
+
+For questions that come without a resource, whose processes would be kept by its monitor. A program may print without
+end, hang, or put a part of itself into the background: what it says is kept to a bounded length, and whatever it has
+started is found by a mark in the environment.
+"""
+
+from __future__ import annotations
+
+import itertools
+import os
+import select
+import subprocess
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from clussvc.linux.process.tree import kill_all, tree_of
+from clussvc.linux.syscalls import monotonic_ms
+from clussvc.model.errors import ClusterError
+
+OUTPUT_BYTES_MAX: Final = 1 << 20
+"""How much it may say, in bytes."""
+KILL_TIMEOUT_MS: Final = 1_000
+MARKER: Final = "CLUSSVC_ASKED"
+
+_numbers = itertools.count(1)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CommandResult:
+    """How it ended, and what it printed."""
+
+    status: int
+    output: bytes
+    errors: bytes
+
+    @property
+    def overflowed(self) -> bool:
+        """Whether it printed more than anybody reads, and was killed for that."""
+        return OUTPUT_BYTES_MAX in (len(self.output), len(self.errors))
+
+
+def run_command(argv: Sequence[str], environment: Mapping[str, str], limit_ms: int) -> CommandResult:
+    """Run it to its end. Raises ClusterError: ``start-failed``, ``command-stuck``."""
+    mark = f"{os.getpid()}-{next(_numbers)}"
+    try:
+        process = subprocess.Popen(
+            argv,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            cwd="/",
+            env={**environment, MARKER: mark},
+            start_new_session=True,
+        )
+    except OSError as error:
+        raise ClusterError("start-failed", f"{argv[0]} cannot be started: {error.strerror}") from error
+    assert process.stdout is not None
+    assert process.stderr is not None
+    with process.stdout, process.stderr:
+        buffers = {process.stdout.fileno(): bytearray(), process.stderr.fileno(): bytearray()}
+        try:
+            ended = _collect_output(process.pid, buffers, monotonic_ms() + limit_ms)
+        finally:
+            kill_all(tree_of(lambda: (process.pid,), f"{MARKER}={mark}"), KILL_TIMEOUT_MS)
+            process.wait()
+    if not ended:
+        raise ClusterError(
+            "command-stuck", f"{' '.join(argv)} did not end within {limit_ms} ms and was killed", retryable=True
+        )
+    output, errors = (bytes(each) for each in buffers.values())
+    return CommandResult(status=process.returncode, output=output, errors=errors)
+
+
+def _collect_output(pid: int, buffers: dict[int, bytearray], until_ms: int) -> bool:
+    """Hear it until it ends, or has said enough. Others may keep its pipes open for longer, so these do not tell."""
+    pidfd = os.pidfd_open(pid)
+    poller = select.poll()
+    for number in (pidfd, *buffers):
+        os.set_blocking(number, False)
+        poller.register(number, select.POLLIN)
+    ended = False
+    try:
+        while not ended and (left_ms := until_ms - monotonic_ms()) > 0:
+            for number, _ in poller.poll(left_ms):
+                if number == pidfd:
+                    ended = True
+                elif not _read_pipe(number, buffers[number]):
+                    poller.unregister(number)
+            ended = ended or any(len(buffer) >= OUTPUT_BYTES_MAX for buffer in buffers.values())
+    finally:
+        os.close(pidfd)
+    for number, buffer in buffers.items():
+        _read_pipe(number, buffer)
+    return ended
+
+
+def _read_pipe(number: int, buffer: bytearray) -> bool:
+    """Read what a pipe holds; False at its end."""
+    for _ in range(16):  # Its other end may be filled as fast as it is read.
+        try:
+            chunk = os.read(number, 1 << 16)
+        except BlockingIOError:
+            return True
+        if not chunk:
+            return False
+        buffer += chunk[: OUTPUT_BYTES_MAX - len(buffer)]
+    return True

@@ -1,0 +1,333 @@
+"""PostgreSQL Leader: online means that the copy on this node leads, and accepts what clients write.
+
+It belongs into an ordinary group with the address that clients use, and depends on it: copies reach the leader by that
+address, and must still do so while it stops, to have everything then.
+
+The order is that of :mod:`clussvc.resources.replicas.sync_set`: a term of the log, then the promotion of a server that
+acknowledges nothing, then one that waits for every other copy that may lead. From then on a :mod:`keeper
+<clussvc.resources.types.postgresql.replication.sync>` looks after the copies. A server that leads no more is ended with
+all its sessions; its copy starts it again, as a copy.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import signal
+from collections.abc import Callable, Mapping
+from typing import Any, ClassVar, Final, TypeVar
+
+from clussvc.linux.process.tree import started_at
+from clussvc.model.errors import ClusterError
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.resources.types.base import Copies, Resource, ResourceType
+from clussvc.resources.types.postgresql.replication import promotion
+from clussvc.resources.types.postgresql.replication.sync import SyncStandbyManager, create_slot_sql
+from clussvc.resources.types.postgresql.server import data_directory as data
+from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SERVER_FULL, Session
+from clussvc.resources.types.postgresql.server.health import STALL_TIMEOUT_S, WriteProbe, free_connections
+from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.resources.types.postgresql.server.origin import Origin, origin_of, record_origin
+from clussvc.resources.types.postgresql.server.timelines import fill_gaps, newest_timeline
+from clussvc.resources.types.postgresql.server.waiting import wait_for
+
+REPLICA_TYPE: Final = "PostgreSQL Copy"
+FREE_BYTES_MIN: Final = 16 << 20
+"""One file of its log."""
+QUERY_TIMEOUT_MS: Final = 20_000
+RECOVERY_TIMEOUT_MS: Final = 30_000
+
+T = TypeVar("T")
+
+
+class PostgreSQLPrimary(ResourceType):
+    """See the module."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name="PostgreSQL Leader",
+        description="Makes the PostgreSQL Copy on its node the leader of all; no commit is lost when another follows.",
+        private=(
+            PropertyInfo(name="Of", kind="S", required=True, doc="The PostgreSQL Copy that it leads, by name."),
+            PropertyInfo(
+                name="Initialize",
+                kind="D",
+                default=0,
+                maximum=1,
+                doc="1: if nobody has led yet and this node has no data, a new database is made; then it becomes 0.",
+            ),
+            PropertyInfo(
+                name="Asynchronous",
+                kind="D",
+                default=0,
+                maximum=1,
+                doc="1: commits wait for no copy, and the newest ones are lost at a failure. From the next online on.",
+            ),
+            PropertyInfo(
+                name="Timeline", kind="D", default=1, doc="That of the data when they were first led; filled in then."
+            ),
+        ),
+        looks_alive_interval_ms=1_000,
+        is_alive_interval_ms=10_000,
+        leads="Of",
+        version=2,
+    )
+
+    def __init__(self, resource: Resource) -> None:
+        super().__init__(resource)
+        self._sync: SyncStandbyManager | None = None
+        self._probe: WriteProbe | None = None
+        self._record: dict[str, Any] = {}
+        self._pidfd = -1
+
+    def online(self) -> None:
+        """Become the leader, in the order that loses nothing."""
+        layout = ReplicaLayout.of(self.resource.provider(REPLICA_TYPE).properties)
+        copies = self.resource.tell_copies(None)
+        if not copies.nodes and not layout.has_data:
+            self._make_data(layout)
+        copies = self._check_data(layout, copies)
+        first, me = not copies.nodes, self.resource.node_name
+        if first:
+            copies = self._begin_history(layout, copies)
+        timeline = promotion.next_timeline(self.resource, layout, copies, first=first)
+        if copies.history is not None or copies.down - {me}:
+            copies = self.resource.tell_copies(copies.nodes - (copies.down - {me}), term=copies.term, timeline=timeline)
+        server = layout.postmaster_pid()
+        self._record = {"folder": str(layout.directory), "port": layout.port, "user": layout.user}
+        self._record |= {"server": server, "started": started_at(server)}
+        self.resource.remember(self._record)
+        self._pidfd = os.pidfd_open(server)
+        self.resource.watch_fd(self._pidfd, self._on_exit)
+        self._sync = sync = SyncStandbyManager(self.resource, layout, copies, self._on_deposed)
+        wait_for(
+            self.resource,
+            lambda: self._with_free_connection(layout, lambda: sync.query("select 1")),
+            "the server did not answer",
+            limit_ms=QUERY_TIMEOUT_MS,
+            every_ms=20,
+        )
+        for node in copies.nodes - {me}:
+            sync.query(create_slot_sql(node))  # They connect while this one is being promoted.
+        self._promote(layout, sync, copies, timeline)
+        self._probe = WriteProbe(layout)
+
+    def _check_data(self, layout: ReplicaLayout, copies: Copies) -> Copies:
+        """Wait for the local standby, and refuse to promote it unless it has what the cluster recorded."""
+        me = self.resource.node_name
+        if me in copies.nodes:
+            copies = promotion.await_positions(self.resource, copies)
+        if copies.nodes and me not in copies.nodes:
+            raise ClusterError("not-in-step", f"the data on {me} may lack commits. Move the group to a node in step")
+        if copies.nodes == {me} and not data.version_of(layout.data):
+            raise ClusterError(
+                "no-data",
+                f"{layout.data} on {me} has no PG_VERSION, so there is no database to promote. Put the data there, or"
+                " take the group offline and use /forceleader for a node that has them",
+            )
+        restoring = layout.has_data and origin_of(layout) is Origin.RESTORE
+        while restoring and promotion.recorded_position(copies):
+            copies = promotion.await_confirmation(self.resource, copies)
+        # Where others may lead, they need not wait for a server that has much to recover.
+        limit_ms = NO_LIMIT_MS if restoring else RECOVERY_TIMEOUT_MS if len(copies.nodes) > 1 else None
+
+        def standby_session() -> Session | None:
+            return self._with_free_connection(layout, lambda: self._standby_session(layout))
+
+        problem = f"the copy on {me} must be online, but its server did not accept connections"
+        session = wait_for(self.resource, standby_session, problem, limit_ms=limit_ms, every_ms=20)
+        assert session is not None
+        with session:
+            if restoring:
+                promotion.finish_restore(self.resource, layout, session)
+            elif recorded := promotion.recorded_position(copies):
+                promotion.require_position(self.resource, layout, session, recorded)
+        return copies
+
+    def _promote(self, layout: ReplicaLayout, sync: SyncStandbyManager, copies: Copies, timeline: int) -> None:
+        origin = origin_of(layout)
+        skipped = fill_gaps(layout.data, timeline, lambda name, text: layout.write(f"data/pg_wal/{name}", text))
+        layout.clear_standby_mark()
+        sync.query("select pg_promote(false)")
+
+        def promotion_finished() -> bool:
+            return sync.query("select pg_is_in_recovery()") == [("f",)]
+
+        wait_for(self.resource, promotion_finished, "the promotion did not finish", every_ms=5)
+        if not origin.is_own:
+            record_origin(layout, Origin.ADOPTED)
+        promotion.clear_recovery_targets(layout, sync.query)
+        # The archive has the real history file of a timeline that is known to have run.
+        started = copies.history.started if copies.history else 0
+        sync.start([each for each in skipped if each > started])
+        if copies.history is None and sync.timeline > int(str(self.resource.properties["Timeline"])) + copies.term:
+            self.resource.properties["Timeline"] = sync.timeline - copies.term
+
+    def prepare_offline(self) -> None:
+        """Write what is to be written while clients are still served."""
+        with self._layout.connect(self.resource.pending_timeout_ms / 2_000) as session:
+            session.query("checkpoint")
+
+    def offline(self) -> None:
+        """Stop in order: then the copies have everything, and the next leader continues where this one ends."""
+        if self._record:
+            layout, server = self._layout, int(self._record["server"])
+            if self._sync is not None:
+                self._sync.finish()
+            self._stop_threads()
+            if started_at(server) == self._record["started"]:
+                layout.mark_stopped(server)
+                os.kill(server, signal.SIGINT)
+                limit_ms = self.resource.pending_timeout_ms * 3 // 4
+                wait_for(
+                    self.resource,
+                    lambda: started_at(server) != self._record["started"],
+                    "the primary did not stop",
+                    limit_ms=limit_ms,
+                    every_ms=5,
+                )
+        self.terminate()
+
+    def terminate(self) -> None:
+        """Accept nothing any more."""
+        self._stop_threads()
+        record = self._record
+        if record:
+            self.clean(record)
+            self._record = {}
+            self.resource.forget()
+
+    def close(self) -> None:
+        """Watch the server no more."""
+        pidfd, self._pidfd = self._pidfd, -1
+        if pidfd >= 0:
+            self.resource.unwatch_fd(pidfd)
+            os.close(pidfd)
+
+    def looks_alive(self) -> bool:
+        """Whether the server that was promoted runs; and has room to write, if another one could lead instead."""
+        if (
+            (sync := self._sync)
+            and sync.has_sync_standby
+            and shutil.disk_usage(self._layout.data).free < FREE_BYTES_MIN
+        ):
+            raise ClusterError("disk-full", f"the disk of {self._layout.data} is full: free some space, or enlarge it")
+        if sync and self._probe is not None:
+            self._check_writes(stalled=self._probe.is_stalled, can_fail_over=sync.has_sync_standby)
+        return bool(self._record) and started_at(self._record["server"]) == self._record["started"]
+
+    def is_alive(self) -> bool:
+        """Whether it leads and answers. A server that mends itself after the end of a session is waited for."""
+        problem = "the server did not answer as a primary"
+        return self.looks_alive() and bool(
+            wait_for(self.resource, self.answers_as_primary, problem, limit_ms=QUERY_TIMEOUT_MS)
+        )
+
+    @classmethod
+    def clean(cls, record: Mapping[str, Any]) -> None:
+        """End the server that led."""
+        ReplicaLayout.of({"Folder": record["folder"], "Port": record["port"], "User": record["user"]}).kill_primary(
+            record["server"], record["started"]
+        )
+
+    # --- helpers --------------------------------------------------------------------------------------------------
+
+    @property
+    def _layout(self) -> ReplicaLayout:
+        return ReplicaLayout.of(
+            {"Folder": self._record["folder"], "Port": self._record["port"], "User": self._record["user"]}
+        )
+
+    def _make_data(self, layout: ReplicaLayout) -> None:
+        if not self.resource.properties["Initialize"]:
+            raise ClusterError(
+                "no-data",
+                f"nobody has led yet, and there are no data in {layout.data}: move the group to the node that has them,"
+                " or set Initialize=1 to make a new database",
+            )
+        programs = data.find_programs(str(self.resource.provider(REPLICA_TYPE).ProgramFolder))
+        # A new leader copies the last file of its log and sends it whole to each copy, while clients wait.
+        data.initdb(
+            self.resource,
+            layout.data,
+            programs,
+            layout.user,
+            "--wal-segsize=4",
+            mark=lambda new: record_origin(layout, Origin.MADE, new),
+        )
+        self.resource.log_information(f"a new database was made in {layout.data}")
+
+    def _begin_history(self, layout: ReplicaLayout, copies: Copies) -> Copies:
+        """Nobody has led yet: the data here are the first ones, and from now on only who has them may lead."""
+        self.resource.properties["Timeline"] = newest_timeline(layout.data)
+        self.resource.properties["Initialize"] = 0
+        return self.resource.tell_copies({self.resource.node_name}, term=copies.term)
+
+    def _standby_session(self, layout: ReplicaLayout) -> Session | None:
+        """A session with the server here if it is a standby. One that leads without the cluster comes back as one."""
+        session = layout.connect()
+        if session.query("select pg_is_in_recovery()") == [("t",)]:
+            return session
+        session.close()
+        server = layout.postmaster_pid()
+        self.resource.log_warning("somebody has promoted the database server, which the cluster undoes")
+        layout.clear_standby_mark()
+        layout.kill_primary(server, started_at(server))
+        return None
+
+    def _with_free_connection(self, layout: ReplicaLayout, connect: Callable[[], T]) -> T:
+        """Call ``connect``. If readers use all connections, end some of them for the next attempt."""
+        try:
+            return connect()
+        except ClusterError as error:
+            if error.code == SERVER_FULL:
+                free_connections(layout)
+            raise
+
+    def answers_as_primary(self) -> bool:
+        """Whether the server answers and is not in recovery. A failover would not help one that is only full."""
+        try:
+            with self._layout.connect() as session:
+                primary = session.query("select not pg_is_in_recovery()") == [("t",)]
+        except ClusterError as error:
+            if error.code != SERVER_FULL:
+                raise
+            self.resource.raise_warning(
+                "connections",
+                "all connections are in use, including those reserved for superusers. Connect applications as ordinary"
+                " users, or raise max_connections",
+            )
+            return True
+        self.resource.clear_warning("connections")
+        return primary
+
+    def _check_writes(self, *, stalled: bool, can_fail_over: bool) -> None:
+        if not stalled:
+            self.resource.clear_warning("writes")
+            return
+        problem = (
+            f"the server has not completed a write to {self._layout.data} for {STALL_TIMEOUT_S:g} s. Check its disk"
+        )
+        if can_fail_over:
+            raise ClusterError("disk-stalled", problem)
+        self.resource.raise_warning("writes", f"{problem}. No other node is in step to take over")
+
+    def _on_exit(self) -> None:
+        self.resource.unwatch_fd(self._pidfd)
+        if self._sync is not None:
+            self._sync.stop()
+        self.resource.failed("the database server has ended")
+
+    def _on_deposed(self, why: str) -> None:
+        """The log lets another one lead."""
+        record = self._record
+        if record:
+            self.clean(record)
+        self.resource.failed(f"it leads no more: {why}")
+
+    def _stop_threads(self) -> None:
+        sync, self._sync = self._sync, None
+        if sync is not None:
+            sync.stop()
+        if self._probe is not None:
+            self._probe.stop()
+        self.close()

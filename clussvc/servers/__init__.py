@@ -1,1 +1,0 @@
-"""Small servers of our own, for resource types that no packaged one serves; each is a process of its resource."""

@@ -1,0 +1,237 @@
+"""The logs in this node's folder: opened, begun, and discarded; and what ``birth.json`` says of its part in them."""
+
+from __future__ import annotations
+
+import shutil
+import threading
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+
+from clussvc import codec
+from clussvc.comms.wire import FrameKind
+from clussvc.consensus.diagnosis import diagnose_disk, diagnose_journal
+from clussvc.consensus.disk.thread import DiskLogThread
+from clussvc.consensus.engines import DiskEngine, LogEngine, LostLogEngine, NoEngine, RaftEngine
+from clussvc.consensus.raft.api import (
+    SNAPSHOT_NAME,
+    DiskStorage,
+    RaftSettings,
+    RaftThread,
+    decode_snapshot,
+    encode_snapshot,
+)
+from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot, store_initial_snapshot
+from clussvc.consensus.raft.values import PriorProgress
+from clussvc.consensus.state_machine import ReplicatedState
+from clussvc.core.actions import SetPeers, SwitchLog
+from clussvc.core.events import Event, FromLog, LeadershipChanged
+from clussvc.model.config import Config
+from clussvc.model.ids import NodeId
+from clussvc.model.quorum import Quorum
+from clussvc.model.settings import PROFILES, Timing, disk_timing
+from clussvc.service.start_flags import StartFlags
+from clussvc.setup.bootstrap import INITIAL_SNAPSHOT_NAME, Bootstrap, write_bootstrap
+from clussvc.setup.node_config import NodeConfig
+from clussvc.setup.quorum_choice import opener, standbys_can_read
+from clussvc.setup.rollback_detection import RollbackDetector
+
+IndexedConfig = tuple[int, Config]
+"""A configuration, and how many commands of the log have led to it."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LogContext:
+    """What a log needs of the service."""
+
+    notify: Callable[[Event], None]
+    send: Callable[[int, FrameKind, int, bytes], None]
+    """Of the log of a generation, a frame of a kind, to a node."""
+    timing: Callable[[], Timing]
+    failed: Callable[[Exception], None]
+
+
+class LogStorage:
+    """Of one node. Logs are opened by the thread that starts the service, later ones by a thread of their own."""
+
+    def __init__(
+        self,
+        file: NodeConfig,
+        bootstrap: Bootstrap,
+        flags: StartFlags,
+        rollback: RollbackDetector,
+        context: LogContext,
+        *,
+        boot: int,
+        born_ms: int,
+    ) -> None:
+        """``born_ms``: when the node was started, on its own clock."""
+        self._node_config = file
+        self._bootstrap = bootstrap
+        self._bootstrap_lock = threading.Lock()
+        self._flags = flags
+        self._rollback = rollback
+        self._context = context
+        self._boot = boot
+        self._started_ms = born_ms
+
+    # --- birth.json -------------------------------------------------------------------------------------------------
+
+    def remember_members(self, action: SetPeers) -> None:
+        """Keep in birth.json whom to ask, for a start without the database; the log makes that anew."""
+        file = self._node_config
+        members = {file.node_id: (file.node, file.addresses, file.port)} | {
+            int(node): (peer.name, peer.addresses, peer.port) for node, peer in action.peers.items()
+        }
+        with self._bootstrap_lock:
+            if action.peers and members != self._bootstrap.members:
+                self._save_bootstrap(replace(self._bootstrap, members=members))
+
+    def _save_bootstrap(self, bootstrap: Bootstrap) -> None:
+        self._bootstrap = bootstrap
+        write_bootstrap(self._node_config, bootstrap)
+
+    # --- opening, beginning, discarding -----------------------------------------------------------------------------
+
+    def open_first(self, stored: IndexedConfig | None, quorum: Quorum, lost: str) -> LogEngine:
+        """The log in which this node took part when it ended last. ``lost``: why its part cannot be used, if so."""
+        bootstrap = self._bootstrap
+        if self._flags.observer_flag:
+            return self._no_engine(quorum, stored)
+        if lost:
+            return LostLogEngine(stored[0] if stored else 0, lost)
+        if quorum.on_disk:
+            engine = self._open_disk_log(quorum, stored, reset_log=self._flags.resetquorumlog)
+        else:
+            members = frozenset(bootstrap.members)
+            engine = self._open_raft(
+                quorum,
+                members,
+                first_boot=not bootstrap.log_made,
+                joining=bootstrap.joining,
+                applied=stored[0] if stored else 0,
+            )
+        if not bootstrap.log_made:
+            self._save_bootstrap(replace(bootstrap, log_made=True))
+        return engine
+
+    def begin(self, action: SwitchLog) -> LogEngine:
+        """Runs on a thread of its own: make the beginning of another log durable, then that this node takes part in it;
+        then open it. After a crash before that the node finds the change again in the log that it has left."""
+        file, quorum = self._node_config, action.quorum
+        folder = file.log_directory(quorum.generation)
+        shutil.rmtree(folder, ignore_errors=True)
+        folder.mkdir(mode=0o700)
+        snapshot = (
+            decode_snapshot(action.initial_snapshot, cluster_id=file.cluster_id, source="from another node")
+            if action.initial_snapshot
+            else initial_snapshot(
+                cluster_id=file.cluster_id,
+                members=frozenset(map(int, action.config.voters)),
+                index=action.index,
+                image=codec.encode_config(action.config),
+            )
+        )
+        if quorum.on_disk:
+            DiskStorage().replace(folder / INITIAL_SNAPSHOT_NAME, encode_snapshot(snapshot))
+            engine = self._open_disk_log(quorum, (action.index, action.config))
+        else:
+            members, begun = store_initial_snapshot(folder, DiskStorage(), snapshot, node_id=file.node_id)
+            engine = self._open_raft(quorum, members, first_boot=True, joining=not begun, begun=begun)
+        with self._bootstrap_lock:
+            self._save_bootstrap(replace(self._bootstrap, quorum=quorum, log_made=True))
+        return engine
+
+    def discard(self, generation: int) -> None:
+        """Nobody needs that log any more."""
+        shutil.rmtree(self._node_config.log_directory(generation), ignore_errors=True)
+
+    def snapshot(self, generation: int) -> bytes | None:
+        """With what a node that lacks all of that log may begin."""
+        return DiskStorage().read(self._node_config.log_directory(generation) / SNAPSHOT_NAME)
+
+    # --- engines ----------------------------------------------------------------------------------------------------
+
+    def _no_engine(self, quorum: Quorum, stored: IndexedConfig | None) -> LogEngine:
+        file = self._node_config
+        index, config = stored or (0, None)
+        diagnosis = ""
+        if self._flags.noquorumlogging and quorum.on_disk:
+            diagnosis = diagnose_disk(opener(file, quorum), quorum, file.cluster_id, config)
+        elif self._flags.noquorumlogging:
+            diagnosis = diagnose_journal(file.log_directory(quorum.generation), file.cluster_id, file.node_id)
+        return NoEngine(index, self._flags.observer_flag, diagnosis)
+
+    def _open_raft(
+        self,
+        quorum: Quorum,
+        members: frozenset[int],
+        *,
+        first_boot: bool,
+        joining: bool,
+        begun: bool = False,
+        applied: int = 0,
+    ) -> LogEngine:
+        file, context, timing, generation = self._node_config, self._context, self._context.timing(), quorum.generation
+        settings = RaftSettings(heartbeat_ms=timing.raft_heartbeat_ms, election_timeout_ms=timing.raft_election_ms)
+        folder = file.log_directory(generation)
+        folder.mkdir(mode=0o700, exist_ok=True)
+
+        def leader_changed(leader: int | None, leads: bool, members: frozenset[int]) -> None:
+            self._leader_changed(generation, leader, leads, members)
+
+        def keep_past(reached: tuple[int, int, int], has_forgotten: bool) -> None:
+            rollback.record_position((generation, *reached))
+            if has_forgotten:
+                rollback.mark_reverted("another node remembers more of it")
+            else:
+                rollback.clear_reverted()
+
+        rollback = self._rollback
+        raft = RaftThread(
+            node_id=file.node_id,
+            cluster_id=file.cluster_id,
+            members=members,
+            folder=folder,
+            first_boot=first_boot,
+            joining=joining,
+            begun=begun,
+            past=PriorProgress(applied=applied, reverted=bool(rollback.reverted_reason)),
+            on_past=keep_past,
+            state_machine=ReplicatedState(
+                context.notify, generation=generation, life=(NodeId(file.node_id), self._boot)
+            ),
+            settings=settings,
+            send=lambda node, frame: context.send(generation, FrameKind.RAFT, node, frame),
+            on_fatal=context.failed,
+            on_leader_changed=lambda leader, leads: leader_changed(leader, leads, raft.members),
+        )
+        if rollback.detect_rollback((generation, *raft.reached)):
+            raft.mark_reverted()
+        return RaftEngine(raft, leader_changed, lambda: rollback.reverted_reason)
+
+    def _open_disk_log(self, quorum: Quorum, stored: IndexedConfig | None, *, reset_log: bool = False) -> LogEngine:
+        file, context, timing, generation = self._node_config, self._context, self._context.timing(), quorum.generation
+        index, config = stored or (0, None)
+        disk = DiskLogThread(
+            node_id=file.node_id,
+            cluster_id=file.cluster_id,
+            boot=self._boot,
+            quorum=quorum,
+            timing=disk_timing(PROFILES[timing.profile], quorum.hold_ms),
+            open_device=opener(file, quorum),
+            state_machine=ReplicatedState(context.notify, config, generation=generation),
+            index=index,
+            send=lambda node, frame: context.send(generation, FrameKind.DISK_LOG, node, frame),
+            tell=lambda event: context.notify(FromLog(generation=generation, event=event)),
+            on_leader_changed=lambda leader, leads: self._leader_changed(generation, leader, leads, frozenset()),
+            on_fatal=context.failed,
+            reset_log=reset_log,
+            born_ms=self._started_ms,
+            standby_reads=standbys_can_read(quorum),
+        )
+        return DiskEngine(disk, quorum, timing)
+
+    def _leader_changed(self, generation: int, leader: int | None, leads: bool, members: frozenset[int]) -> None:
+        taking_part = frozenset(map(NodeId, members))
+        event = LeadershipChanged(leader=NodeId(leader) if leader else None, leads=leads, members=taking_part)
+        self._context.notify(FromLog(generation=generation, event=event))

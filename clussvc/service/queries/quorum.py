@@ -1,0 +1,103 @@
+"""What a node answers when it is asked about the quorum disk, the witness and its round-trip times.
+
+===============  =======================================================================================================
+topic            answer
+===============  =======================================================================================================
+quorum-access    the ``trouble`` that it had at its last check of the disk or witness
+quorum-disk      the ``trouble`` that it has now with the prepared disk of a ``quorum`` that is not in use yet
+witness-marker   the ``trouble`` that it has when it does ``step`` (write, find, remove) with a ``marker`` file
+round-trips      ``round_trips_ms`` to the other nodes, by their names
+===============  =======================================================================================================
+"""
+
+from __future__ import annotations
+
+import queue
+import threading
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+
+from clussvc import codec
+from clussvc.consensus.disk.device_worker import check_identity
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import NodeId
+from clussvc.model.quorum import Quorum
+from clussvc.model.witness import Witness
+from clussvc.ports import ClusterAccess
+from clussvc.quorum.devices import FileShareWitness, WitnessWriter
+from clussvc.setup.node_config import NodeConfig
+from clussvc.setup.quorum_choice import opener, standbys_can_read
+
+STORAGE_TIMEOUT_S: Final = 3.0
+"""Storage that takes longer counts as unreachable."""
+WAITING_MAX: Final = 4
+"""How many threads may hang on storage that does not answer."""
+
+Payload = Mapping[str, Any]
+
+
+class QuorumQueries:
+    """The topics of this module, for :class:`clussvc.service.queries.node_query.NodeQueries`."""
+
+    def __init__(
+        self,
+        access: ClusterAccess,
+        file: NodeConfig,
+        writer: WitnessWriter,
+        round_trips_ms: Callable[[], Mapping[NodeId, int]],
+    ) -> None:
+        self._access, self._node_config, self._writer = access, file, writer
+        self._round_trips_ms = round_trips_ms
+        self._waiting = threading.Semaphore(WAITING_MAX)
+        self.topics: Mapping[str, Callable[[Payload], Payload]] = {
+            "quorum-access": self._last_check,
+            "quorum-disk": self._prepared_disk,
+            "witness-marker": self._marker,
+            "round-trips": self._round_trips,
+        }
+
+    def _last_check(self, question: Payload) -> Payload:
+        view = self._access.view()
+        return {"trouble": view.disk_trouble if self._access.config().quorum.on_disk else view.witness_trouble}
+
+    def _prepared_disk(self, question: Payload) -> Payload:
+        quorum: Quorum = codec.from_plain(Quorum, question["quorum"])
+
+        def check() -> None:
+            device = opener(self._node_config, quorum)()
+            try:
+                check_identity(device, quorum, self._node_config.cluster_id)
+            finally:
+                device.close()
+
+        return {"trouble": self._run_check(check) if standbys_can_read(quorum) else None}
+
+    def _marker(self, question: Payload) -> Payload:
+        witness = Witness(path=question["path"], token=question["token"])
+        share = FileShareWitness(witness, self._node_config.cluster_id, self._writer)
+        step = {"write": share.write_marker, "find": share.find_marker, "remove": share.remove_marker}[question["step"]]
+        return {"trouble": self._run_check(lambda: step(int(question["marker"])))}
+
+    def _round_trips(self, question: Payload) -> Payload:
+        config = self._access.config()
+        return {"round_trips_ms": {config.node_name(node): ms for node, ms in self._round_trips_ms().items()}}
+
+    def _run_check(self, check: Callable[[], None]) -> str:
+        """Run a check that may hang, and return its error; empty if it passed."""
+        outcome: queue.SimpleQueue[str] = queue.SimpleQueue()
+
+        def run() -> None:
+            try:
+                check()
+                outcome.put("")
+            except ClusterError as error:
+                outcome.put(error.message)
+            finally:
+                self._waiting.release()
+
+        if self._waiting.acquire(blocking=False):
+            threading.Thread(target=run, name="quorum-check", daemon=True).start()
+        try:
+            return outcome.get(timeout=STORAGE_TIMEOUT_S)
+        except queue.Empty:
+            return f"the storage has not answered for {STORAGE_TIMEOUT_S:.0f} s"

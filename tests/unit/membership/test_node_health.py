@@ -1,0 +1,190 @@
+"""A node judges itself: what ails it, whether others go on without it, when it gives up and when it asks again."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+
+import pytest
+
+from clussvc.membership.heartbeat import Heartbeat, HeartbeatTable, PeerReport, ReceivedHeartbeat
+from clussvc.membership.node_health import (
+    BEHIND_MS,
+    HealthProbe,
+    LogContact,
+    NodeHealth,
+    SurvivorQuorum,
+    report_after_ms,
+    withdraw_after_ms,
+)
+from clussvc.model.ids import NodeId
+from clussvc.model.quorum import Quorum, slowest_silence_ms
+from clussvc.model.settings import LAN, PROFILES
+from clussvc.model.states import HealthFault, NodePhase
+
+N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)
+ALL = frozenset({N1, N2, N3})
+WITH_LEADER = LogContact(leader=N2, leads=False, index=10)
+NO_LEADER = replace(WITH_LEADER, leader=None)
+UNWRITABLE = HealthProbe(unwritable="no space left on device")
+
+
+@dataclass
+class HealthHarness:
+    """Node 1, and two others that say the same every 100 ms."""
+
+    health: NodeHealth = field(default_factory=lambda: NodeHealth(N1))
+    table: HeartbeatTable = field(default_factory=lambda: HeartbeatTable(node=N1, timing=LAN))
+    survivors: SurvivorQuorum = field(default_factory=lambda: SurvivorQuorum(voter_sets=(ALL,)))
+    now_ms: int = 0
+    peer_fields: dict[NodeId, dict[str, object]] = field(default_factory=lambda: {N2: {"fit": True}, N3: {"fit": True}})
+
+    def __post_init__(self) -> None:
+        self.table.set_peers((N2, N3), 0)
+
+    def run(self, for_ms: int, contact: LogContact) -> None:
+        end_ms = self.now_ms + for_ms
+        while self.now_ms < end_ms:
+            self.now_ms += 100
+            for sender, fields in self.peer_fields.items():
+                self.table.record(
+                    ReceivedHeartbeat(
+                        heartbeat=self._heartbeat(sender, fields), received_ms=self.now_ms, acknowledged_ms=None
+                    )
+                )
+            self.health.evaluate(contact, self.table, lambda: self.survivors, LAN, self.now_ms)
+
+    def _heartbeat(self, sender: NodeId, words: dict[str, object]) -> Heartbeat:
+        heard = tuple(PeerReport(node=each, boot=1, seq=self.now_ms, silent_ms=50) for each in ALL - {sender})
+        said = {"index": 10, "heard": heard} | words
+        return Heartbeat(
+            sender=sender, boot=1, seq=self.now_ms, incarnation=1, phase=NodePhase.MEMBER, attempt=0, voters_version=1,
+            **said,  # type: ignore[arg-type]
+        )  # fmt: skip
+
+    @property
+    def fault(self) -> HealthFault:
+        return self.health.fault(LAN, self.now_ms)
+
+    @property
+    def must_withdraw(self) -> bool:
+        return self.health.must_withdraw(LAN, self.now_ms)
+
+
+@pytest.mark.parametrize(
+    ("abilities", "contact", "ailment"),
+    [
+        (HealthProbe(), WITH_LEADER, HealthFault.NONE),
+        (HealthProbe(), NO_LEADER, HealthFault.DEAF),
+        (HealthProbe(unreachable={N3: "no answer"}), WITH_LEADER, HealthFault.NONE),
+        (HealthProbe(unreachable={N2: "no answer"}), WITH_LEADER, HealthFault.MUTE),
+        (UNWRITABLE, WITH_LEADER, HealthFault.UNWRITABLE),
+        (replace(UNWRITABLE, stuck=True), WITH_LEADER, HealthFault.STUCK),
+    ],
+)
+def test_what_ails_a_node_is_told_after_a_moment_and_ends_in_giving_up(
+    abilities: HealthProbe, contact: LogContact, ailment: HealthFault
+) -> None:
+    node = HealthHarness(health=NodeHealth(N1, abilities))
+    node.run(report_after_ms(LAN) - 100, contact)
+    assert node.fault is HealthFault.NONE
+    node.run(300, contact)
+    assert node.fault is ailment
+    assert not node.must_withdraw
+    node.run(withdraw_after_ms(LAN), contact)
+    assert node.must_withdraw == (ailment is not HealthFault.NONE)
+
+
+@pytest.mark.parametrize(
+    "says",
+    [
+        # The only other one that is fit is no majority.
+        {N2: {"fit": True}, N3: {"ailment": HealthFault.UNWRITABLE}},
+        # They do not hear each other.
+        {N2: {"fit": True, "heard": ()}, N3: {"fit": True, "heard": ()}},
+        # Nobody leads the log: an election, or a cluster without a majority.
+        {N2: {}, N3: {}},
+    ],
+    ids=["one", "apart", "nobody"],
+)
+@pytest.mark.parametrize(
+    ("abilities", "contact"), [(HealthProbe(), NO_LEADER), (UNWRITABLE, WITH_LEADER)], ids=["deaf", "full"]
+)
+def test_nobody_gives_up_where_nothing_is_better(
+    says: dict[NodeId, dict[str, object]], abilities: HealthProbe, contact: LogContact
+) -> None:
+    node = HealthHarness(health=NodeHealth(N1, abilities), peer_fields=says)
+    node.run(60_000, contact)
+
+    assert not node.must_withdraw
+
+
+def test_nodes_of_an_older_release_show_by_their_index_that_they_go_on() -> None:
+    """They never say that they are fit."""
+    node = HealthHarness(peer_fields={N2: {"index": 10}, N3: {"index": 10}})
+    node.run(20_000, NO_LEADER)
+    assert not node.must_withdraw
+    node.peer_fields = {N2: {"index": 11}, N3: {"index": 12}}
+    node.run(withdraw_after_ms(LAN) + 200, NO_LEADER)
+    assert node.must_withdraw
+
+
+def test_half_is_enough_with_a_witness_and_the_owner_with_a_quorum_disk() -> None:
+    two = frozenset({N1, N2})
+    for company, fields, enough in [
+        (SurvivorQuorum(voter_sets=(two,)), {"fit": True}, False),
+        (SurvivorQuorum(voter_sets=(two,), half_suffices=True), {"fit": True}, True),
+        (SurvivorQuorum(voter_sets=(two,), owner_suffices=True), {"fit": True}, False),
+        (SurvivorQuorum(voter_sets=(two,), owner_suffices=True), {"fit": True, "grants": True}, True),
+    ]:
+        node = HealthHarness(survivors=company, peer_fields={N2: fields})
+        node.run(withdraw_after_ms(LAN) + 200, NO_LEADER)
+        assert node.must_withdraw == enough, company
+
+
+def test_a_busy_node_is_not_ill() -> None:
+    """It lags behind for as long as it takes, but goes on."""
+    node = HealthHarness(peer_fields={N2: {"fit": True, "index": 10_000}, N3: {"fit": True, "index": 10_000}})
+    for index in range(10, 20):
+        node.run(BEHIND_MS - 1_000, replace(WITH_LEADER, index=index))
+    assert node.fault is HealthFault.NONE
+    node.run(BEHIND_MS + 2_000, replace(WITH_LEADER, index=20))
+    assert node.fault is HealthFault.BEHIND
+
+
+def test_a_node_asks_when_it_has_taken_up_what_the_leader_had() -> None:
+    node = HealthHarness(peer_fields={N2: {"fit": True, "index": 500}, N3: {"fit": True, "index": 500}})
+    node.run(100, replace(WITH_LEADER, index=10))
+    assert not node.health.may_request_admission(replace(WITH_LEADER, index=499), LAN, node.now_ms)
+    assert node.health.may_request_admission(replace(WITH_LEADER, index=500), LAN, node.now_ms)
+
+
+def test_who_gave_up_falls_silent_in_turns_and_asks_when_it_was_well_for_a_while() -> None:
+    node = HealthHarness()
+    node.run(withdraw_after_ms(LAN) + 200, NO_LEADER)
+    node.health.mark_withdrawn(node.now_ms)
+    assert not node.health.suppresses_heartbeats(Quorum(), LAN, node.now_ms), (
+        "it has to say first that it holds nothing"
+    )
+    node.run(report_after_ms(LAN), NO_LEADER)
+    turn_ms = slowest_silence_ms(Quorum())
+    silent = []
+    for _ in range(4):
+        silent.append(node.health.suppresses_heartbeats(Quorum(), LAN, node.now_ms))
+        node.run(turn_ms + 2_000, NO_LEADER)
+    assert silent == [True, False, True, False]
+
+    node.run(100, WITH_LEADER)
+    assert not node.health.suppresses_heartbeats(Quorum(), LAN, node.now_ms)
+    assert not node.health.may_request_admission(WITH_LEADER, LAN, node.now_ms)
+    node.run(withdraw_after_ms(LAN), WITH_LEADER)
+    assert node.health.may_request_admission(WITH_LEADER, LAN, node.now_ms)
+    node.health.admitted()
+    node.run(200, NO_LEADER)
+    node.run(100, WITH_LEADER)
+    assert node.health.may_request_admission(WITH_LEADER, LAN, node.now_ms)
+
+
+def test_patience_outlasts_every_election() -> None:
+    for timing in PROFILES.values():
+        assert withdraw_after_ms(timing) >= 2 * (2 * timing.raft_election_ms)
+        assert report_after_ms(timing) > 2 * timing.raft_election_ms
