@@ -1,4 +1,4 @@
-"""Why a resource is told to change, for types and scripts that act differently then (``resource.reason``)."""
+"""State change reasons (``resource.reason``), for resource types and scripts that act on why they start or stop."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ REASON_BY_CAUSE: Final[Mapping[MoveCause, StateChangeReason]] = {
 
 
 def start_reason(group: Group) -> StateChangeReason:
-    """Why the resources of a group start on the node to which it has just been assigned."""
+    """Return why a group's resources start on the node that it was just assigned to."""
     reason = REASON_BY_CAUSE[group.released_cause]
-    # Where it comes from a node was shut down, and here it is a planned move as any other.
+    # The previous owner was shut down, but for this node it is an ordinary planned move.
     return StateChangeReason.MOVE if reason is StateChangeReason.SHUTDOWN else reason
 
 
 def stop_reason(group: Group, resource: Resource, local: LocalResource) -> StateChangeReason:
-    """Why a resource is not wanted online on this node any more."""
+    """Return why a resource is no longer wanted online on this node."""
     if group.move is not None:
         return REASON_BY_CAUSE[group.move.cause]
     if group.halted or local.escalated:

@@ -16,7 +16,7 @@ from clussvc.resources.known_types import find_type
 
 
 def checking_node(config: Config, resource: Resource, here: NodeId) -> NodeId | None:
-    """The best node that is up: where the resource runs, else its group's owner, else a possible owner."""
+    """Return the best node that is up: one that runs the resource, else its group's owner, else a possible owner."""
     owners = [config.groups[each.group].owned for each in (resource, *resource_instances(config, resource))]
     running = _running_on(config, resource)
     candidates = [each for each in possible_nodes(config, resource.group) if config.nodes[each].up]
@@ -24,13 +24,13 @@ def checking_node(config: Config, resource: Resource, here: NodeId) -> NodeId | 
 
 
 def interface_nodes(config: Config, resource: Resource) -> tuple[list[NodeId], bool]:
-    """The nodes on which the resource runs, and True; if there are none, its possible owners, and False."""
+    """Return the nodes that run the resource and True, or, if there are none, its possible owners and False."""
     running = [each for each in _running_on(config, resource) if each is not None]
     return running or possible_nodes(config, resource.group), bool(running)
 
 
 def check_on(config: Config, resource: Resource, node: NodeId, changed: tuple[str, ...] = ()) -> ConfigCheck:
-    """The request to check the configured values of a resource on this node."""
+    """Build the request to check a resource's configured values on the given node."""
     info, values = (
         find_type(config, resource.type),
         properties_on_node(config, replace(resource, reload_failure=None), node),

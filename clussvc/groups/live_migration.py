@@ -1,6 +1,6 @@
-"""Resources that keep running through a planned move: which node sends one, and which may get ready for it.
+"""Live migration: determines which node sends a running resource in a planned move, and which prepares to receive it.
 
-Nothing here gives a right to run anything; that comes with the assignment alone (docs/decisions/live-migration.md).
+Nothing here permits a node to run a resource. Only the assignment does (docs/decisions/live-migration.md).
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from clussvc.resources.known_types import find_type
 
 
 def migrating_resources(config: Config, group: Group, resources: Iterable[Resource]) -> list[Resource]:
-    """Those of the resources of a group that are to be sent to its next owner."""
+    """Return the resources of a moving group that are live-migrated to its next owner."""
     if group.move is None or group.released or REASON_BY_CAUSE[group.move.cause] is StateChangeReason.FAILOVER:
         return []
     return [
@@ -29,7 +29,7 @@ def migrating_resources(config: Config, group: Group, resources: Iterable[Resour
 def migrations(
     config: Config, node: NodeId, by_group: Mapping[GroupId, list[Resource]], before: Mapping[ResourceId, LiveMigration]
 ) -> dict[ResourceId, LiveMigration]:
-    """What leaves this node, and what it expects; ``before`` is the last answer."""
+    """Return this node's outgoing and incoming migrations. ``before`` is the previous result."""
     found = {
         resource: each
         for resource, each in before.items()
@@ -47,7 +47,7 @@ def migrations(
 
 
 def _is_incoming(config: Config, node: NodeId, resource_id: ResourceId, migration: LiveMigration) -> bool:
-    """Whether this node is still to own it under the very next epoch, or does."""
+    """Return whether this node owns the resource, or is still due to own it, in the migration's epoch."""
     resource = config.resources.get(resource_id)
     if resource is None or not resource.persistent_state:
         return False

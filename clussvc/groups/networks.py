@@ -1,8 +1,8 @@
-"""Which client networks a group needs, and on which nodes these have failed.
+"""Client networks that a group needs, and the nodes on which these networks have failed.
 
-A group needs a network when one of its addresses belongs there: the property Network names the network, or
-the address lies in its subnet, or Network names the interface that nodes have there. Only networks with the role of a
-client network count, so the loss of one that is internal alone moves nothing.
+A group needs a network if one of its addresses belongs to it: the property Network names the network, or the address is
+in its subnet, or Network names the nodes' interface on it. Only networks with the client role count, so the failure of
+an internal-only network moves no group.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _ADDRESS_TYPES = ("ip address", "ipv6 address")
 
 
 def network_of(config: Config, resource: Resource) -> Network | None:
-    """The client network that a resource needs; None for one that needs none, or nobody knows which."""
+    """Return the client network that a resource needs, or None if it needs none or the network is unknown."""
     if resource.type.casefold() not in _ADDRESS_TYPES:
         return None
     values = {name.casefold(): value for name, value in resource.private.items()}
@@ -50,8 +50,11 @@ def network_of(config: Config, resource: Resource) -> Network | None:
 
 
 def properties_on_node(config: Config, resource: Resource, node: NodeId) -> dict[str, PropertyValue]:
-    """The private properties as the resource type on that node understands them: where Network names a network of the
-    cluster, the name of the interface that the node has there; without one, nothing, so that the subnet decides."""
+    """Return the private properties as the resource type on the node needs them.
+
+    If Network names a cluster network, it is replaced by the node's interface on that network. If the node has none, it
+    is left empty, so that the subnet selects the interface.
+    """
     private = resource.effective_private
     key = next((name for name in private if name.casefold() == "network"), "")
     if not key or resource.type.casefold() not in _ADDRESS_TYPES or node not in config.nodes:
@@ -74,7 +77,7 @@ def peer_addresses(config: Config, resource: Resource, node: NodeId) -> tuple[tu
 
 
 def failed_network_nodes(config: Config, resources: Iterable[Resource]) -> dict[NodeId, str]:
-    """The nodes on which a network that these resources need has failed, each with a sentence that says so."""
+    """Return the nodes on which a network that these resources need has failed, each with a description."""
     if no_problems_reported(config):
         return {}
     found: dict[NodeId, str] = {}
@@ -87,7 +90,7 @@ def failed_network_nodes(config: Config, resources: Iterable[Resource]) -> dict[
 
 
 def doubtful_network_nodes(config: Config, resources: Iterable[Resource]) -> frozenset[NodeId]:
-    """The nodes on which such a network is not known to work: it has failed there, or not all others are reached."""
+    """Return the nodes on which a needed network has failed or does not reach all other nodes."""
     if no_problems_reported(config):
         return frozenset()
     return frozenset(

@@ -1,4 +1,7 @@
-"""Decides which resources are probed on which nodes, and what the answers mean (docs/decisions/probes.md)."""
+"""Resource probes: decides which resources are probed on which nodes, and interprets the results.
+
+A probe detects a service that is already running outside the cluster (docs/decisions/probes.md).
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from clussvc.model.states import ResourceState
 from clussvc.resources.known_types import find_type
 
 ProbeResults = Mapping[NodeId, Mapping[ResourceId, Activity]]
-"""What each node that answered has found."""
+"""The probe results of each node that answered."""
 _WEAK = (Evidence.REPORTED, Evidence.CLAIMED)
 
 
@@ -27,15 +30,15 @@ class Conflict:
     text: str
     remedy: str
     blocks: bool
-    """Starting the resource would run the service twice."""
+    """Whether starting the resource would run the service twice."""
     group: GroupId | None = None
     """Set if the service is certainly active."""
     replaceable: bool = False
-    """It would not block a start of the group on its own node."""
+    """Whether the group could still be started on the node where the service is active."""
 
 
 def being_started(before: Config, after: Config) -> list[Resource]:
-    """The resources that a change would start. An instance is represented by the resource of its parallel group."""
+    """Return the resources that a change would start. An instance is represented by its parallel group's resource."""
     requested = [each for each in after.resources.values() if _is_requested(before.resources.get(each.id), each)]
     # Dependents that were already meant to be online start together with their provider.
     waiting = [
@@ -58,18 +61,18 @@ def _is_active(config: Config, resource: Resource) -> bool:
 
 
 def managed_on(config: Config, resource: Resource) -> set[NodeId | None]:
-    """The nodes on which the cluster runs the resource, or is starting or stopping it."""
+    """Return the nodes on which the cluster runs the resource, or is starting or stopping it."""
     everywhere = (resource, *resource_instances(config, resource))
     return {config.groups[each.group].owned for each in everywhere if _is_active(config, each)}
 
 
 def probed_on(config: Config, resource: Resource) -> list[NodeId]:
-    """The possible owners of the resource."""
+    """Return the possible owners of the resource."""
     return [node for node in config.nodes if resource.possible_owners is None or node in resource.possible_owners]
 
 
 def probe_for(config: Config, resource: Resource, node: NodeId) -> ResourceProbe | None:
-    """The question about a resource; None if it is incomplete, or if it may run on any number of nodes."""
+    """Build the probe request for a resource. Return None if it is incomplete or may run on any number of nodes."""
     info, group = find_type(config, resource.type), config.groups[resource.group]
     values = resource.effective_private
     if info is None or missing_values(info, values):
@@ -88,7 +91,7 @@ def probe_for(config: Config, resource: Resource, node: NodeId) -> ResourceProbe
 
 
 def conflicts(config: Config, resources: Iterable[Resource], answers: ProbeResults) -> Iterator[Conflict]:
-    """Interpret the answers. ``config`` is the configuration in which the resources would start."""
+    """Interpret the probe results. ``config`` is the configuration in which the resources would start."""
     for resource in resources:
         managed = managed_on(config, resource)
         asked = (node for node in probed_on(config, resource) if node in answers and node not in managed)
@@ -153,7 +156,7 @@ def _conflict(config: Config, resource: Resource, node: NodeId, activity: Activi
 
 
 def _targets(config: Config, resource: Resource) -> set[NodeId | None]:
-    """The nodes on which the resource will start."""
+    """Return the nodes on which the resource will start."""
     group = config.groups[resource.group]
     if group.parallel and not group.max_instances:
         return set(probed_on(config, resource))

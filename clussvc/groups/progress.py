@@ -1,21 +1,21 @@
-"""Is this operation finished? The one answer for commands, programs and pages.
+"""Progress of administrative operations: whether one has finished. Used by commands, programs and the console.
 
-Pure: from the configuration and what a node knows besides, never from what was asked before. So a question may be put
-to any node that has applied the change, at any time, and as often as one likes.
+The result depends only on the configuration and the node's live view, never on earlier queries. Any node that has
+applied the change can therefore be queried, at any time and any number of times.
 
-| operation | done when | will not happen when |
+| operation | done when | failed when |
 |---|---|---|
-| group online, group move | everything that is wanted online is, where the group is to be | a resource has failed |
-| group offline | everything is offline | |
-| resource online, resource offline | the resource is | it has failed |
-| node pause | the node is paused | somebody has ended the pause |
-| node drain | it is paused, and no group is on its way from it | the same |
-| node stop | the node is down | it is up again, or was never asked to stop |
-| node evict | the cluster does not know the node any more | it came back before |
-| quorum change | every node acts by the present quorum alone | |
+| group online, group move | all wanted resources are online on the intended node | a resource has failed |
+| group offline | all resources are offline | |
+| resource online, resource offline | the resource is in that state | it has failed |
+| node pause | the node is paused | the node was resumed |
+| node drain | it is paused, and no group is still moving off it | the node was resumed |
+| node stop | the node is down | it is up again, or no stop was requested |
+| node evict | the node is no longer in the configuration | it rejoined first |
+| quorum change | every node uses only the new quorum configuration | |
 
-A failure may be followed by a restart or a failover at once, so it counts only when it has stood for
-``FAILURE_STANDS_MS``; whoever waits has the clock for that.
+A restart or failover may follow a failure immediately, so a failure counts only after it has lasted for
+``FAILURE_STANDS_MS``. The caller measures that time.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ FAILURE_STANDS_MS = 1_500
 
 @unique
 class Operation(Enum):
-    """What somebody may wait for: the kind of the object, and what is to become of it."""
+    """An operation that a client can wait for: an object kind and an action."""
 
     GROUP_ONLINE = "group online"
     GROUP_OFFLINE = "group offline"
@@ -50,34 +50,34 @@ class Operation(Enum):
 
     @property
     def kind(self) -> str:
-        """Of which objects: ``group``, ``resource``, ``node`` or ``quorum``."""
+        """The kind of object: ``group``, ``resource``, ``node`` or ``quorum``."""
         return self.value.split()[0]
 
 
 @unique
 class Stage(Enum):
-    """How far an operation is."""
+    """The stage of an operation."""
 
     DONE = "done"
     PENDING = "pending"
-    """It is going on."""
+    """The operation is in progress."""
     FAILED = "failed"
-    """It will not happen by itself."""
+    """The operation will not complete without intervention."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Progress:
-    """One answer."""
+    """The progress of an operation on one object."""
 
     stage: Stage
     why: str
-    """How the object stands, in a sentence."""
+    """A sentence that describes the object's state."""
     waits_for: str = ""
-    """What has to happen first, while it is going on."""
+    """What a pending operation is waiting for."""
 
 
 def of_group(config: Config, view: LiveView, group: Group, operation: Operation) -> Progress:
-    """How far it is with a group."""
+    """Return the progress of an operation on a group."""
     status = group_summary(config, group)
     if operation is Operation.GROUP_OFFLINE:
         stage = Stage.DONE if status.state is GroupState.OFFLINE else Stage.PENDING
@@ -97,7 +97,7 @@ def of_group(config: Config, view: LiveView, group: Group, operation: Operation)
 
 
 def _online_stage(status: GroupSummary) -> Stage:
-    """Whether everything that is wanted online is, on the node where the group is to be."""
+    """Return DONE once all wanted resources are online on the intended node, else PENDING or FAILED."""
     if status.moving or status.pending:
         return Stage.PENDING
     if status.failed:
@@ -113,7 +113,7 @@ def _group_waits_for(status: GroupSummary) -> str:
 
 
 def of_resource(config: Config, view: LiveView, resource: Resource, operation: Operation) -> Progress:
-    """How far it is with a resource."""
+    """Return the progress of an operation on a resource."""
     status = resource_summary(config, resource, view)
     state = ResourceState.ONLINE_PENDING.value if status.state is GroupState.PENDING else status.state.value
     detail = f" ({status.detail})" if status.detail else ""
@@ -131,7 +131,7 @@ def of_resource(config: Config, view: LiveView, resource: Resource, operation: O
 
 
 def of_node(config: Config, name: str, node: Node | None, operation: Operation) -> Progress:
-    """How far it is with the node of that name; None: the cluster does not know it (any more)."""
+    """Return the progress of an operation on the named node. ``node`` is None if it is not in the configuration."""
     if node is None:
         stage = Stage.FAILED if operation in (Operation.NODE_PAUSE, Operation.NODE_DRAIN) else Stage.DONE
         return Progress(stage=stage, why=f"No node '{name}' belongs to the cluster.")
@@ -166,7 +166,7 @@ def _is_parked(config: Config, group: Group) -> bool:
 
 
 def of_quorum(config: Config, view: LiveView) -> Progress:
-    """Whether the last change of the quorum is over."""
+    """Return the progress of the last quorum change."""
     unsettled = ", ".join(node.name for node in config.nodes.values() if node.unsettled)
     name = config.quorum.kind.value
     if unsettled:
@@ -179,6 +179,6 @@ def of_quorum(config: Config, view: LiveView) -> Progress:
 
 
 def of_all(found: Sequence[Progress]) -> Stage:
-    """How far several objects are together."""
+    """Return the combined stage of several operations."""
     stages = {one.stage for one in found}
     return next((stage for stage in (Stage.PENDING, Stage.FAILED) if stage in stages), Stage.DONE)

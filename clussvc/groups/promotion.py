@@ -1,4 +1,4 @@
-"""Which copy of a service had best lead, and what the copies are told of who does."""
+"""Replica promotion: chooses the replica to promote to primary, and identifies the primary for the replicas."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from clussvc.model.states import ResourceState
 
 
 def is_leadership(config: Config, resource: Resource) -> bool:
-    """Whether the type of the resource promotes copies."""
+    """Return whether the resource's type promotes replicas, as the type Leadership does."""
     known = config.types.get(resource.type.casefold())
     return known is not None and bool(known.declaration.leads)
 
 
 def promotion_obstacle(config: Config, leadership: Resource, node: NodeId) -> str | None:
-    """Why ``leader`` could not promote a copy on that node; None if it could, or if the resource is no leader."""
+    """Return why ``leadership`` cannot promote a replica on the node, or None if it can or promotes nothing."""
     replicas = replicas_of(config, leadership)
     if not replicas or (leadership.state is ResourceState.ONLINE and config.groups[leadership.group].owned == node):
         return None
@@ -38,10 +38,10 @@ def promotion_obstacle(config: Config, leadership: Resource, node: NodeId) -> st
 
 
 def not_a_candidate(config: Config, leadership: Resource, node: NodeId) -> str | None:
-    """The reason if the OCF agent on that node last reported a negative or missing promotion score.
+    """Return the reason if the OCF agent on the node last reported a negative or missing promotion score.
 
-    The fitness of a script only ranks its copies, and may be negative. A copy that has not reported yet is not ruled
-    out here: the Leadership asks it before the promotion.
+    A script's score only ranks the replicas, and may be negative. A replica that has not reported yet is not ruled out
+    here: the Leadership resource queries it before the promotion.
     """
     name = config.node_name(node)
     score = next((each.fitness for each in leadership.standings if each.node == name), 0)
@@ -51,14 +51,14 @@ def not_a_candidate(config: Config, leadership: Resource, node: NodeId) -> str |
 
 
 def owner_obstacle(config: Config, resources: Iterable[Resource], owner: NodeId) -> str | None:
-    """Why a leader among these resources, which is to be online but is not, cannot come online on its present owner."""
+    """Return why a Leadership resource that should be online, but is not, cannot promote on its current owner."""
     waiting = (each for each in resources if each.state is not ResourceState.ONLINE and each.persistent_state)
     reasons = (promotion_obstacle(config, each, owner) for each in waiting if is_leadership(config, each))
     return next(filter(None, reasons), None)
 
 
 def force_hint(config: Config, resources: Iterable[Resource]) -> str:
-    """A clause that names the override if a promotion score keeps a leader from a node that is up; else nothing."""
+    """Return a clause that names ``/forceleader`` if a promotion score rules out a node that is up, else nothing."""
     up = [node.id for node in config.nodes.values() if node.up]
     for leadership in resources:
         if leadership.state is not ResourceState.ONLINE and any(
@@ -69,9 +69,9 @@ def force_hint(config: Config, resources: Iterable[Resource]) -> str:
 
 
 def worse_candidates(config: Config, resources: Iterable[Resource], able: Collection[NodeId]) -> dict[NodeId, str]:
-    """Those of the able nodes whose copies are worse than another's, each with the reason; never all of them.
+    """Return the eligible nodes whose replicas rank below the best one, each with the reason. One node always remains.
 
-    A copy that runs is better than one that does not, and then one with a greater fitness.
+    A running replica ranks above a stopped one. After that, the higher promotion score wins.
     """
     reasons: dict[NodeId, str] = {}
     for leadership in resources if config.types else ():
@@ -89,7 +89,7 @@ def worse_candidates(config: Config, resources: Iterable[Resource], able: Collec
 
 
 def replica_context(config: Config, replica: Resource) -> tuple[int, Primary | None]:
-    """How many copies there are, and who leads them at present; 0: nothing is there to lead this resource."""
+    """Return the number of replicas and their current primary. The number is 0 if nothing promotes this resource."""
     leadership = primary_resource_of(config, replica)
     if leadership is None:
         return 0, None

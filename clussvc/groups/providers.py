@@ -1,4 +1,4 @@
-"""What a resource is told of those on which it depends, so that nobody types an address or a mount point twice."""
+"""Provider properties passed to a dependent resource, so that an address or mount point is configured only once."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from clussvc.resources.dependency import is_optional
 from clussvc.resources.known_types import find_type
 
 PROVIDERS_MAX: Final = 64
-"""The nearest are told; nobody builds that high."""
+"""Only the nearest providers are passed on. Real dependency trees are much smaller."""
 BYTES_MAX: Final = 131_072
-"""For the properties of all providers together; what does not fit is left out."""
+"""Size limit for the properties of all providers together. Properties that do not fit are left out."""
 
 IsOnline = Callable[[ResourceId], bool]
 
@@ -25,8 +25,10 @@ IsOnline = Callable[[ResourceId], bool]
 def providers_of(
     config: Config, resource: Resource, node: NodeId, runs: IsOnline = lambda _: True
 ) -> tuple[ProviderSpec, ...]:
-    """All that the resource depends on, directly or through others, as it is on that node; the nearest first.
-    Of alternatives only what ``runs``."""
+    """Return the resource's direct and indirect providers, nearest first, with their properties on the node.
+
+    An alternative provider is included only if ``runs`` is true for it.
+    """
     specs: list[ProviderSpec] = []
     bytes_left = BYTES_MAX
     for provider in _walk_providers(config, resource, node, runs):
@@ -47,7 +49,7 @@ def providers_of(
 
 
 def _local_replica(config: Config, resource: Resource, node: NodeId) -> Resource | None:
-    """The copy on that node of what the resource leads."""
+    """Return the replica on the node that this Leadership resource promotes."""
     copies = replicas_of(config, resource)
     return next((each for each in copies if config.groups[each.group].owned == node), None)
 
@@ -76,7 +78,7 @@ def _walk_providers(config: Config, resource: Resource, node: NodeId, runs: IsOn
 
 
 def _public_values(config: Config, provider: Resource, node: NodeId) -> dict[str, PropertyValue]:
-    """Only what the type declares: what a script adds for itself may be a password."""
+    """Return the non-secret properties that the type declares. Undeclared ones, set by a script, may hold passwords."""
     info = find_type(config, provider.type)
     if info is None:
         return {}

@@ -1,8 +1,9 @@
-"""What administrators want of each host of a load-balanced cluster, and what their commands change in it.
+"""NLB control commands (start, stop, drainstop, suspend, enable, disable, drain) and the desired state they set.
 
-Wishes are part of the replicated configuration (one string for each in the property ``HostStates``), so they outlive a
-restart, reach a host that is down when it returns, and are the same whoever is asked. A host that is not named is in
-the state that its parameters give (``state=`` of ``HostParameters``, usually started), and handles every rule::
+The desired state is part of the replicated configuration, one string per entry in the property ``HostStates``. It
+therefore survives a restart, reaches a host that was down when it returns, and is the same on every node. A host
+without an entry is in the state that its parameters give (``state=`` in ``HostParameters``, usually started), and
+handles every rule::
 
     NODE1 stop
     NODE2 drainstop
@@ -10,8 +11,8 @@ the state that its parameters give (``state=`` of ``HostParameters``, usually st
     NODE1 drain "All 80-80 TCP"
     NODE2 disable "192.0.2.10 443-443 TCP"
 
-A command is a pure function from wishes to wishes, with one status of the original for each host. A host that is
-*suspended* is stopped and refuses everything but ``resume`` and ``query``; ``resume`` leaves it stopped.
+A command is a pure function from one desired state to the next, and returns a Microsoft NLB status code for each host.
+A *suspended* host is stopped and refuses every command except ``resume`` and ``query``. ``resume`` leaves it stopped.
 """
 
 from __future__ import annotations
@@ -27,47 +28,47 @@ from clussvc.nlb.config.port_rule import PortRule, RuleScope
 
 @unique
 class ControlStatus(Enum):
-    """What became of a command on one host: the published codes."""
+    """The result of a command on one host, as a Microsoft NLB status code."""
 
     OK = 1000
     ALREADY = 1001
-    """It was in that state."""
+    """The host was already in that state."""
     DRAIN_STOP = 1002
-    """Done; a drainstop that was under way has been ended."""
+    """The command succeeded and interrupted a drainstop."""
     BAD_PARAMS = 1003
     NOT_FOUND = 1004
     """No rule contains the port."""
     STOPPED = 1005
-    """The host is stopped, so the command has no meaning."""
+    """The host is stopped, so the command does not apply."""
     CONVERGING = 1006
     CONVERGED = 1007
     DEFAULT = 1008
     DRAINING = 1009
-    """The host drains in order to stop, so its rules cannot be commanded."""
+    """The host is in a drainstop, so it accepts no rule commands."""
     SUSPENDED = 1013
     """The host refuses control commands."""
 
     @property
     def good(self) -> bool:
-        """Whether the host is now as it was wanted."""
+        """Whether the host is now in the requested state."""
         return self in (ControlStatus.OK, ControlStatus.ALREADY, ControlStatus.DRAIN_STOP)
 
 
 @unique
 class HostWish(Enum):
-    """How a host is to be as a whole; the words are those of ``HostStates``."""
+    """The desired state of a host. The values are the keywords of ``HostStates``."""
 
     STARTED = "start"
     STOPPED = "stop"
     DRAINING = "drainstop"
     """Finish the open connections, then stop, and stay stopped."""
     SUSPENDED = "suspend"
-    """Stopped, and deaf to commands."""
+    """Stopped, and refusing commands."""
 
 
 @unique
 class RuleWish(Enum):
-    """How a host is to handle a rule."""
+    """The desired state of a port rule on a host."""
 
     ENABLED = "enable"
     DISABLED = "disable"
@@ -80,23 +81,23 @@ RULE_COMMANDS = ("enable", "disable", "drain")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Wishes:
-    """What is wanted of one host."""
+    """The desired state of one host and its port rules."""
 
     host: HostWish = HostWish.STARTED
     rules: Mapping[str, RuleWish] = field(default_factory=dict)
-    """By the title of the rule; those that are enabled are left out."""
+    """Rule states by rule title. Enabled rules are left out."""
 
     def of(self, rule: PortRule) -> RuleWish:
-        """What is wanted of one rule."""
+        """Return the desired state of one rule."""
         return self.rules.get(rule.title, RuleWish.ENABLED)
 
 
 WISHES_LINES_MAX = 32 * 34
-"""One for each host and each of its rules, and as many again for names that are gone."""
+"""Room for one line for each host and each of its rules, and for lines about names that no longer exist."""
 
 
 def parse_wishes(texts: Iterable[str]) -> tuple[dict[str, Wishes], tuple[str, ...]]:
-    """The wishes by the name of the node (its case kept), and all that is wrong with the texts."""
+    """Parse ``HostStates``. Return the desired states by node name (case preserved), and all problems found."""
     wishes: dict[str, Wishes] = {}
     problems = []
     for number, text in enumerate(texts):
@@ -124,7 +125,9 @@ def parse_wishes(texts: Iterable[str]) -> tuple[dict[str, Wishes], tuple[str, ..
 
 
 def wishes_texts(wishes: Mapping[str, Wishes]) -> tuple[str, ...]:
-    """The strings that mean these wishes, in a fixed order; :func:`parse_wishes` understands them."""
+    """Format desired states as ``HostStates`` strings, in a fixed order. This is the inverse of
+    :func:`parse_wishes`.
+    """
     lines = []
     for node in sorted(wishes):
         name = shlex.quote(node)
@@ -134,7 +137,7 @@ def wishes_texts(wishes: Mapping[str, Wishes]) -> tuple[str, ...]:
 
 
 def command_host(wishes: Wishes, command: str) -> tuple[Wishes, ControlStatus]:
-    """What one of HOST_COMMANDS makes of the wishes for one host."""
+    """Apply one of HOST_COMMANDS to the desired state of one host."""
     now = wishes.host
     match command:
         case "resume":
@@ -171,7 +174,7 @@ def command_host(wishes: Wishes, command: str) -> tuple[Wishes, ControlStatus]:
 def command_rules(
     wishes: Wishes, command: str, rules: Sequence[PortRule], scope: RuleScope
 ) -> tuple[Wishes, ControlStatus]:
-    """What one of RULE_COMMANDS makes of the wishes for one host; each rule that is meant is commanded as a whole."""
+    """Apply one of RULE_COMMANDS to the desired state of one host. Each matching rule is changed as a whole."""
     match wishes.host:
         case HostWish.SUSPENDED:
             return wishes, ControlStatus.SUSPENDED

@@ -1,9 +1,11 @@
-"""The described frames in ``described/``: the twin, the C core and the program in the kernel answer alike.
+"""Packet scenarios in ``described/``, on which the reference filter, the C core and the kernel program must agree.
 
-Each file says why, from what table the filter decides (``given``, as arguments of ``tests.packets.tables.table``), and
-what becomes of one frame after the other. In between, ``load`` brings another table (``owner``: all buckets of every
-rule to that host; ``dirty``, ``cut``: of all; other words as in ``given``), and ``wait_ms`` lets time pass, which the
-kernel's test run cannot: there the story ends.
+Each file gives its purpose (``why``), the table (``given``, as arguments of ``tests.packets.tables.table``), and the
+decision for each frame in turn. Two other steps can appear between frames:
+
+- ``load`` loads another table. ``owner`` gives all buckets to one host, ``dirty`` and ``cut`` apply to all rules, and
+  other keys are as in ``given``.
+- ``wait_ms`` advances the clock. The kernel test cannot do that, so it stops there.
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ STORIES = sorted((Path(__file__).parent / "described").glob("*.yaml"))
 
 
 def table_of(words: dict[str, Any]) -> FilterTable:
-    """The table that ``given`` and ``load`` describe."""
+    """Return the table that ``given`` and ``load`` describe."""
     words = dict(words)
     rules = words.pop("rules", [])
     owner, dirty, cut = words.pop("owner", None), words.pop("dirty", False), words.pop("cut", False)
@@ -44,14 +46,14 @@ def table_of(words: dict[str, Any]) -> FilterTable:
 
 
 def read(path: Path) -> tuple[dict[str, Any], list[dict[str, Any]]]:
-    """The story and its steps."""
+    """Return a scenario and its steps."""
     story = yaml.safe_load(path.read_text())
     assert set(story) == {"why", "given", "then"}, path
     return story, story["then"]
 
 
 @pytest.mark.parametrize("path", STORIES, ids=[path.stem for path in STORIES])
-def test_the_twin_and_the_core_answer_as_described(path: Path, rewrite: bool) -> None:
+def test_reference_filter_and_core_decide_as_described(path: Path, rewrite: bool) -> None:
     story, steps = read(path)
     given = story["given"]
     now_ms = 0
@@ -77,7 +79,7 @@ def test_the_twin_and_the_core_answer_as_described(path: Path, rewrite: bool) ->
 
 
 def _write(path: Path, answers: list[str]) -> None:
-    """Put the answers behind the frames, and leave every other line as it is."""
+    """Rewrite the expected decisions, leaving all other lines unchanged."""
     lines, left = [], list(answers)
     for line in path.read_text().splitlines():
         if line.startswith('  - "'):
@@ -87,7 +89,7 @@ def _write(path: Path, answers: list[str]) -> None:
 
 
 @pytest.mark.parametrize("path", STORIES, ids=[path.stem for path in STORIES])
-def test_the_kernel_answers_as_described(path: Path, kernel_filter: XdpFilter) -> None:
+def test_kernel_decides_as_described(path: Path, kernel_filter: XdpFilter) -> None:
     story, steps = read(path)
     given = story["given"]
     kernel_filter.load(table_of(given))

@@ -1,4 +1,4 @@
-"""The C core against its twin in Python, on frames of every kind; and both against the described frames."""
+"""Differential tests of the C core and the kernel program against the reference filter, on random frames."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ FRAMES = 200
 
 
 def story(seed: int) -> tuple[NativeFilter, list[tuple[bytes, int, FrameDecision]]]:
-    """Frames, times and what the twin says of them, with a filter that has the same table."""
+    """Return a native filter, and random frames with their times and the reference filter's decisions."""
     chance = random.Random(seed)
     table = random_table(chance)
     flows = Flows()
@@ -33,9 +33,8 @@ def story(seed: int) -> tuple[NativeFilter, list[tuple[bytes, int, FrameDecision
     return NativeFilter(table), told
 
 
-def test_the_core_decides_like_its_twin() -> None:
-    """Every field of every decision, over stories of 200 frames whose flows open, close and run out. Every reason
-    occurs."""
+def test_core_decides_like_the_reference_filter() -> None:
+    """All fields must match over runs of 200 frames, in which flows open, close and expire. Every reason occurs."""
     reasons: Counter[Reason] = Counter()
     for seed in range(SEEDS):
         core, told = story(seed)
@@ -47,7 +46,7 @@ def test_the_core_decides_like_its_twin() -> None:
 
 
 def test_batches_decide_like_single_calls() -> None:
-    """The same frames in one call; flows are kept there too, at one time."""
+    """A batch tracks flows too, with one timestamp for all frames."""
     for seed in range(20):
         chance = random.Random(seed)
         table = random_table(chance)
@@ -63,9 +62,8 @@ def test_batches_decide_like_single_calls() -> None:
         assert [255 if each.rule is None else each.rule for each in expected] == [answer[3] for answer in answers]
 
 
-def test_the_kernel_decides_like_the_twin(kernel_filter: XdpFilter) -> None:
-    """The program in the kernel, by its test run: verdict, link address and counted reason of every frame. Time there
-    is the kernel's, so none passes here. Frames below 14 bytes cannot be run there."""
+def test_kernel_decides_like_the_reference_filter(kernel_filter: XdpFilter) -> None:
+    """Compares verdict, MAC address and counters. Test runs cannot advance time or take frames under 14 bytes."""
     decided = 0
     for seed in range(1000, 1040):
         chance = random.Random(seed)
@@ -95,8 +93,7 @@ def test_the_kernel_decides_like_the_twin(kernel_filter: XdpFilter) -> None:
 
 
 def test_the_hash_is_siphash() -> None:
-    """The interpreter hashes bytes by SipHash-1-3 as well; with its seed 0 the key is sixteen zeros. And with the key
-    of the authors' test vectors, 00 01 .. 0f, fixed values, which other programs can compare themselves with."""
+    """Compares with Python's own SipHash-1-3 under a zero key, and with fixed values for the key 00 01 .. 0f."""
     program = "import sys; print(sys.hash_info.algorithm, *(hash(bytes(range(n))) & 2**64 - 1 for n in range(1, 40)))"
     environment = {**os.environ, "PYTHONHASHSEED": "0"}
     said = subprocess.run([sys.executable, "-c", program], env=environment, capture_output=True, text=True, check=True)

@@ -1,13 +1,12 @@
-"""Convergence in scenarios: one behaviour in each file of ``convergence/``, with what hosts note and who takes what.
+"""NLB convergence scenarios. Each file in ``convergence/`` specifies one behaviour.
 
-A file says *why* it exists, what is *given*, and which *events* happen, one after the other; what the hosts note in the
-meantime follows in *plan*, with milliseconds since the first event, and *then* what each host says of itself and how
-many of the 60 buckets of each rule it takes. Run pytest with ``--rewrite`` to write the last two as observed, and
-review the difference as a change of the product.
+A file gives its purpose (*why*), the initial state (*given*) and a sequence of events. *plan* lists what the hosts log,
+with milliseconds since the first event. *then* gives each host's state and how many of each rule's 60 buckets it
+serves. Run pytest with ``--rewrite`` to regenerate these two parts, and review the difference as a change in behaviour.
 
 ```
 given:
-  hosts: [1, 2, 3]                       # they have converged when the first event happens
+  hosts: [1, 2, 3]                       # they have converged before the first event
   rules: [All 80 TCP Multiple Single Equal]
   other: [All 80 TCP Multiple Network]   # rules of hosts that 'start with other rules'
 event: [host 3 dies, 600 ms pass]        # see happen()
@@ -41,11 +40,11 @@ FOLDER = Path(__file__).parent / "convergence"
 NAMES = sorted(path.stem for path in FOLDER.glob("*.yaml"))
 FILE_KEYS = {"why", "given", "event", "plan", "then"}
 DUPLICATE = 100
-"""Added to the host id for the key of another machine with the same one."""
+"""Added to a host id to form the key of a second machine with the same id."""
 
 
 class Story:
-    """One file, told on a wire."""
+    """Runs one scenario on a simulated wire."""
 
     def __init__(self, story: dict[str, Any]) -> None:
         assert set(story) <= FILE_KEYS, set(story) - FILE_KEYS
@@ -66,7 +65,7 @@ class Story:
         return rules
 
     def happen(self, event: str) -> None:
-        """One event of a scenario."""
+        """Apply one event of a scenario."""
         wire = self.wire
         match event.split():
             case [number, "ms", "pass"]:
@@ -120,7 +119,7 @@ class Story:
                 raise AssertionError(f"unknown event: {event}")
 
     def _connections(self, number: int, buckets: list[int]) -> None:
-        """Of the first rule."""
+        """Report open connections in these buckets of the first rule."""
         table = self.wire.tables[number]
         bits = sum(1 << bucket for bucket in buckets)
         report = ConnectionsReported(
@@ -129,12 +128,12 @@ class Story:
         self.wire.tell(number, report)
 
     def plan(self) -> list[str]:
-        """What the hosts noted."""
+        """Return what the hosts logged."""
         noted = list(zip(self.wire.noted_ms, self.wire.notes, strict=True))[self.notes_before :]
         return [f"{at_ms - self.begin_ms} ms, {_name(number)}: {note.message}" for at_ms, (number, note) in noted]
 
     def then(self) -> dict[str, str]:
-        """What each host says, and takes."""
+        """Return each host's state and bucket counts."""
         result = {}
         for number, machine in sorted(self.wire.hosts.items()):
             view = machine.view(self.wire.now_ms)
@@ -150,8 +149,7 @@ class Story:
         return result
 
     def laws(self) -> None:
-        """What holds at any time but while the segment is cut and at the moment when it is whole again: no two hosts
-        take one bucket."""
+        """Check that no two hosts serve the same bucket. This holds except during a partition and when it heals."""
         tables = [(number, table) for number, table in self.wire.tables.items() if table.active]
         for one, mine in tables:
             for other, theirs in tables:
@@ -166,7 +164,7 @@ def _name(number: int) -> str:
 
 
 def observe(words: dict[str, Any]) -> dict[str, Any]:
-    """Let it happen and tell what was seen."""
+    """Run a scenario, and return the observed results."""
     story = Story(words)
     for event in words["event"]:
         story.happen(event)
@@ -177,7 +175,6 @@ def observe(words: dict[str, Any]) -> dict[str, Any]:
 
 @pytest.mark.parametrize("name", NAMES)
 def test_scenario(name: str, rewrite: bool) -> None:
-    """One file."""
     path = FOLDER / f"{name}.yaml"
     text = path.read_text()
     story = yaml.safe_load(text)
@@ -189,7 +186,7 @@ def test_scenario(name: str, rewrite: bool) -> None:
 
 
 def written(observed: dict[str, Any]) -> str:
-    """The observed parts in the form of the files: one sentence in a line."""
+    """Format the observed results as in the files, with one sentence per line."""
     lines = ["plan:" if observed["plan"] else "plan: []"]
     lines += [f"  - {yaml.safe_dump(one, width=1000).splitlines()[0]}" for one in observed["plan"]]
     lines.append("then:")
@@ -200,5 +197,5 @@ def written(observed: dict[str, Any]) -> str:
 
 
 def test_there_are_scenarios() -> None:
-    """A wrong path would make all of them pass."""
+    """With a wrong path, no scenario would run and nothing would fail."""
     assert len(NAMES) >= 20

@@ -1,21 +1,21 @@
-"""The planner's scenarios: one behaviour in each file of ``planner/``, with the reasons that administrators read.
+"""Planner scenarios. Each file in ``planner/`` specifies one behaviour, with the reasons that administrators see.
 
-A file says *why* it exists, what is *given*, and optionally which events happen then; the planner's *plan* follows
-with the reason of every line in *because*, and *then* who owns the groups when everything has been carried out. Run
-pytest with ``--rewrite`` to write these three parts as observed, and review the difference as a change of the product.
+A file gives its purpose (*why*), the initial state (*given*) and optionally some events. *plan* lists the planner's
+decisions, *because* the reason for each, and *then* the owners once everything has been carried out. Run pytest with
+``--rewrite`` to regenerate these three parts, and review the difference as a change in behaviour.
 
 ```
 given:
   nodes: {NODE1: up, NODE2: paused, NODE3: down}     # also: joining, stopping, paused down; numbered in this order
   groups:
     SQL: {owner: NODE1, preferred: [NODE1, NODE3], resources: {APP: {possible: [NODE1]}}}
-    WEB: {parallel: 2, at: [NODE1, null], resources: {SITE: {}}}     # WEB#1 is on NODE1, WEB#2 nowhere
+    WEB: {parallel: 2, at: [NODE1, null], resources: {SITE: {}}}     # WEB#1 is on NODE1, WEB#2 has no owner
+    MAIN: {resources: {LEAD: {promotes: SITE, scores: {NODE1: 5}}}}  # a Leadership; {agent: NAME} is an OCF Agent
   networks: {PUBLIC: {}, HEART: {role: 1}}           # a resource on one: {ADDRESS: {network: PUBLIC}}
-    MAIN: {resources: {LEAD: {promotes: SITE, scores: {NODE1: 5}}}}  # a Leadership; SITE: {agent: NAME} is of OCF
-trials: {NODE1: [4, 2]}                            # up for 4 s, lost twice lately; nothing is known of the others
-level: 1                                           # the functional level; 0 if it is not said
-now: "22:30"                                         # UTC; 12:00 if it is not said
-event: [NODE1 dies, NODE3 returns]                   # see happen(); 'it is decided' carries out one plan
+trials: {NODE1: [4, 2]}      # uptime of 4 s and two recent failures; other nodes count as stable
+level: 1                     # the functional level; default 0
+now: "22:30"                 # UTC; default 12:00
+event: [NODE1 dies, NODE3 returns]     # see happen(); 'it is decided' carries out one plan
 ```
 """
 
@@ -81,7 +81,7 @@ FILE_KEYS = {"why", "given", "now", "utc_offset_min", "event", "trials", "level"
 
 
 class World:
-    """A configuration made from a file; changed only by ``apply``."""
+    """A configuration built from a scenario file, and changed only by ``apply``."""
 
     def __init__(self, story: dict[str, Any]) -> None:
         assert set(story) <= FILE_KEYS, set(story) - FILE_KEYS
@@ -122,7 +122,7 @@ class World:
             self._place_instances(GroupId(name), (words or {}).get("at", []))
 
     def _place_instances(self, group: GroupId, owners: list[str | None]) -> None:
-        """The instances of a parallel group on these nodes, in the order of their numbers, all online."""
+        """Place the instances of a parallel group online on these nodes, in order of instance number."""
         for instance, owner in zip(self.config.instances_of(group), owners, strict=False):
             if owner is not None:
                 placed = replace(instance, owner=self.node(owner), epoch=1, released=False, released_because="")
@@ -187,7 +187,7 @@ class World:
         return replace(resource, type="OCF Agent", private={"Agent": words["agent"]}) if "agent" in words else resource
 
     def plan(self) -> Plan:
-        """What the planner decides now."""
+        """Return the planner's current decisions."""
         trials = {
             self.node(name): NodeUptime(up_ms=up_s * 1_000, losses=lost) for name, (up_s, lost) in self._trials.items()
         }
@@ -209,7 +209,7 @@ class World:
             self.do(update)
 
     def settle(self) -> None:
-        """Owners and planner take turns until nothing is left to do."""
+        """Alternate planner and owners until nothing is left to do."""
         for _ in range(ROUNDS_MAX):
             moving = [group for group in self.config.groups.values() if group.move is not None and not group.released]
             for group in moving:
@@ -227,7 +227,7 @@ def network_of(place: int, name: str, words: dict[str, Any]) -> Network:
 
 
 def node_of(number: NodeId, name: str, words: str, *, networks: int) -> Node:
-    """``words`` are up, down, joining, paused, stopping, or two of them."""
+    """Build a node. ``words`` are one or two of up, down, joining, paused and stopping."""
     states = set(words.split())
     assert states <= {"up", "down", "joining", "paused", "stopping"}, words
     return Node(
@@ -247,7 +247,7 @@ def node_of(number: NodeId, name: str, words: str, *, networks: int) -> Node:
 
 
 def happen(world: World, event: str) -> None:
-    """One event of a scenario."""
+    """Apply one event of a scenario."""
     config = world.config
     match event.split():
         case ["it", "is", "decided"]:
@@ -309,7 +309,7 @@ def happen(world: World, event: str) -> None:
 
 
 def tell(world: World, name: str, network: str, *, trouble: str = "", misses: tuple[str, ...] = ()) -> None:
-    """A node tells of its interface on one network; of the others it repeats what it told before."""
+    """Report a node's interface on one network, and repeat its previous reports for the others."""
     node = world.config.nodes[world.node(name)]
     known = world.config.network_named(network)
     assert known is not None, network
@@ -333,7 +333,7 @@ def down(world: World, name: str, *, stopped: bool) -> None:
 
 
 def told(config: Config, planned: Plan) -> Iterator[tuple[str, str]]:
-    """The plan as lines with their reasons."""
+    """Yield each line of the plan with its reason."""
     for update in planned.updates:
         if isinstance(update, OnlineResource):
             yield f"bring {config.resources[update.resource].name} online again", "its group was kept offline"
@@ -358,7 +358,7 @@ def told(config: Config, planned: Plan) -> Iterator[tuple[str, str]]:
 
 
 def observe(story: dict[str, Any]) -> dict[str, Any]:
-    """Let it happen and tell what was seen; the laws that hold in every scenario are checked on the way."""
+    """Run a scenario, check the invariants that hold in every scenario, and return the observed results."""
     world = World(story)
     for event in story.get("event", []):
         happen(world, event)
@@ -381,7 +381,6 @@ def observe(story: dict[str, Any]) -> dict[str, Any]:
 
 @pytest.mark.parametrize("name", NAMES)
 def test_scenario(name: str, rewrite: bool) -> None:
-    """One file."""
     path = FOLDER / f"{name}.yaml"
     text = path.read_text()
     story = yaml.safe_load(text)
@@ -393,7 +392,7 @@ def test_scenario(name: str, rewrite: bool) -> None:
 
 
 def written(observed: dict[str, Any]) -> str:
-    """The observed parts in the form of the files: one sentence in a line."""
+    """Format the observed results as in the files, with one sentence per line."""
     lines = []
     for key in ("plan", "because"):
         lines.append(f"{key}:" if observed[key] else f"{key}: []")
@@ -403,5 +402,5 @@ def written(observed: dict[str, Any]) -> str:
 
 
 def test_there_are_scenarios() -> None:
-    """A wrong path would make all of them pass."""
+    """With a wrong path, no scenario would run and nothing would fail."""
     assert len(NAMES) >= 70

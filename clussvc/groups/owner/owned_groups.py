@@ -1,7 +1,7 @@
-"""The groups that this node owns, with one sequencer each: the owner's half of rule R1.
+"""The groups that this node owns, with one sequencer each. This is the owner's half of rule R1.
 
-A sequencer exists only for a group that the log assigns to this node under its present epoch, and only while the node
-is a member. What the sequencers want is turned into commands for monitors and updates for the log.
+A sequencer exists only for a group that the replicated log assigns to this node in its current epoch, and only while
+the node is a member. The sequencers' results are turned into commands for resource monitors and updates for the log.
 """
 
 from __future__ import annotations
@@ -40,36 +40,39 @@ from clussvc.resources.restart_policy import RestartBackoff, count_recent
 from clussvc.resources.state_machine import LocalResource
 
 LINES_PER_REPORT_MAX = 250
-"""State changes and failures in one log entry; the rest follows in the next one. With the longest details it stays
-below the limit of an entry."""
+"""Maximum number of state changes and failures in one log entry. The rest follow in the next entry. Even with the
+longest details the entry stays below its size limit.
+"""
 
 RESOURCES_PER_STEP_MAX = 500
-"""Groups are looked at until they have so many resources together; the others follow in the next step, which comes at
-once. With thousands of resources one step would otherwise last longer than a lease."""
+"""A step examines groups until they total this many resources. The other groups follow in the next step, which is due
+immediately. With thousands of resources, one step would otherwise outlast the lease.
+"""
 
 MonitorReady = Callable[[ResourceId], bool]
 
 
 @dataclass(slots=True)
 class StepResult:
-    """What the sequencers want after a step."""
+    """The combined result of stepping the sequencers."""
 
     commands: list[BringOnline | TakeOffline | TerminateResource] = field(default_factory=list)
     failovers: list[RequestFailover] = field(default_factory=list)
     releases: list[GroupReleased] = field(default_factory=list)
     proven: dict[ResourceId, int] = field(default_factory=dict)
     respecified: list[ResourceId] = field(default_factory=list)
-    """Resources that were put into another group, or whose properties were changed while they run; their monitors have
-    to learn of it before any command."""
+    """Resources whose specification changed, because they moved to another group or were reconfigured while running.
+    Their monitors must receive the new specification before any command.
+    """
     migrating: list[ResourceId] = field(default_factory=list)
-    """The same of those that are expected here or sent away, or were."""
+    """Like ``respecified``, for resources whose live migration has started, changed or ended."""
 
 
 class OwnedGroups:
-    """All groups that one member owns. Made anew for every incarnation; ``failures`` outlives it."""
+    """All groups that one member owns. Each incarnation has a new instance; ``failures`` outlives it."""
 
     def __init__(self, node: NodeId, failures: FailureQueue, isolated: Container[ResourceId] = frozenset()) -> None:
-        """``isolated``, which may change, are resources that get a monitor of their own whatever they are set to."""
+        """Create the table. Resources in ``isolated``, a set that may change, always get a separate monitor."""
         self._isolated = isolated
         self._node = node
         self._failures = failures
@@ -79,29 +82,29 @@ class OwnedGroups:
         self._dirty: set[GroupId] = set()
         self._next_ms: dict[GroupId, int] = {}
         self._deferred: set[GroupId] = set()
-        """Groups that the last step had no time for; they come first in the next one."""
+        """Groups that the last step had no time for. The next step examines them first."""
         self._stepped_ms = 0
         self._unreported: set[GroupId] = set()
-        """Groups in which the log may not have every state yet."""
+        """Groups whose current resource states may not be in the replicated log yet."""
         self._seen: dict[GroupId, tuple[Group, list[Resource]]] = {}
         self._orphans: list[TerminateResource] = []
         self._orphan_monitors: dict[ResourceId, str] = {}
         self._respecified: list[ResourceId] = []
         self._ever_failed: dict[ResourceId, LocalResource] = {}
-        """What has failed at some time, and may be of another epoch by now."""
+        """Resources that have failed at some time. An entry may belong to an earlier epoch."""
         self._streaks: dict[ResourceId, RestartBackoff] = {}
-        """The failures in a row of what has failed here, whatever the epoch."""
+        """The consecutive failures of each resource on this node, across epochs."""
         self._eligible_nodes: frozenset[NodeId] = frozenset()
-        """The nodes that take groups, by the newest configuration."""
+        """The nodes that accept groups, according to the newest configuration."""
         self._replica_contexts: dict[ResourceId, tuple[int, Primary | None]] = {}
-        """What the resources of parallel groups here were told of their leaders."""
+        """For each local replica, the replica count and primary that were last sent to it."""
         self._migrations: dict[ResourceId, LiveMigration] = {}
         self._migrating: set[ResourceId] = set()
 
     # --- inputs -----------------------------------------------------------------------------------------------------
 
     def update_config(self, config: Config) -> None:
-        """Take over a new configuration: new groups, new epochs, changed resources."""
+        """Process a new configuration: new groups, new epochs and changed resources."""
         if config is self._config:
             return
         before = self._config
@@ -144,7 +147,7 @@ class OwnedGroups:
         self._eligible_nodes = able
 
     def export_state(self) -> dict[GroupId, dict[ResourceId, LocalResource]] | None:
-        """For the next process of the service; None while there is more to know than this."""
+        """Return the state for an in-place restart, or None while work is pending that the state would not capture."""
         moves = any(group.move or group.failover for group, _ in self._seen.values())
         unsent = self._orphans or self._orphan_monitors or self._respecified or self._migrating or self._migrations
         if moves or unsent or self._dirty or any(each.released for each in self._sequencers.values()):
@@ -152,14 +155,14 @@ class OwnedGroups:
         return {group: sequencer.locals for group, sequencer in self._sequencers.items()}
 
     def import_state(self, kept: Mapping[GroupId, Mapping[ResourceId, LocalResource]]) -> None:
-        """The inverse, after following the configuration of that moment."""
+        """Restore the result of :meth:`export_state`. Call it after loading the configuration of that moment."""
         for group, resources in kept.items():
             self._sequencers[group].locals.update(resources)
             self._ever_failed |= {name: local for name, local in resources.items() if local.last_failure}
         self._streaks.update({name: local.streak for name, local in self._ever_failed.items()})
 
     def _request_failovers_again(self) -> None:
-        """A node more takes groups: those that have failed for good here may go there."""
+        """Repeat the failover requests of resources that exhausted their restarts, because another node is eligible."""
         for sequencer in self._sequencers.values():
             for local in sequencer.locals.values():
                 if local.escalated:
@@ -167,7 +170,7 @@ class OwnedGroups:
                     self._dirty.add(sequencer.group)
 
     def _drop(self, group: GroupId) -> None:
-        """The group is not ours any more. If it was deleted while a deleted resource still stopped, that goes on."""
+        """Forget a group that this node no longer owns. Deleted resources that are still stopping are terminated."""
         sequencer = self._sequencers.pop(group)
         self._seen.pop(group, None)
         self._next_ms.pop(group, None)
@@ -177,7 +180,7 @@ class OwnedGroups:
                 self._orphan_monitors[resource] = local.monitor
 
     def _note_changes(self, group: Group) -> bool:
-        """Whether the group has other resources than before, or is new here."""
+        """Record changes to a group. Return whether it is new on this node or its list of resources has changed."""
         resources = self._by_group.get(group.id, [])
         before = self._seen.get(group.id)
         same = (
@@ -195,7 +198,7 @@ class OwnedGroups:
         return before is None or [each.id for each in before[1]] != [each.id for each in resources]
 
     def _note_properties(self, before: list[Resource], now: list[Resource]) -> None:
-        """What runs may be able to take over changed properties, and counts its failures or does not."""
+        """Resend the specification of running resources whose properties or maintenance flag have changed."""
         known = {resource.id: resource for resource in before}
         for resource in now:
             old, sequencer = known.get(resource.id), self._sequencers[resource.group]
@@ -208,7 +211,7 @@ class OwnedGroups:
                 self._respecified.append(resource.id)
 
     def _note_maintenance(self, changed: Iterable[Group]) -> None:
-        """For their monitors it is the maintenance of all that runs."""
+        """Resend the specification of all running resources of groups that entered or left maintenance mode."""
         for group in changed:
             self._dirty.add(group.id)
             for resource in self._by_group.get(group.id, ()):
@@ -217,11 +220,11 @@ class OwnedGroups:
                     self._respecified.append(resource.id)
 
     def _note_primaries(self, config: Config, owned: Iterable[Group]) -> None:
-        """Copies are to know at once whom to follow."""
+        """Notify the local replicas immediately when their primary changes."""
         before, self._replica_contexts = self._replica_contexts, {}
         instances = {group.id for group in owned if group.instance_of is not None}
         for leader in config.resources.values() if instances and config.types else ():
-            # What has never led has nobody to tell.
+            # Skip Leadership resources that have never promoted a replica.
             for copy in replicas_of(config, leader) if leader.term else ():
                 if copy.group in instances:
                     told = self._replica_contexts[copy.id] = replica_context(config, copy)
@@ -230,14 +233,17 @@ class OwnedGroups:
                         self._dirty.add(copy.group)
 
     def _note_migrations(self, config: Config) -> None:
-        """Both ends are told when one begins and ends, and who sends of all changes: the other speaks by properties."""
+        """Notify both ends when a live migration starts or ends.
+
+        The sender is notified of every change, because the receiver communicates with it through properties.
+        """
         before, self._migrations = self._migrations, migrations(config, self._node, self._by_group, self._migrations)
         self._migrating |= {resource for resource, _ in before.items() ^ self._migrations.items()}
         self._migrating |= {resource for resource, journey in self._migrations.items() if not journey.address}
 
     def _note_checkpoints(self, before: Config, now: Config) -> None:
-        """Monitors of what runs are to know at once which files follow it, and how large they may be."""
-        # A path that was removed and added in one step differs only in that it has lost its content.
+        """Notify the monitors of running resources immediately when their checkpoints or size limits change."""
+        # A path that was removed and added again in one step differs only in having lost its content.
         old, new = (
             {
                 (each.resource, each.id, each.secret, not each.content, room[each.id])
@@ -253,7 +259,7 @@ class OwnedGroups:
                 self._dirty.add(sequencer.group)
 
     def _hand_over_moved(self) -> None:
-        """A resource that was put into another group of this node keeps what is known of it."""
+        """Transfer the local state of resources that were moved to another group on this node."""
         assert self._config is not None
         for sequencer in self._sequencers.values():
             for resource_id in list(sequencer.locals):
@@ -267,7 +273,7 @@ class OwnedGroups:
                     self._dirty |= {sequencer.group, target.group}
 
     def handle_report(self, report: ResourceReported, now_ms: int) -> None:
-        """A monitor reported on a resource."""
+        """Handle a monitor's report about a resource."""
         if report.state is ResourceState.OFFLINE or report.terminated:
             self._orphan_monitors.pop(report.resource, None)
         sequencer = self._sequencer_of(report.resource)
@@ -277,7 +283,9 @@ class OwnedGroups:
             self._dirty.add(sequencer.group)
 
     def handle_refusal(self, refused: CommandRefused, now_ms: int) -> None:
-        """A monitor refused a command: what could not be started has failed, what could not be stopped is ended."""
+        """Handle a command that a monitor refused. A refused start is a failure; a refused stop leads to
+        termination.
+        """
         sequencer = self._sequencer_of(refused.resource)
         resource = self._config.resources.get(refused.resource) if self._config else None
         if sequencer is None or resource is None:
@@ -293,7 +301,9 @@ class OwnedGroups:
         self._dirty.add(sequencer.group)
 
     def monitor_died(self, monitor: str, why: str, now_ms: int) -> None:
-        """This monitor died: all that it ran has failed, and runs on until its successor has ended it."""
+        """Mark all resources of a dead monitor as failed. They may keep running until the next monitor
+        terminates them.
+        """
         for sequencer in self._sequencers.values():
             for resource_id, local in sequencer.locals.items():
                 resource = self._config.resources.get(resource_id) if self._config else None
@@ -303,7 +313,7 @@ class OwnedGroups:
             self._note_failures(sequencer, sequencer.locals)
 
     def monitor_cleaned(self, monitor: str, undoing: Collection[ResourceId], now_ms: int) -> None:
-        """The successor of a monitor that died has ended what it ran, but for these resources."""
+        """Record that a dead monitor's successor has terminated all its resources except those in ``undoing``."""
         for resource, last_monitor in list(self._orphan_monitors.items()):
             if last_monitor == monitor and resource not in undoing:
                 del self._orphan_monitors[resource]
@@ -313,14 +323,14 @@ class OwnedGroups:
                     self.cleanup_finished(resource, "", now_ms)
 
     def cleanup_finished(self, resource: ResourceId, error: str, now_ms: int) -> None:
-        """What a dead monitor had left of a resource is gone; with a ``trouble`` it is not yet."""
+        """Record the result of cleaning up a resource after its monitor died. ``error`` is empty on success."""
         sequencer = self._sequencer_of(resource)
         epoch = sequencer.locals[resource].epoch if sequencer is not None else 0
         state = ResourceState.FAILED if error else ResourceState.OFFLINE
         self.handle_report(ResourceReported(resource=resource, epoch=epoch, state=state, detail=error), now_ms)
 
     def _note_failures(self, sequencer: Sequencer, resources: Iterable[ResourceId]) -> None:
-        """Put new failures where they are kept until the history has them."""
+        """Move new failures to the failure queue, which keeps them until they are in the event history."""
         for resource in resources:
             local = sequencer.locals.get(resource)
             if local is None or not local.untold:
@@ -333,13 +343,13 @@ class OwnedGroups:
             local.untold.clear()
 
     def mark_all_dirty(self) -> None:
-        """Look at every group at the next step (a monitor became ready)."""
+        """Make the next step examine every group, because a monitor has become ready."""
         self._dirty |= set(self._sequencers)
 
     # --- outputs ----------------------------------------------------------------------------------------------------
 
     def step(self, now_ms: int, *, ready: MonitorReady) -> StepResult:
-        """What should be done now for the groups where something changed or a time has come."""
+        """Step the groups that have changed or whose timers are due, and return what to do."""
         wanted = StepResult()
         config = self._config
         if config is None:
@@ -380,13 +390,13 @@ class OwnedGroups:
                     for request in step.failover_requests
                 ]
             else:
-                # The coordinator knows; what it answers (a move, or a denial) ends the wish.
+                # The coordinator already knows. Its answer, a move or a denial, ends the request.
                 for request in step.failover_requests:
                     sequencer.locals[request.resource].wants_failover = ""
             if step.released:
                 wanted.releases.append(self._release(group))
             if step.released or step.failover_requests:
-                # A proposal may get lost: look again until the log has answered.
+                # A proposal may be lost, so keep stepping this group until the log has answered.
                 self._dirty.add(group_id)
         self._dirty |= self._deferred
         return wanted
@@ -396,7 +406,7 @@ class OwnedGroups:
         return GroupReleased(group=group.id, epoch=group.epoch, node=self._node, because=because)
 
     def report(self, incarnation: int, now_ms: int) -> ReportStates | None:
-        """How the states of the owned resources differ from what the log says, and what failed; None if nothing."""
+        """Return the resource states that differ from the replicated ones, and the new failures, or None."""
         config = self._config
         if config is None:
             return None
@@ -428,7 +438,7 @@ class OwnedGroups:
 
     @property
     def next_ms(self) -> int | None:
-        """When a step is due although nothing happened."""
+        """The time at which a step is due even if nothing happens."""
         if self._deferred:
             return self._stepped_ms
         return min(self._next_ms.values(), default=None)
@@ -440,11 +450,11 @@ class OwnedGroups:
 
     @property
     def empty(self) -> bool:
-        """Nothing is owned, or everything has been released."""
+        """Whether this node owns no group, or has released all of them."""
         return all(sequencer.released for sequencer in self._sequencers.values())
 
     def spec(self, resource_id: ResourceId) -> ResourceSpec | None:
-        """What a monitor must know of a resource; None if it is not in the configuration."""
+        """Return the specification that a monitor needs for a resource, or None if it is not in the configuration."""
         config = self._config
         resource = config.resources.get(resource_id) if config else None
         if config is None or resource is None:
@@ -487,9 +497,9 @@ class OwnedGroups:
         return sequencer is not None and sequencer.locals[resource_id].state is ResourceState.ONLINE
 
     def monitor_of(self, resource_id: ResourceId) -> str:
-        """The name of the monitor that takes commands for a resource.
+        """Return the name of the monitor that accepts commands for a resource.
 
-        As long as anything of it may run, that is the one in which it was started, whatever became of the resource.
+        While the resource may be running, this is the monitor that started it, even if it was reconfigured or deleted.
         """
         sequencer = self._sequencer_of(resource_id)
         if sequencer is not None and not sequencer.locals[resource_id].stopped:
@@ -497,7 +507,7 @@ class OwnedGroups:
         return self._orphan_monitors.get(resource_id) or self._configured_monitor(resource_id)
 
     def monitors_in_use(self) -> set[str]:
-        """The names of the monitors in which something may run."""
+        """Return the names of the monitors in which a resource may be running."""
         started = {
             local.monitor
             for sequencer in self._sequencers.values()
@@ -512,12 +522,12 @@ class OwnedGroups:
         return resource_id if separate else DEFAULT_MONITOR
 
     def known(self, resource_id: ResourceId) -> bool:
-        """Whether the configuration knows the resource or something of it may still run here."""
+        """Return whether the resource is in the configuration or may still be running here."""
         in_config = self._config is not None and resource_id in self._config.resources
         return in_config or self._sequencer_of(resource_id) is not None
 
     def views(self, now_ms: int) -> dict[ResourceId, LocalResourceView]:
-        """What the owner knows beyond the states, for status commands."""
+        """Return the restart counts and last failures of the local resources, for status commands."""
         found = {}
         for resource_id, local in self._ever_failed.items():
             resource = self._config.resources.get(resource_id) if self._config else None
@@ -546,7 +556,7 @@ class OwnedGroups:
 
 
 def _changed_groups(before: Config, now: Config) -> set[GroupId]:
-    """The groups that are not what they were, or whose resources are not."""
+    """Return the groups that have changed, or whose resources have."""
     changed = changed_keys(before.resources, now.resources)
     groups = {one.resources[each].group for one in (before, now) for each in changed if each in one.resources}
     return groups.union(changed_keys(before.groups, now.groups))

@@ -1,6 +1,6 @@
-"""What a member's core leaves to the next process of the same life (docs/decisions/restart-in-place.md).
+"""State handed to the re-executed service in an in-place restart (docs/decisions/restart-in-place.md).
 
-It holds no more than the core had: the next one goes on as if it had stood still meanwhile.
+It holds only what the core already knew. The new process continues as if the old one had been paused meanwhile.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ from clussvc.resources.monitor_pool import SavedMonitors
 from clussvc.resources.state_machine import LocalResource
 
 LEASE_LEFT_MS: Final = 5_300
-"""With less no restart begins. Only the profile wan has so much."""
+"""Minimum remaining lease time for starting an in-place restart. Only the timing profile ``wan`` has this much."""
 
 
 @tagged("RestartState")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RestartState:
-    """Times are those of the machine's boot-time clock, which goes on."""
+    """The core's state across an in-place restart. Times use the boot-time clock, which keeps running."""
 
     index: int
     incarnation: int
@@ -34,7 +34,7 @@ class RestartState:
 
 
 def why_unsupported(config: Config) -> str:
-    """Why no node of this cluster can restart in place; empty: they can."""
+    """Return why no node of this cluster can restart in place, or an empty string if they can."""
     if not config.quorum.replicated or config.witness.configured:
         return "what a node has won on a quorum disk or a witness does not outlive its process"
     return ""

@@ -1,14 +1,14 @@
-"""The owner's sequencer: in which order the resources of one group are started and stopped.
+"""Sequencer: the start order and stop order of one group's resources on its owner.
 
-*Where* a group runs is decided by the coordinator. *How and when* is decided here, on the owner, without asking
-anybody. Every call of :meth:`GroupMachine.step` looks at the whole group and says what can be done now: a resource
-comes online as soon as all its providers are online, goes offline as soon as all its dependents are stopped, so
-independent branches proceed in parallel. There is no stored plan that could become wrong; after any event the next step
-is computed anew. When a resource is lost, everything above it is stopped from the top down before it starts again.
+The coordinator decides *where* a group runs. The owner alone decides *how and when*. Each call of
+:meth:`Sequencer.step` examines the whole group and returns what can be done now. A resource starts as soon as all its
+providers are online, and stops as soon as all its dependents are stopped, so independent branches proceed in parallel.
+No plan is stored that could become stale: the next step is recomputed after every event. When a resource fails, its
+dependents are stopped from the top down before it is restarted.
 
-When the group is to leave this node (a move was decided, the node is stopping), everything is stopped and the group is
-*released*. Once released, this machine never starts anything again (rule R1): the same node may own the group again
-only under a higher epoch, which is another machine.
+When the group has to leave this node (a move was decided, or the node is stopping), all resources are stopped and the
+group is *released*. A released sequencer never starts anything again (rule R1). The node can own the group again only
+under a higher epoch, with a new sequencer.
 """
 
 from __future__ import annotations
@@ -28,12 +28,12 @@ from clussvc.resources.restart_policy import RestartBackoff
 from clussvc.resources.state_machine import LocalResource
 
 COMMANDS_PER_STEP_MAX = 250
-"""The rest follows in the next step, which comes at once: between two of them the node's lease is looked after."""
+"""The remaining commands follow in the next step, which is due immediately. The node checks its lease in between."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailoverTrigger:
-    """A resource whose restart policy is exhausted."""
+    """A resource whose restart policy is exhausted, so that its group should fail over."""
 
     resource: ResourceId
     because: str
@@ -41,38 +41,37 @@ class FailoverTrigger:
 
 @dataclass(slots=True)
 class Step:
-    """What to do now."""
+    """The result of one sequencer step."""
 
     commands: list[BringOnline | TakeOffline | TerminateResource] = field(default_factory=list)
     failover_requests: list[FailoverTrigger] = field(default_factory=list)
     proven: dict[ResourceId, int] = field(default_factory=dict)
-    """Resources that have now run with the values of these changes."""
+    """Resources that have now run successfully with changed properties, each with the number of the change."""
     released: bool = False
-    """Everything is stopped and the group may be given away."""
+    """Whether all resources are stopped, so that the group may be assigned to another node."""
     next_ms: int | None = None
-    """When to look again although nothing happened: a pause before a restart, or before a failed resource is tried
-    again."""
+    """When to step again if nothing happens: the end of a restart delay, or the next retry of a failed resource."""
 
     def wake_at(self, at_ms: int) -> None:
-        """At that moment at the latest."""
+        """Request another step no later than ``at_ms``."""
         self.next_ms = at_ms if self.next_ms is None else min(self.next_ms, at_ms)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _ProviderStatus:
-    """What lies below a resource: whether all of it is online as far as is known, and whether that is certain now."""
+    """Whether the providers of a resource are online as far as is known, and whether that knowledge is current."""
 
     online: bool
     is_certain: bool
 
 
 class Sequencer:
-    """One group under one ownership epoch on its owner."""
+    """Starts and stops the resources of one group, in one ownership epoch, on its owner."""
 
     def __init__(
         self, *, group: GroupId, epoch: int, streaks: Mapping[ResourceId, RestartBackoff] | None = None
     ) -> None:
-        """``streaks``: the failures in a row that this node remembers of earlier epochs."""
+        """Create the sequencer. ``streaks`` holds the consecutive failures that this node saw in earlier epochs."""
         self.group = group
         self.epoch = epoch
         self.released = False
@@ -82,12 +81,12 @@ class Sequencer:
         self._seen: dict[ResourceId, Resource] = {}
 
     def handle_report(self, report: ResourceReported, resource: Resource | None, now_ms: int) -> None:
-        """Take in a report about one of the group's resources; ``resource`` None if it was deleted meanwhile."""
+        """Handle a monitor's report about a resource. ``resource`` is None if it has been deleted."""
         local = self.locals.get(report.resource)
         if local is None:
             return
         if resource is None:
-            # A deleted resource is only waited for until it is gone.
+            # A deleted resource is tracked only until it has stopped.
             if report.state is ResourceState.OFFLINE or report.terminated:
                 del self.locals[report.resource]
             elif report.state is ResourceState.FAILED and local.terminating:
@@ -101,7 +100,7 @@ class Sequencer:
         return self.locals[resource.id].unproven and unproven.failover_would_interrupt(resource, members, self.locals)
 
     def monitor_died(self, resource: Resource, why: str, now_ms: int) -> None:
-        """The resource's monitor is gone: what ran has failed, and the next monitor terminates it unasked."""
+        """Mark a running resource as failed because its monitor died. The next monitor terminates it automatically."""
         local = self.locals.get(resource.id)
         if local is None or local.stopped:
             return
@@ -113,7 +112,7 @@ class Sequencer:
     def step(
         self, group: Group, resources: Sequence[Resource], now_ms: int, *, ready: Callable[[ResourceId], bool]
     ) -> Step:
-        """What can be done now. ``ready`` says whether a resource's monitor takes commands."""
+        """Return what can be done now. ``ready`` reports whether a resource's monitor accepts commands."""
         assert (group.id, group.epoch) == (self.group, self.epoch), (group.id, group.epoch, self.epoch)
         step = Step()
         if self.released:
@@ -126,8 +125,8 @@ class Sequencer:
         unready = {resource.id for resource in resources if not ready(resource.id)}
         stopping = offline | {resource.id for resource in resources if resource.id not in wanted}
         unsupported = blocked_by(stopping, resources)
-        # What a monitor ran that has died is not known to run any more, though its failure is told only when the next
-        # monitor has cleaned up. Nothing is started upon it; what stands on it already waits for that word.
+        # A resource whose monitor died may no longer be running, but its failure is reported only after the next
+        # monitor has cleaned up. Start no dependents on it. Dependents that already run wait for that report.
         uncertain = blocked_by(stopping | unready, resources) if unready else unsupported
         starting, dependents = wanted & offline, _dependents(resources, wanted - unsupported)
         stop_order = self._stop_order(resources, wanted, dependents)
@@ -153,7 +152,7 @@ class Sequencer:
     # --- parts of a step --------------------------------------------------------------------------------------------
 
     def _sync_resources(self, group: Group, resources: Sequence[Resource], now_ms: int, step: Step) -> None:
-        """Make the acquaintance of new resources, take in new tickets and ended pauses."""
+        """Register new resources, and process new online and fail tickets and expired delays."""
         changed = self._changed(resources)
         arrives, self._arrived = not self._arrived, True
         for resource in resources:
@@ -176,7 +175,7 @@ class Sequencer:
                 if local.state is ResourceState.ONLINE:
                     local.fail("made to fail by an administrator", resource, now_ms, terminated=False)
             if (local.stays_failed or local.start_at_ms is not None) and not resource.persistent_state:
-                # Nobody wants it online any more, so its failure is settled: it ends up Offline, and stays there.
+                # The resource is no longer wanted online, so clear its failure. It becomes Offline and stays so.
                 local.reset_failures()
             if changed:
                 local.shorten_retry()
@@ -186,9 +185,9 @@ class Sequencer:
                 step.failover_requests.append(FailoverTrigger(resource=resource.id, because=local.wants_failover))
 
     def _track_unproven(self, group: Group, resources: Sequence[Resource], now_ms: int, step: Step) -> None:
-        """Note which resources have not run with their present values, and report those that now have."""
+        """Track the resources that have not run with their current properties, and report those that now have."""
         runs = any(local.state is ResourceState.ONLINE for local in self.locals.values())
-        # A failover that cuts the first start of a group short proves nothing.
+        # A failover that interrupts the first start of a group does not prove the resource.
         planned = group.move is not None and group.move.cause is not MoveCause.RESOURCE_FAILURE
         for resource in resources:
             local = self.locals[resource.id]
@@ -201,7 +200,7 @@ class Sequencer:
                 step.proven[resource.id] = local.change_told = local.change
 
     def _changed(self, resources: Sequence[Resource]) -> bool:
-        """Whether anything was set on any of the resources since the last step that can make a difference."""
+        """Return whether a setting that affects starting has changed on any resource since the last step."""
         changed = False
         for resource in resources:
             before = self._seen.get(resource.id)
@@ -211,8 +210,7 @@ class Sequencer:
         return changed
 
     def _await_retry(self, group: Group, local: LocalResource, now_ms: int, step: Step) -> None:
-        """The pause before a resource that stays failed is tried again here; not while its group may be about to move,
-        or is to do nothing at all."""
+        """Retry a failed resource once its retry delay is over, unless its group is about to move or is halted."""
         if local.retry_at_ms is None or local.wants_failover or group.failover is not None or group.halted:
             return
         if now_ms >= local.retry_at_ms:
@@ -222,7 +220,7 @@ class Sequencer:
             step.wake_at(local.retry_at_ms)
 
     def _wanted(self, group: Group, resources: Sequence[Resource]) -> set[ResourceId]:
-        """The resources that should be online here: wanted themselves, and so are all their providers."""
+        """Return the resources that should be online here: those that are wanted, and whose providers are too."""
         if group.move is not None or group.halted:
             return set()
         wanted = {
@@ -254,7 +252,10 @@ class Sequencer:
         }
 
     def _awaits_alternatives(self, resource: Resource, starting: set[ResourceId]) -> bool:
-        """It begins with all its alternatives that come at their first attempt, since it may not look again."""
+        """Return whether an alternative provider is still on its first start attempt.
+
+        The resource waits for it, because it may read its providers only once, when it starts.
+        """
         return any(
             one in starting and not self.locals[one].last_failure for each in resource.alternatives for one in each
         )
@@ -271,12 +272,12 @@ class Sequencer:
         if local.state is ResourceState.OFFLINE and local.start_at_ms is not None and now_ms < local.start_at_ms:
             step.wake_at(local.start_at_ms)
         elif local.state is ResourceState.OFFLINE:
-            # What stood on it when it was lost has to be stopped before it starts again.
+            # Dependents that were running when it failed must stop before it restarts.
             if support.is_certain and self._dependents_stopped(resource, dependents):
                 local.begin_online(self.epoch)
                 step.commands.append(BringOnline(resource=resource.id, epoch=self.epoch, reason=local.start_reason))
         elif local.state is ResourceState.FAILED or not support.online:
-            # It failed itself, or something below it did: it has to stop before it can start again.
+            # The resource or one of its providers failed. It must be stopped before it can restart.
             if local.state is not ResourceState.FAILED:
                 local.start_reason = StateChangeReason.DEPENDENCY
             self._terminate(resource, local, step, dependents, local.start_reason)
@@ -324,7 +325,9 @@ class Sequencer:
     def _sweep_deleted(
         self, resources: Sequence[Resource], now_ms: int, step: Step, ready: Callable[[ResourceId], bool]
     ) -> None:
-        """Terminate what was deleted while it ran; it is forgotten when the monitor says that it is gone."""
+        """Terminate resources that were deleted while running. They are forgotten once the monitor reports
+        them gone.
+        """
         known = {resource.id for resource in resources}
         for deleted in [resource for resource in self.locals if resource not in known]:
             local = self.locals[deleted]
@@ -341,7 +344,7 @@ class Sequencer:
 
 
 def _await_termination(local: LocalResource, now_ms: int, step: Step) -> None:
-    """The pause before something that could not be terminated is terminated again."""
+    """Wait for the delay after a stop failure, then allow the next termination attempt."""
     if local.terminate_again_ms is None:
         return
     if now_ms >= local.terminate_again_ms:
@@ -351,12 +354,15 @@ def _await_termination(local: LocalResource, now_ms: int, step: Step) -> None:
 
 
 def _start_settings(resource: Resource) -> tuple[object, ...]:
-    """What was set of a resource and decides whether it starts."""
+    """Return the settings of a resource that determine whether it can start."""
     return resource.private, resource.depends_on, resource.pending_timeout_ms
 
 
 def _dependents(resources: Sequence[Resource], supported: set[ResourceId]) -> dict[ResourceId, list[ResourceId]]:
-    """Who has to stop before each. ``carried`` are wanted, and have enough below them that runs and stays."""
+    """Return, for each resource, the dependents that must stop before it.
+
+    ``supported`` are the wanted resources that keep enough running providers.
+    """
     found: dict[ResourceId, list[ResourceId]] = {}
     for resource in resources:
         for provider in resource.depends_on:

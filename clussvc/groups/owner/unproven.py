@@ -1,6 +1,6 @@
-"""Keeps a new or just reconfigured resource that cannot start from making its running group fail over.
+"""Unproven resources: keeps a new or reconfigured resource that cannot start from failing over its running group.
 
-A typing error fails on every node, and each failover interrupts everything else in the group. So a resource is
+A typing error fails on every node, and each failover interrupts the rest of the group. A resource is therefore
 *unproven* from its creation, and from each change of its private properties, until it has run with those values. If an
 unproven resource cannot start while its group serves clients, it fails alone (docs/decisions/checking-changes.md).
 """
@@ -17,7 +17,7 @@ from clussvc.resources.dependency import blocked_by
 from clussvc.resources.state_machine import PROVEN_AFTER_MS, LocalResource
 
 CHANGED_ONLINE_MS: Final = 900_000
-"""A resource that was changed while it ran, and runs on for this long, counts as proven without a restart."""
+"""A resource that was changed while running counts as proven, without a restart, after running for this long."""
 
 _INFRASTRUCTURE: Final = frozenset({"ip address", "ipv6 address", "network name", "physical disk"})
 """Types that serve no client by themselves."""
@@ -26,7 +26,7 @@ Locals = Mapping[ResourceId, LocalResource]
 
 
 def track(resource: Resource, local: LocalResource, now_ms: int, *, group_runs: bool) -> int | None:
-    """Note a change or its proof. Returns the time at which the resource will be proven if it runs on."""
+    """Update whether a resource is unproven. Return the time at which it will be proven if it keeps running."""
     if resource.unproven and resource.unproven != local.change:
         running = local.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING)
         local.change, local.unproven, local.joined_running = resource.unproven, True, None
@@ -47,9 +47,9 @@ def track(resource: Resource, local: LocalResource, now_ms: int, *, group_runs: 
 
 
 def failover_would_interrupt(failed: Resource, resources: Sequence[Resource], locals_: Locals) -> bool:
-    """Whether a failover for this resource would interrupt something that serves without it.
+    """Return whether a failover for this resource would interrupt a service that works without it.
 
-    When a new group is started as a whole, nothing serves yet, and other nodes are tried as usual.
+    When a new group is started as a whole, nothing serves clients yet, so other nodes are tried as usual.
     """
     local = locals_[failed.id]
     lost = blocked_by({failed.id}, resources) | {failed.id}
@@ -66,5 +66,5 @@ def failover_would_interrupt(failed: Resource, resources: Sequence[Resource], lo
 
 
 def _ran_before(other: LocalResource, local: LocalResource) -> bool:
-    """Whether the other one is online, and the failed one had been online here as well before it was changed."""
+    """Return whether ``other`` is online, and the failed resource was online here too before it was changed."""
     return other.state is ResourceState.ONLINE and local.was_changed_running

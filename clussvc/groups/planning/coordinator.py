@@ -1,10 +1,10 @@
-"""What the coordinator proposes: one batch at a time, decided from the configuration and the heartbeats.
+"""Coordinator: decides the next batch of updates from the configuration and the heartbeats.
 
-The coordinator is the leader of the log while it holds quorum. It admits and declares down, gives released groups to
-nodes, answers wishes for failover, fails groups back, and extends the set of voters. Everything it proposes carries
-preconditions, so it needs no memory: after a change of coordinator the next one looks at the same configuration and
-comes to the same conclusions. The consequences of a declared death are planned on the configuration as it will be, so
-that the death and the new owners travel in one entry of the log.
+The coordinator is the Raft leader while it holds quorum. It admits nodes, declares nodes down, assigns released groups,
+answers failover requests, fails groups back and extends the set of voters. Every update that it proposes carries
+preconditions, so it keeps no state: a new coordinator reads the same configuration and reaches the same decisions. When
+a node is declared down, the groups are planned on the resulting configuration, so that the node failure and the new
+owners are committed in one log entry.
 """
 
 from __future__ import annotations
@@ -27,19 +27,19 @@ from clussvc.quorum import tie_breaker
 from clussvc.quorum.virtual_voter import WitnessDecision
 
 GROUPS_PER_PLAN_MAX = 100
-"""Deciding about a thousand groups, and reading that in the log, would each take longer than a lease."""
+"""Planning a thousand groups, or applying that many decisions, would take longer than a lease."""
 
 UPDATES_PER_BATCH_MAX = 500
-"""The rest follows in the next batch; keeps one log entry well below its size limit."""
+"""Keeps a log entry well below its size limit. The remaining updates follow in the next batch."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Coordination:
-    """What to propose now, and when to look again although nothing happened (wall clock)."""
+    """The updates to propose now, and the wall-clock time at which to run again if nothing changes."""
 
     updates: tuple[Update, ...]
     planned: bool = False
-    """Whether the groups were looked at."""
+    """Whether the planner was run."""
     next_wall_ms: int | None = None
     add_log_members: tuple[NodeId, ...] = ()
     remove_log_members: tuple[NodeId, ...] = ()
@@ -64,13 +64,18 @@ def coordinate(
     uptime: UptimeTracker | None = None,
     holds_elapsed: Mapping[str, int] | None = None,
 ) -> Coordination:
-    """Decide. ``own_request`` is this node's boot and attempt while it asks to be admitted itself; ``fenced`` is what
-    came of fencing; ``jury`` judges silences; ``said_version`` is the version of voters and timing that this node says
-    it acts by; ``decision`` is what the witness has decided, as far as this node knows. ``unfit`` are the nodes that
-    cannot act, each with the reason: they are neither admitted nor given anything. Of the groups in ``unbegun`` the
-    owners have begun nothing. ``probation`` knows how the nodes have fared.
+    """Decide what to propose next.
 
-    ``plan_due`` False skips the groups, which need no look as long as nothing in the configuration has changed.
+    - ``own_request``: this node's boot and attempt numbers while it is itself waiting to be admitted.
+    - ``fenced``: the updates that result from fencing.
+    - ``reported_version``: the version of the voters and timing settings that this node reports it uses.
+    - ``decision``: the witness's decision, as far as this node knows it.
+    - ``unfit``: the unhealthy nodes, each with the reason. They are neither admitted nor given groups.
+    - ``unstarted``: the groups whose owners have not started anything.
+    - ``uptime``: the recent uptime and failures of the nodes, for the failback delay.
+    - ``plan_due``: False skips the planner, which is unnecessary while the configuration is unchanged.
+
+    The failure quorum decides whose missed heartbeats can declare a node down.
     """
     unfit = unfit or {}
     admitted = regroup.admit(config, table, node=node, own=own_request, now_ms=now_ms, wall_ms=wall_ms)
@@ -85,7 +90,7 @@ def coordinate(
     ]
     votes = tie_breaker.next_step(config, table, node=node, log_members=log_members, decision=decision, now_ms=now_ms)
     if votes.update is not None and (not members or isinstance(votes.update, DropVote)):
-        # The silences were judged by the version of the voters that this ends, so it comes behind them.
+        # This update must come last: the failures above were judged by the voters version that it replaces.
         members.append(votes.update)
     planned = None
     if members or plan_due:
@@ -99,7 +104,7 @@ def coordinate(
             holds_elapsed=holds_elapsed,
             max_decisions=GROUPS_PER_PLAN_MAX,
         )
-    # When nothing else is to change, these are decided on the configuration as it is.
+    # Start timeouts are decided on the current configuration, so only when nothing else changes in this batch.
     quiet = not members and not (planned and planned.updates)
     start_timeout_moves = move_unstarted(config, unstarted, unfit=unfit, wall_ms=wall_ms) if unstarted and quiet else ()
     return Coordination(
@@ -112,7 +117,7 @@ def coordinate(
 
 
 def _with_health_fault(down: NodeDown, table: HeartbeatTable, unfit: Mapping[NodeId, str]) -> NodeDown:
-    """What the node has said of itself before it fell silent is why it did."""
+    """Add the health fault that the node last reported to the reason for declaring it down."""
     heartbeat = table.last(down.node)
     if heartbeat is None or heartbeat.fault is HealthFault.NONE or down.node not in unfit:
         return down
@@ -120,7 +125,7 @@ def _with_health_fault(down: NodeDown, table: HeartbeatTable, unfit: Mapping[Nod
 
 
 def _config_after(config: Config, updates: list[Update], node: NodeId, wall_ms: int) -> Config:
-    """The configuration as it will be when these updates are applied; they are applied for real through the log."""
+    """Return the configuration that these updates will produce once the replicated log applies them."""
     proposal = Proposal(
         request=RequestId("expected"), proposer=node, at_ms=wall_ms, update=Batch(updates=tuple(updates))
     )

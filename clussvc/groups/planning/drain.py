@@ -1,10 +1,10 @@
-"""A node that is emptied for maintenance, and gets back afterwards what was taken from it.
+"""Node drain (evacuation): moves the groups off a node for maintenance, and returns them afterwards.
 
-Only what another node can take is moved: a group that would come back for want of a place would have been down for
-nothing. So the targets are chosen here, by the rules of placement, and named in the moves.
+A group is moved only if another node can take it. Otherwise it would be stopped and restarted on the same node for
+nothing. The targets are therefore chosen here, by the placement rules, and named in the moves.
 
-A load-balancing host is the exception, because the other hosts take its clients. Without a spare node its instance is
-released, and has no owner until the pause ends.
+An NLB host is the exception, because the other hosts take over its clients. Without a spare node its instance is
+released, and has no owner until the node is resumed.
 """
 
 from __future__ import annotations
@@ -22,15 +22,15 @@ from clussvc.resources.load_balancing import has_balancer, is_last_host
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Drain:
-    """What empties a node, and what cannot leave it."""
+    """The update that drains a node, and the groups that cannot leave it."""
 
     update: Batch
     stay: tuple[tuple[GroupId, str], ...]
-    """Each with the reason."""
+    """The groups that stay, each with the reason."""
 
 
 def drain(config: Config, node: Node) -> Drain:
-    """Pause the node and move its groups to others."""
+    """Return the updates that pause the node and move its groups to other nodes."""
     resources, hosting = config.resources_by_group(), Hosting.of(config)
     moves: list[MoveGroup] = []
     stay: list[tuple[GroupId, str]] = []
@@ -62,7 +62,7 @@ def drain(config: Config, node: Node) -> Drain:
                 epoch=group.epoch,
             )
         )
-    # Before the level that keeps the memory the groups are moved all the same.
+    # Functional level 0 cannot record which groups were drained. They are still moved.
     drained = tuple(move.group for move in moves) if config.level else ()
     return Drain(update=Batch(updates=(PauseNode(node=node.id, drained=drained), *moves)), stay=tuple(stay))
 
@@ -75,7 +75,7 @@ def waits_for_resume(config: Config, group: Group, resources: Sequence[Resource]
 
 
 def resume(config: Config, node: Node) -> Batch:
-    """End the pause, and bring back what the drain took, unless somebody has moved it since."""
+    """Return the updates that resume the node and move its drained groups back, except those moved manually since."""
     moves = [
         MoveGroup(
             group=group.id,

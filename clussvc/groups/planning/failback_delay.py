@@ -1,13 +1,12 @@
-"""How the nodes have fared lately, as this one saw it: what failback waits for.
+"""Failback delay with exponential backoff (flap damping), based on each node's uptime and recent failures.
 
-A node that came back may be as sick as it was when it was lost: a disk that is full, a machine that reboots under load.
-Whoever sends the groups home at once interrupts them for nothing, again and again. So a group goes home when the node
-has been up for FailbackDelay seconds, and for four times as long after each further loss, up to an hour or so. Nobody
-waits for a node that was never up before, as when a cluster is formed, or that only was paused.
+A node that has just rejoined may still have the fault that took it down, such as a full disk or reboots under load.
+Failing back immediately would interrupt its groups again and again. A group therefore fails back once the node has been
+up for FailbackDelay seconds. Each further failure multiplies the delay by four, up to about an hour. There is no delay
+for a node that is up for the first time, as in a new cluster, or that was only paused.
 
-Every node keeps this by itself, from what it reads in the log and on its own clock. So no clocks need to agree, and the
-next coordinator knows it already. One whose own service has just been started knows little and takes all others for
-newly up.
+Every node tracks this on its own clock from the replicated log. No clocks need to agree, and a new coordinator already
+has the data. A node whose service has just started treats all other nodes as newly up.
 """
 
 from __future__ import annotations
@@ -20,13 +19,13 @@ from clussvc.model.ids import NodeId
 from clussvc.model.view import NodeUptime
 
 WAIT_MS_MAX = 3_600_000
-"""No loss makes the wait longer than that; a longer FailbackDelay does."""
+"""Upper bound of the backoff. A longer FailbackDelay still applies."""
 STABLE_MS = 3_600_000
-"""A node that was up for so long was well; its next loss is the first one again."""
+"""After this much uptime a node counts as stable, and its next failure counts as the first again."""
 
 
 def failback_wait_ms(uptime: NodeUptime, delay_s: int) -> int:
-    """How much longer a group with this FailbackDelay waits before it goes to a node that has fared so."""
+    """Return how much longer a group with this FailbackDelay must wait before it fails back to the node."""
     if uptime.newcomer:
         return 0
     delay_ms = delay_s * 1_000
@@ -36,7 +35,7 @@ def failback_wait_ms(uptime: NodeUptime, delay_s: int) -> int:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Record:
-    """What is known of a node since the log last said something new about it."""
+    """The last observed state of a node, and its number of recent failures."""
 
     incarnation: int
     since_ms: int
@@ -46,7 +45,7 @@ class _Record:
     losses: int = 0
 
     def updated(self, node: Node, now_ms: int) -> _Record:
-        """After the log has said this."""
+        """Return the record after observing this state of the node."""
         ended = self.up and not (node.up and node.incarnation == self.incarnation)
         losses = self.losses
         if ended and not self.stopping:
@@ -62,14 +61,14 @@ class _Record:
 
 
 class UptimeTracker:
-    """The records of all nodes."""
+    """Tracks the uptime and recent failures of all nodes."""
 
     def __init__(self) -> None:
         self._nodes: Mapping[NodeId, Node] = {}
         self._records: dict[NodeId, _Record] = {}
 
     def update(self, config: Config, now_ms: int) -> None:
-        """Take in what the log says now; ``now_ms`` is this node's own clock."""
+        """Update the records from the configuration. ``now_ms`` is this node's own clock."""
         if config.nodes is self._nodes:
             return
         self._nodes = config.nodes
@@ -80,7 +79,7 @@ class UptimeTracker:
         return self._records.get(node.id, unknown).updated(node, now_ms)
 
     def uptimes(self, config: Config, now_ms: int) -> dict[NodeId, NodeUptime]:
-        """The nodes that are up by this configuration, which may be one that is only expected."""
+        """Return the uptime of the nodes that are up in ``config``, which may be a configuration not yet committed."""
         found = {}
         for node in config.nodes.values():
             if node.up:

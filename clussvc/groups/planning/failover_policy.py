@@ -1,17 +1,17 @@
-"""How often a group may fail over, and when it goes home.
+"""Failover threshold (fail count, migration threshold), failover backoff, and failback policy.
 
-FailoverThreshold failovers for failures of its own are allowed to a group within FailoverPeriod hours. The first one
-comes at once. Each later one keeps a distance from the one before, which grows, so that what is missing everywhere for
-a minute does not use them all up. A group that has none left stays where it is, and its owner tries it again and again;
-it goes to another node only when that fails too, nothing else of it would be interrupted, and the last change was long
-ago. So a group that can run nowhere costs little, and one that can run on a single node finds it.
+A group may fail over FailoverThreshold times within FailoverPeriod hours because of its own failures. The first
+failover is immediate. Later ones are spaced by a growing delay, so that a cluster-wide problem that lasts a minute does
+not use them all up. A group that has reached the threshold stays on its owner, which keeps retrying it. It moves only
+if the retry fails too, no other resource of the group would be interrupted, and the last failover was long ago. A group
+that can run nowhere therefore costs little, and a group that can run on only one node eventually reaches it.
 
-The moments are those of the coordinators' clocks, which may disagree. One that lies in the future does not count, so it
-never counts for longer than the period; what a wrong clock costs at worst is a few failovers more.
+Failover times come from the coordinators' wall clocks, which may disagree. A time in the future is ignored, so no
+failover counts for longer than the period. At worst, a wrong clock allows a few extra failovers.
 
-Failback needs AutoFailbackType=1 and preferred owners: a group returns to
-a node that ranks higher in its list than the present owner, when such a node joins or ends its pause, at once or within
-the window of hours; never while it has failed, is moving, or was put where it is by an administrator.
+Failback requires AutoFailbackType=1 and preferred owners. When a node that ranks above the current owner joins or is
+resumed, the group moves to it, either immediately or within the failback window. A group does not fail back while it is
+failed or moving, or after an administrator has moved it.
 """
 
 from __future__ import annotations
@@ -33,32 +33,34 @@ MINUTE_MS = 60_000
 
 
 BACKOFF_MS = (1_000, 2_000, 4_000, 8_000, 16_000, 32_000, 60_000)
-"""Between the first failover and the second, the second and the third, and so on; the last one for all that follow."""
+"""Minimum delay between the first and second failover, the second and third, and so on. The last value repeats."""
 BACKOFF_OVER_THRESHOLD_MS = (300_000, 600_000, 1_200_000, 2_400_000, 3_600_000)
-"""The same for those beyond the threshold."""
+"""Minimum delays between the failovers that exceed the threshold."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailoverAllowance:
-    """Whether a group may fail over for a failure of its own, with what it has used in words."""
+    """Whether and when a group may fail over because of its own failure. ``because`` describes its failover count."""
 
     threshold_reached: bool
-    """Every failover that FailoverThreshold allows has been used."""
+    """Whether all failovers that FailoverThreshold allows have been used."""
     due_ms: int | None
-    """When the next one is in its place (wall clock), which may be over; None: never."""
+    """Earliest wall-clock time of the next failover, which may be in the past. None means never."""
     because: str
 
     def allows(self, now_ms: int) -> bool:
-        """Whether it may be now."""
+        """Return whether a failover is allowed now."""
         return self.due_ms is not None and now_ms >= self.due_ms
 
 
 def failover_allowance(group: Group, now_ms: int, *, of_networks: bool = False) -> FailoverAllowance:
-    """What is allowed to the group by the failovers that it has behind it; ``of_networks``: by those for lost networks,
-    which are counted apart by the same rule."""
+    """Return when the group may fail over, given its recent failovers.
+
+    With ``of_networks``, use the failovers caused by network failures, which are counted separately by the same rule.
+    """
     threshold, times_ms = group.failover_threshold, failovers_in_period(group, now_ms, of_networks=of_networks)
     used = len(times_ms)
-    # Those beyond the threshold are more than were allowed, not more of what was.
+    # Cap the displayed count, so that it never reads "12 of 10".
     counted = f"{min(used, threshold)} of {threshold} failovers used in the last {group.failover_period_h} h"
     due_ms: int | None = now_ms
     if threshold == 0:
@@ -75,18 +77,18 @@ def _nth(values: tuple[int, ...], index: int) -> int:
 
 
 def local_hour(config: Config, now_ms: int) -> int:
-    """The hour of the day in the cluster's time, 0-23."""
+    """Return the hour of the day (0-23) in the cluster's time zone."""
     return (now_ms + config.utc_offset_min * MINUTE_MS) // HOUR_MS % 24
 
 
 def clock_text(config: Config, at_ms: int) -> str:
-    """That moment on a clock that shows the cluster's time."""
+    """Format a wall-clock time as HH:MM in the cluster's time zone."""
     minute = (at_ms + config.utc_offset_min * MINUTE_MS) // MINUTE_MS % 60
     return f"{local_hour(config, at_ms):02}:{minute:02}"
 
 
 def next_opening_ms(config: Config, group: Group, now_ms: int) -> int:
-    """The wall clock when the group's failback window opens next; windows begin on the hour."""
+    """Return the wall-clock time at which the group's failback window next opens. Windows open on the hour."""
     this_hour_ms = now_ms - (now_ms + config.utc_offset_min * MINUTE_MS) % HOUR_MS
     for hours in range(1, 25):
         at_ms = this_hour_ms + hours * HOUR_MS
@@ -97,8 +99,7 @@ def next_opening_ms(config: Config, group: Group, now_ms: int) -> int:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Failback:
-    """A better node for a group: to go there now, or at ``opens_ms``, when the window opens or the node has been up for
-    long enough."""
+    """A failback target. The group moves now, or at ``opens_ms`` if the failback window or delay makes it wait."""
 
     node: NodeId
     because: str
@@ -114,7 +115,7 @@ def failback(
     now_ms: int,
     uptimes: Mapping[NodeId, NodeUptime] | None = None,
 ) -> Failback | None:
-    """Where the group should fail back to; None if it is to stay."""
+    """Return the node that the group should fail back to, or None if it stays."""
     if not group.auto_failback or not group.preferred_owners or group.owned is None:
         return None
     if not group.homecoming or group.moved_by_hand:

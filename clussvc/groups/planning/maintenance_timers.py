@@ -1,9 +1,9 @@
-"""Times holds on the monotonic clock, so that no wall clock can lengthen or shorten one.
+"""Timers for maintenance mode (``/hold``), run on the monotonic clock so that wall-clock changes do not affect them.
 
-The Raft log stores the time that a hold has left. Every node counts it down from the moment at which it read that, so
-a new coordinator knows it too. The coordinator writes the remainder back regularly: a node that restarts loses at most
-that interval, and time during which no node runs does not count. Holds from below functional level 2 have no stored
-remainder and end by the coordinator's wall clock.
+The Raft log stores the remaining time of each maintenance period. Every node counts it down from the moment at which it
+read the value, so a new coordinator knows it too. The coordinator regularly writes the remainder back: a node that
+restarts loses at most that interval, and time during which no node runs does not count. Periods set below functional
+level 2 have no stored remainder and expire by the coordinator's wall clock.
 """
 
 from __future__ import annotations
@@ -16,34 +16,36 @@ from clussvc.model.config import Config
 
 REFRESH_MS: Final = 60_000
 SHOWN_ERROR_MS_MAX: Final = 5_000
-"""The end that status shows is corrected when it is further than this from the true one on the coordinator's clock."""
+"""The displayed end time is corrected when it differs by more than this from the real one on the
+coordinator's clock.
+"""
 
 
 class MaintenanceTimers:
-    """The countdowns on one node."""
+    """The maintenance countdowns on one node."""
 
     def __init__(self) -> None:
         self._read: dict[str, tuple[tuple[int, int], int]] = {}
-        """For each hold, its stored end and remainder, and when this node first read them."""
+        """For each maintenance period, its stored end and remainder, and when this node first read them."""
 
     def update(self, config: Config, now_ms: int) -> None:
-        """Start or restart the countdown of each hold whose stored values have changed."""
+        """Start or restart the countdown of each maintenance period whose stored values have changed."""
         known, self._read = self._read, {}
         for key, left_ms in config.holds_left.items():
             stored = config.holds[key], left_ms
             self._read[key] = known[key] if key in known and known[key][0] == stored else (stored, now_ms)
 
     def elapsed(self, now_ms: int) -> dict[str, int]:
-        """The time that has passed since each stored remainder was read."""
+        """Return the time that has passed since each stored remainder was read."""
         return {key: now_ms - read_ms for key, (_, read_ms) in self._read.items()}
 
 
 def due_maintenance_updates(
     config: Config, elapsed: Mapping[str, int] | None, wall_ms: int
 ) -> Iterator[SetMaintenanceMode | int]:
-    """For each hold, the update that ends or refreshes it, or else the wall time at which to look again.
+    """Yield, for each maintenance period, the update that ends or refreshes it, or the wall time of the next check.
 
-    Without ``elapsed``, as in a simulation, all holds are judged by their shown end.
+    Without ``elapsed``, as in a what-if simulation, all periods expire at their displayed end time.
     """
     for key, until_ms in config.holds.items():
         if elapsed is None or key not in config.holds_left:

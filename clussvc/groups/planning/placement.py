@@ -1,22 +1,25 @@
-"""Which node gets a group, and why not the others (Microsoft KB 299631).
+"""Group placement: chooses the node for a group, and explains why others were skipped (Microsoft KB 299631).
 
-A *candidate* is up, neither paused nor stopping, and a possible owner of every resource in the group. The *node list*
-of a group is its preferred owners in order, then all other nodes in the order of their installation. What is chosen
-from it depends on why the group moves:
+A *candidate* is a node that is up, neither paused nor stopping, and a possible owner of every resource in the group. A
+group's *node list* is its preferred owners in order, followed by all other nodes in order of installation. The choice
+depends on why the group moves:
 
-| why | with preferred owners | without |
+| cause | with preferred owners | without |
 |---|---|---|
-| a resource or network failed | next candidate below the owner in the node list, then from the top | the same |
-| the node failed, or stops | next candidate below the owner in the node list, then from the top | any candidate |
+| resource or network failure | next candidate after the owner in the node list, wrapping around | the same |
+| node failure or stop | next candidate after the owner in the node list, wrapping around | any candidate |
 | best possible, first placement | first preferred candidate, else any | any candidate |
 
-"Any" is the original's random choice that spreads load; here it is a hash of the group and its epoch, so that every
-node would choose alike and a plan can be foretold. Among equals, groups that repel each other (AntiAffinityClassNames)
-are kept apart: the first choice that hosts none of them is taken, and only if every candidate hosts one, the rule
-yields. In the same way a node is passed over, unless there is no other, on which a client network has failed that the
-group needs, or which has said that it is not ready for the group. An instance of a parallel group does not yield: a
-node that has another one is no candidate. A Leadership goes only to a node whose copy may be promoted, and among those
-to one of the fittest (:mod:`.leadership`).
+For "any", MSCS chooses at random to spread the load. Here it is a hash of the group and its epoch, so that every node
+makes the same choice and a plan is predictable.
+
+Anti-affinity (AntiAffinityClassNames) is a soft constraint: the first candidate that hosts no group of the same class
+is chosen, and the rule is ignored only if every candidate hosts one. Likewise, a node is the last resort if a client
+network that the group needs has failed there, or if its readiness check for the group has failed.
+
+Two constraints are hard. A node that has an instance of a parallel group is not a candidate for another instance. A
+Leadership resource goes only to a node whose replica may be promoted, and among those to one with the best promotion
+score (:mod:`clussvc.groups.promotion`).
 """
 
 from __future__ import annotations
@@ -40,7 +43,7 @@ _ORDERED = (*_FAILED, MoveCause.NODE_DOWN, MoveCause.NODE_STOPPING)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Choice:
-    """A node, or None, with the reason in words, and why each other node was passed over."""
+    """The chosen node or None, the reason, and why each other node was skipped."""
 
     node: NodeId | None
     because: str
@@ -49,19 +52,20 @@ class Choice:
 
 @dataclass(slots=True)
 class Hosting:
-    """Which anti-affinity classes each node hosts; kept up to date while a plan is made."""
+    """The anti-affinity classes and parallel instances on each node. The planner updates it while it builds a plan."""
 
     classes: dict[NodeId, dict[str, set[GroupId]]] = field(default_factory=dict)
     places: dict[GroupId, NodeId] = field(default_factory=dict)
     instances: dict[GroupId, dict[GroupId, frozenset[NodeId]]] = field(default_factory=dict)
-    """By parallel group and instance: where it is, and where it is to go. A wish of an instance that nobody owns is not
-    among them: two of them could keep each other away from the same node for ever."""
+    """For each parallel group and instance, its owner and its move target. Targets of unowned instances are left out,
+    because two such instances could block each other from the same node forever.
+    """
     unhealthy: Mapping[NodeId, str] = field(default_factory=dict)
-    """The nodes that cannot act now although the log says that they are up, and why; they get nothing."""
+    """Nodes that the configuration shows as up but that are unhealthy, each with the reason. They get no groups."""
 
     @classmethod
     def of(cls, config: Config, unfit: Mapping[NodeId, str] | None = None) -> Hosting:
-        """By owner, or by the decided target of a move."""
+        """Build the table from each group's move target or, without one, its owner."""
         hosting = cls(unhealthy=unfit or {})
         for group in config.groups.values():
             if not group.anti_affinity and group.instance_of is None:
@@ -74,7 +78,7 @@ class Hosting:
         return hosting
 
     def put(self, group: Group, node: NodeId) -> None:
-        """The group is, or will be, on that node."""
+        """Record that the group is, or will be, on the node."""
         self.remove(group)
         if group.instance_of is not None:
             places = frozenset((node,)) if group.owned is None else frozenset((node, group.owned))
@@ -87,7 +91,7 @@ class Hosting:
             hosted.setdefault(name, set()).add(group.id)
 
     def remove(self, group: Group) -> None:
-        """The group is nowhere."""
+        """Record that the group is on no node."""
         self._leave(group)
         node = self.places.pop(group.id, None)
         if node is None:
@@ -100,7 +104,7 @@ class Hosting:
             self.instances.get(group.instance_of, {}).pop(group.id, None)
 
     def occupied_by(self, group: Group, node: NodeId) -> GroupId | None:
-        """Another instance of the same parallel group that is on that node, or is to go there."""
+        """Return another instance of the same parallel group that is on the node or is moving to it."""
         if group.instance_of is None:
             return None
         for other, places in self.instances.get(group.instance_of, {}).items():
@@ -109,7 +113,7 @@ class Hosting:
         return None
 
     def anti_affinity_conflict(self, group: Group, node: NodeId) -> GroupId | None:
-        """A group on that node that shares a class with this one."""
+        """Return a group on the node that shares an anti-affinity class with this one."""
         hosted = self.classes.get(node, {})
         for name in anti_affinity_classes(group):
             for other in sorted(hosted.get(name, ())):
@@ -119,20 +123,20 @@ class Hosting:
 
 
 def anti_affinity_classes(group: Group) -> frozenset[str]:
-    """The classes of groups that it keeps away from; the case of their letters does not matter, as in all names."""
+    """Return the group's anti-affinity classes. Like all names, they are case-insensitive."""
     return frozenset(name.strip().casefold() for name in group.anti_affinity if name.strip())
 
 
 def node_list(config: Config, group: Group) -> tuple[NodeId, ...]:
-    """Preferred owners in order, then all other nodes in the order of installation."""
+    """Return the preferred owners in order, followed by all other nodes in order of installation."""
     preferred = [node for node in group.preferred_owners if node in config.nodes]
     return (*preferred, *sorted(node for node in config.nodes if node not in preferred))
 
 
 def rejection(config: Config, resources: Iterable[Resource], node: NodeId, *, allow_paused: bool = False) -> str | None:
-    """Why a node cannot take a group with these resources now; None if it can.
+    """Return why a node cannot take a group with these resources now, or None if it can.
 
-    ``although_paused``: a paused node keeps what it has, so it may also get back what it had last.
+    ``allow_paused`` is for returning a group to its last owner, because a paused node keeps its groups.
     """
     member = config.nodes.get(node)
     if member is None:
@@ -156,7 +160,7 @@ def rejection(config: Config, resources: Iterable[Resource], node: NodeId, *, al
 
 
 def constraining_resources(config: Config, resources: Iterable[Resource]) -> list[Resource]:
-    """The resources that cannot run on every node; the others need not be looked at."""
+    """Return the resources that cannot run on every node. Placement can ignore the others."""
     missing = {name for node in config.nodes.values() for name in node.lacking}
     return [
         each
@@ -177,8 +181,7 @@ def obstacle(
     hosting: Hosting,
     allow_paused: bool = False,
 ) -> str | None:
-    """Like :func:`rejection`; nor does a group go to a node that cannot act, or an instance of a parallel group to one
-    that has another instance."""
+    """Like :func:`rejection`, but also reject unhealthy nodes and nodes with another instance of the parallel group."""
     other = hosting.occupied_by(group, node)
     reason = rejection(config, resources, node, allow_paused=allow_paused) or hosting.unhealthy.get(node)
     if reason is not None or other is None:
@@ -195,7 +198,7 @@ def choose_target(
     hosting: Hosting,
     exclude: frozenset[NodeId] = frozenset(),
 ) -> Choice:
-    """Choose the next owner; ``exclude`` names nodes that are not wanted although they could."""
+    """Choose the group's next owner. Nodes in ``exclude`` are not considered."""
     resources = list(resources)
     needed = constraining_resources(config, resources)
     reasons: dict[NodeId, str] = {}
@@ -238,21 +241,21 @@ def choose_target(
     if node in not_ready:
         what += f"; but {not_ready[node]}"
     earlier = ranked[: ranked.index(node)] if len(eligible) > 1 or node in group.preferred_owners else list(reasons)
-    # Why the group leaves its owner, or does not get where it was to go, is told by whoever asked.
+    # The caller explains why the group leaves its owner or misses its requested target.
     known = (group.owner, group.move.to if group.move is not None else None)
     skipped = [reasons[other] for other in earlier if other in reasons and other not in known]
     return Choice(node=node, because="; ".join((what, *skipped)), rejected=tuple(reasons.items()))
 
 
 def _starts_after_owner(config: Config, group: Group, cause: MoveCause) -> bool:
-    """Whether the choice goes down the node list from the owner, rather than from the top or by chance."""
+    """Return whether the search starts after the owner in the node list, rather than at the top or at a hashed node."""
     if group.owner not in config.nodes:
         return False
     return cause in _FAILED or (bool(group.preferred_owners) and cause in _ORDERED)
 
 
 def _ranked(config: Config, group: Group, cause: MoveCause, eligible: set[NodeId]) -> list[NodeId]:
-    """The nodes that the rule looks at, best first; all of the able ones are among them."""
+    """Return the nodes in the order in which they are considered. All eligible nodes are included."""
     listed = node_list(config, group)
     if group.owner is not None and _starts_after_owner(config, group, cause):
         position = listed.index(group.owner) + 1
@@ -273,7 +276,7 @@ def _spread(group: Group) -> int:
 def _choice_text(
     config: Config, group: Group, cause: MoveCause, node: NodeId, eligible: set[NodeId], exclude: frozenset[NodeId]
 ) -> str:
-    """What the chosen node is, in words."""
+    """Describe why the node was chosen."""
     walked = _starts_after_owner(config, group, cause)
     other = "other " if exclude else ""
     if node in group.preferred_owners:

@@ -1,21 +1,20 @@
-"""The planner: a configuration in, the next decisions about groups out. Pure; specified by the planner's scenarios.
+"""Planner (scheduler): a pure function from a configuration to the next decisions about groups.
 
-It looks at every group once and answers six questions: who gets a group that is released, what becomes of a wish for
-failover, which group has lost its clients, which group goes home, which one is let go on, and what could not be done
-and why. Every decision carries its reason in words, which travels through the log into the event history. After its
-decisions have been applied, planning again yields nothing new, but for a group that was halted. A parallel group is not
-planned itself: its instances are, like all other groups, but never two of them on one node
-(docs/decisions/parallel-groups.md).
+The scenarios in tests/scenarios/planner are its specification. It examines every group once:
 
-```
-  released            -> AssignGroup, or blocked: nobody can take it
-  failover wished     -> MoveGroup, now or a little later, or DenyFailover: it stays and is tried again there
-  network failed      -> MoveGroup, if it works on another node and the threshold allows it
-  cannot promote here -> MoveGroup, if the copy on another node can be promoted
-  better node is back -> MoveGroup, now or when the failback window opens
-  held                -> none of these but by command, or back to its owner; SetHold when the time is over
-  halted              -> OnlineResource after a while; earlier releases kept a group offline that failed too often
-```
+| group | decision |
+|---|---|
+| released | AssignGroup, or blocked if no node can take it |
+| failover requested | MoveGroup, now or after a delay; or DenyFailover, and its owner retries it |
+| client network failed | MoveGroup, if the network works on another node and the threshold allows it |
+| cannot promote on its owner | MoveGroup, if the replica on another node can be promoted |
+| preferred owner is back | MoveGroup, now or when the failback window opens |
+| in maintenance mode | moves only by command or back to its owner; SetHold when the period expires |
+| halted | OnlineResource after a delay (earlier releases halted a group that failed too often) |
+
+Every decision carries its reason as text, which goes through the replicated log into the event history. Once the
+decisions are applied, planning again yields nothing new, except for a halted group. A parallel group is not planned
+itself. Its instances are planned like other groups, but never two on one node (docs/decisions/parallel-groups.md).
 """
 
 from __future__ import annotations
@@ -47,7 +46,7 @@ PlannedUpdate = AssignGroup | MoveGroup | DenyFailover | OnlineResource | SetMai
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Blocked:
-    """A group that nobody can take now."""
+    """A group that no node can take now."""
 
     group: GroupId
     because: str
@@ -56,12 +55,12 @@ class Blocked:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Plan:
-    """The decisions, in the order in which they were taken."""
+    """The planner's decisions, in the order in which they were made."""
 
     updates: tuple[PlannedUpdate, ...]
     blocked: tuple[Blocked, ...] = ()
     next_ms: int | None = None
-    """When to plan again although nothing has changed (wall clock): the next failback window, or failover."""
+    """Wall-clock time at which to plan again if nothing changes, such as the next failback window or failover."""
 
 
 @dataclass(slots=True)
@@ -76,7 +75,7 @@ class _Draft:
     next_ms: int | None = None
 
     def wake_at(self, at_ms: int) -> None:
-        """At that moment at the latest."""
+        """Request another plan no later than ``at_ms``."""
         self.next_ms = at_ms if self.next_ms is None else min(self.next_ms, at_ms)
 
 
@@ -90,17 +89,20 @@ def plan(
     holds_elapsed: Mapping[str, int] | None = None,
     max_decisions: int | None = None,
 ) -> Plan:
-    """Decide about every group except those in ``busy``; ``now_ms`` is the wall clock. ``unfit``: the nodes that are up
-    but cannot act now, each with the reason; they keep what they have and get nothing. ``trials`` is how those
-    that are up have fared; of the others nothing bad is known. After ``most`` decisions about groups the others are
-    left to the next plan. For ``holds_elapsed`` see :mod:`clussvc.groups.planning.maintenance_timers`."""
+    """Plan every group except those in ``busy``. ``now_ms`` is the wall clock.
+
+    - ``unfit``: nodes that are up but unhealthy, each with the reason. They keep their groups and get no new ones.
+    - ``uptimes``: the uptime and recent failures of the nodes that are up. Nodes that are missing count as stable.
+    - ``holds_elapsed``: see :mod:`clussvc.groups.planning.maintenance_timers`.
+    - ``max_decisions``: after this many decisions, the remaining groups are left to the next plan.
+    """
     hosting = Hosting.of(config, unfit)
     draft = _Draft(
         config=config, now_ms=now_ms, resources=config.resources_by_group(), hosting=hosting, uptimes=uptimes or {}
     )
     groups = [group for group in config.groups.values() if group.id not in busy and _planned(config, group)]
-    # Groups without an owner come first: their place decides where others may fail over to. Of the instances of a
-    # parallel group those that can go back where they were come before those that look for a place.
+    # Place unowned groups first, because their placement limits where others can fail over to. Among the instances of a
+    # parallel group, those that can return to their last owner come first.
     released = [group for group in groups if group.released]
     released.sort(key=lambda each: each.instance_of is not None and not _may_return(draft, each))
     for group in takewhile(lambda _: len(draft.updates) != max_decisions, released):
@@ -132,7 +134,7 @@ def plan(
 
 
 def _planned(config: Config, group: Group) -> bool:
-    """A parallel group is owned by nobody, nor is a former one as long as instances of it are left."""
+    """Return whether a group needs an owner. Parallel groups do not, nor do former ones that still have instances."""
     return not group.parallel and not (group.released and config.instances_of(group.id))
 
 
@@ -154,14 +156,14 @@ def _assign(draft: _Draft, group: Group) -> None:
             to=choice.node,
             because=choice.because,
             at_ms=draft.now_ms,
-            # The group cannot help it. What it can was counted when its move was decided.
+            # The group is not at fault. A failover that it caused was counted when the move was decided.
             counts_as_failover=False,
         )
     )
 
 
 def _choose_migration_target(draft: _Draft, group: Group, move: Move) -> None:
-    """What is to keep running must know where it goes before it is released."""
+    """Choose the move target early, because a live migration must know it before the group is released."""
     assert group.owner is not None
     resources, away = draft.resources[group.id], frozenset((group.owner,))
     choice = choose_target(draft.config, group, move.cause, resources=resources, hosting=draft.hosting, exclude=away)
@@ -170,7 +172,7 @@ def _choose_migration_target(draft: _Draft, group: Group, move: Move) -> None:
 
 
 def _requested_target(draft: _Draft, group: Group) -> Choice | None:
-    """The target that was decided when the move was, if it can still take the group, and has the networks for it."""
+    """Return the move's target, if it can still take the group and the networks that the group needs work there."""
     move = group.move
     if move is None or move.to is None or _obstacle(draft, group, move.to) is not None:
         return None
@@ -180,13 +182,13 @@ def _requested_target(draft: _Draft, group: Group) -> Choice | None:
 
 
 def _previous_owner(draft: _Draft, group: Group) -> Choice | None:
-    """Back to the node that had it, when nothing but that node's absence took it away: least is moved."""
+    """Return the last owner if the group was released only because that node was away. This minimizes moves."""
     sent_away = group.move is not None and group.move.cause not in (MoveCause.NODE_STOPPING, MoveCause.FAILBACK)
     if sent_away or not _may_return(draft, group):
         return None
     assert group.owner is not None
     if group.owner in failed_network_nodes(draft.config, draft.resources[group.id]):
-        # The rules of placement may find a better one, or come back to this.
+        # The placement rules may find a better node, or choose this one again.
         return None
     name = draft.config.node_name(group.owner)
     because = f"{name} had it before and can take it again"
@@ -196,14 +198,14 @@ def _previous_owner(draft: _Draft, group: Group) -> Choice | None:
 
 
 def _blocked_by_maintenance(draft: _Draft, group: Group) -> Choice | None:
-    """What is held waits for its owner, unless somebody has sent it away."""
+    """Block a group in maintenance mode until its owner is back, unless it was moved or its node was stopped."""
     sent = group.move is not None or group.released_cause is MoveCause.NODE_STOPPING
     why = "" if sent or group.owner not in draft.config.nodes else maintenance_reason(draft.config, group)
     return Choice(node=None, because=f"the {why}") if why else None
 
 
 def _may_return(draft: _Draft, group: Group) -> bool:
-    """Whether the last owner could have it again; a pause does not matter, since it keeps what it had."""
+    """Return whether the last owner can take the group again. A paused node can, because it keeps its groups."""
     owner = group.owner
     if waits_for_resume(draft.config, group, draft.resources[group.id]):
         return False
@@ -222,7 +224,7 @@ def _obstacle(draft: _Draft, group: Group, node: NodeId, *, allow_paused: bool =
 
 
 def _by_placement_rules(draft: _Draft, group: Group) -> Choice:
-    """Choose by the rules of placement. A group that was sent away goes elsewhere if any other node can take it."""
+    """Choose by the placement rules. A group that was moved away avoids its last owner if another node can take it."""
     sent = group.move is not None and group.owner is not None
     why = _why_unowned(draft, group)
     draft.hosting.remove(group)
@@ -239,14 +241,16 @@ def _by_placement_rules(draft: _Draft, group: Group) -> Choice:
     if choice.node is not None and not (worse and _may_return(draft, group)):
         return replace(choice, because=f"{why}; {choice.because}")
     if _may_return(draft, group):
-        # Better back where it was than nowhere, or where its clients do not reach it.
+        # The last owner is better than no owner, or than a node that clients cannot reach.
         name = draft.config.node_name(group.owner)
         return replace(choice, node=group.owner, because=f"{why}; {choice.because}; it returns to {name}")
     return choice
 
 
 def _why_unowned(draft: _Draft, group: Group) -> str:
-    """Why the group needs an owner. What is told elsewhere at length, such as a node's death, is only named."""
+    """Describe why the group needs an owner. Events that are reported elsewhere, such as node failures, are
+    only named.
+    """
     if group.move is not None and group.move.to is not None:
         return _lost_target(draft, group, group.move)
     owner = draft.config.nodes.get(group.owner) if group.owner is not None else None
@@ -297,7 +301,9 @@ def _answer_failover(draft: _Draft, group: Group) -> None:
 
 
 def _is_idle(draft: _Draft, group: Group, failed: Resource) -> bool:
-    """Whether nothing of the group runs but what the failed resource stands on, so that nobody would miss anything."""
+    """Return whether only the failed resource's providers are running, so that a failover would interrupt no
+    service.
+    """
     resources = draft.resources[group.id]
     below = providers_closure(graph_of(resources), (failed.id,))
     return all(each.id in below for each in resources if each.state is ResourceState.ONLINE)
@@ -308,13 +314,13 @@ def _deny(draft: _Draft, group: Group, because: str) -> None:
 
 
 def _retry_halted(draft: _Draft, group: Group) -> None:
-    """A group that is kept offline gets another try, when a failover would be in its place again."""
+    """Bring a halted group online again once a failover would be allowed again."""
     due_ms = failover_allowance(group, draft.now_ms).due_ms or draft.now_ms
     wanted = [resource for resource in draft.resources[group.id] if resource.persistent_state]
     if due_ms > draft.now_ms:
         draft.wake_at(due_ms)
         return
-    # One is enough to let all of them go on; the one that failed is not tried by an owner of an earlier release else.
+    # One update resumes the whole group. Prefer the failed resource: an earlier release would not retry it otherwise.
     for resource in sorted(wanted, key=lambda each: each.state is not ResourceState.FAILED)[:1]:
         update = OnlineResource(resource=resource.id)
         if isinstance(online_resource(draft.config, update), Accepted):
@@ -329,7 +335,7 @@ def _move(draft: _Draft, group: Group, to: NodeId, cause: MoveCause, because: st
 
 
 def _moves_for_promotion(draft: _Draft, group: Group) -> bool:
-    """Move a group whose Leadership cannot promote on its owner, if it can elsewhere. This is not a failover."""
+    """Move a group whose Leadership resource can promote only on another node. This does not count as a failover."""
     if group.owned is None or group.move is not None:
         return False
     resources, cause = draft.resources[group.id], MoveCause.OWNERS_CHANGED
@@ -344,10 +350,10 @@ def _moves_for_promotion(draft: _Draft, group: Group) -> bool:
 
 
 def _moves_for_network(draft: _Draft, group: Group) -> bool:
-    """Whether a client network that the group needs has failed on its owner, and it goes where that works.
+    """Move a group if a client network that it needs has failed on its owner. Return whether it moves, now or later.
 
-    Only what is wanted online needs its clients. A group that could only go where the network is doubtful stays: it
-    would gain nothing, and the others may know no better.
+    Only resources that are wanted online need their network. The group stays if the network is doubtful on all other
+    candidates too, because a move might gain nothing.
     """
     if group.move is not None:
         return False

@@ -1,4 +1,4 @@
-"""When the coordinator plans the groups again."""
+"""Decides when the coordinator runs the planner again."""
 
 from __future__ import annotations
 
@@ -8,12 +8,11 @@ from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 
 REPLAN_MS_MAX = 60_000
-"""How long it waits at most before it looks again whether a moment has come for which a group waits. Time of day may be
-set meanwhile; so nobody waits by it for long without another look."""
+"""Longest wait for a group's wall-clock deadline before planning again, because the clock may be set meanwhile."""
 
 
 class ReplanTrigger:
-    """For each configuration once, when other nodes can act than before, and when a group has waited long enough."""
+    """Triggers a plan for each new configuration, each change of the unhealthy nodes, and each expired deadline."""
 
     def __init__(self) -> None:
         self._planned: Config | None = None
@@ -21,16 +20,16 @@ class ReplanTrigger:
         self._unhealthy: frozenset[NodeId] = frozenset()
 
     def due(self, config: Config, unfit: Collection[NodeId], now_ms: int) -> bool:
-        """Whether to plan now. ``unfit`` are the nodes that cannot act."""
+        """Return whether to plan now. ``unfit`` are the unhealthy nodes."""
         if self._unhealthy != frozenset(unfit):
             self._unhealthy, self._planned = frozenset(unfit), None
         return config is not self._planned or (self._again_ms is not None and now_ms >= self._again_ms)
 
     def planned(self, config: Config, *, wait_ms: int | None, now_ms: int) -> None:
-        """It was done; the next group waits for a moment that comes in ``wait_ms``."""
+        """Record a completed plan. Its next deadline is in ``wait_ms``."""
         self._planned = config
         self._again_ms = now_ms + min(wait_ms, REPLAN_MS_MAX) if wait_ms is not None else None
 
     def reset(self) -> None:
-        """What was planned may not have come about."""
+        """Force a new plan, because the last one may not have been applied."""
         self._planned = None

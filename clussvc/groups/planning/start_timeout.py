@@ -1,12 +1,12 @@
-"""Groups that their owner does not begin: taken back after a while, so that another node can.
+"""Group start timeout: moves a group to another node if its owner does not begin to start it.
 
-An owner reports that it begins as soon as it has told a monitor so, also for what waits for its turn there. One that
-says nothing for ``BEGIN_MS`` though something could be started may follow the log and still be unable to act: its
-resource monitor does not start, say. The coordinator then decides a move like one for a failed resource, which counts
-as such, so a group that nobody can begin does not wander for ever. The owner releases it (rule R1), which costs it
-nothing, since nothing runs.
+An owner reports a start as soon as it has sent the command to a monitor, even if the command is queued there. An owner
+that reports nothing for ``START_TIMEOUT_MS``, although a resource could start, may be following the log and still be
+unable to act, for example because its resource monitor does not start. The coordinator then moves the group as if a
+resource had failed. The move counts as a failover, so a group that no node can start does not move forever. The owner
+still releases the group (rule R1), which is immediate because nothing runs.
 
-What is remembered here is only since when; a new coordinator counts anew.
+Only the start of each wait is remembered, so a new coordinator restarts the timeout.
 """
 
 from __future__ import annotations
@@ -22,20 +22,20 @@ from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.states import MoveCause, ResourceState
 
 START_TIMEOUT_MS = 30_000
-"""A monitor that died starts anew within a second or two, on a busy machine within ten."""
+"""A dead monitor restarts within a second or two, or within ten on a busy machine."""
 POLL_MS = 2_000
 
 
 class StartTimeouts:
-    """The coordinator's memory; times are its own clock."""
+    """The coordinator's start timers. Times use its own clock."""
 
     def __init__(self) -> None:
         self._since_ms: dict[tuple[GroupId, int], int] = {}
-        """For groups whose owner has begun nothing, with the epoch under which it has them."""
+        """For each unstarted group and its epoch, when it was first seen unstarted."""
         self._next_ms = 0
 
     def overdue(self, config: Config, now_ms: int) -> tuple[GroupId, ...]:
-        """The groups that should have been begun long ago; looked at from time to time."""
+        """Return the groups whose start timeout has expired. The check runs only once every ``POLL_MS``."""
         if now_ms < self._next_ms:
             return ()
         self._next_ms = now_ms + POLL_MS
@@ -49,25 +49,25 @@ class StartTimeouts:
         return tuple(group for (group, _), since_ms in self._since_ms.items() if now_ms - since_ms >= START_TIMEOUT_MS)
 
     def reset(self) -> None:
-        """This node does not coordinate."""
+        """Discard all timers, because this node is not the coordinator."""
         self._since_ms.clear()
 
 
 def _is_unstarted(group: Group, resources: Iterable[Resource]) -> bool:
-    """Whether its owner could start something of it, and nothing of it has ever left Offline."""
+    """Return whether the owner could start a resource of the group, but all of them are still Offline."""
     if group.owned is None or group.parallel or group.halted or group.move is not None or group.failover is not None:
         return False
     held = {resource.id: resource for resource in resources}
     if any(resource.state is not ResourceState.OFFLINE for resource in held.values()):
         return False
-    # What needs nothing else is started first.
+    # Resources without dependencies start first.
     return any(resource.persistent_state and not resource.depends_on for resource in held.values())
 
 
 def move_unstarted(
     config: Config, groups: Iterable[GroupId], *, unfit: Mapping[NodeId, str], wall_ms: int
 ) -> tuple[MoveGroup, ...]:
-    """Moves to other nodes, for those that another one can take."""
+    """Return a move for each of these groups that another node can take."""
     moves = []
     hosting = Hosting.of(config, unfit)
     for group_id in groups:

@@ -1,7 +1,6 @@
-"""Why a group is where it is, and where else it could go, in sentences for administrators.
+"""Explains a group's placement to administrators: why it is on its owner, and where else it could run.
 
-Everything is derived from the configuration by the functions that also decide, so an explanation cannot differ from
-what the cluster does.
+The explanation is computed by the same functions that make the decisions, so it always matches what the cluster does.
 """
 
 from __future__ import annotations
@@ -32,17 +31,17 @@ from clussvc.model.view import NodeUptime
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Candidate:
-    """One node as a place for the group."""
+    """One node, assessed as a possible owner of the group."""
 
     node: str
     able: bool
-    """Whether it could take the group now, or has it."""
+    """Whether the node owns the group or could take it now."""
     words: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Explanation:
-    """The answer; ``because`` is the reason that was given when the group came where it is."""
+    """The explanation of one group. ``because`` is the reason recorded when it was last assigned or released."""
 
     group: str
     owner: str
@@ -50,17 +49,17 @@ class Explanation:
     candidates: tuple[Candidate, ...]
     """All nodes, in the order of the group's node list."""
     next: str
-    """Where the group goes if nobody owns it, or would go if a resource failed for good."""
+    """Where the group goes if it has no owner, or where it would fail over to if it has one."""
     policies: tuple[str, ...]
 
 
 def explain_group(
     config: Config, group_id: GroupId, *, now_ms: int, uptimes: Mapping[NodeId, NodeUptime] | None = None
 ) -> Explanation:
-    """Explain a group, which must exist; ``now_ms`` is the wall clock, for failover periods and failback windows, and
-    ``trials`` how the nodes have fared.
+    """Explain an existing group.
 
-    A parallel group is explained as a whole; each of its instances is a group that can be asked about as well.
+    ``now_ms`` is the wall clock, used for failover periods and failback windows. ``uptimes`` is used for the failback
+    delay. A parallel group is explained as a whole; each of its instances can also be explained separately.
     """
     group = config.groups[group_id]
     resources = list(config.resources_of(group_id))
@@ -125,7 +124,7 @@ def _preference(group: Group, node: NodeId) -> str:
 
 
 def _next_owner_text(config: Config, group: Group, resources: list[Resource], hosting: Hosting, now_ms: int) -> str:
-    """What the planner does with a group that nobody owns, or would do with one whose resource fails for good."""
+    """Describe where the planner puts an unowned group, or would put an owned one that has to fail over."""
     if group.owned is None:
         planned = plan(config, now_ms=now_ms)
         for update in planned.updates:
@@ -147,7 +146,10 @@ def _next_owner_text(config: Config, group: Group, resources: list[Resource], ho
     )
     allowance = failover_allowance(group, now_ms)
     if choice.node is not None and allowance.threshold_reached and not allowance.allows(now_ms):
-        return f"If a resource fails for good, the group stays and tries it again: {_threshold_reached_text(config, allowance)}."
+        return (
+            "If a resource fails for good, the group stays and tries it again: "
+            f"{_threshold_reached_text(config, allowance)}."
+        )
     if choice.node is None:
         return f"If a resource fails for good, the group stays: {choice.because}."
     idle = " and nothing else of the group runs" if allowance.threshold_reached else ""
@@ -155,7 +157,7 @@ def _next_owner_text(config: Config, group: Group, resources: list[Resource], ho
 
 
 def _threshold_reached_text(config: Config, allowance: FailoverAllowance) -> str:
-    """That no failover is left now, and from when on there is one."""
+    """Describe that the failover threshold is reached, and when the next failover is allowed."""
     if allowance.due_ms is None:
         return f"{allowance.because} (FailoverThreshold is 0)"
     return f"{allowance.because}; the next one is possible from {clock_text(config, allowance.due_ms)} on"
@@ -205,7 +207,7 @@ def _failovers_used_text(allowance: FailoverAllowance) -> str:
 
 
 def _retry_text(config: Config, allowance: FailoverAllowance, now_ms: int) -> str:
-    """When a group that is kept offline is tried again."""
+    """Describe when a halted group is retried."""
     if allowance.due_ms is None or allowance.due_ms <= now_ms:
         return "it is about to be tried again"
     return f"it is tried again at {clock_text(config, allowance.due_ms)}"

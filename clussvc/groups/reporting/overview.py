@@ -1,4 +1,4 @@
-"""The first page of everything that shows a cluster: who runs what, who could, and what is wrong, in one sentence."""
+"""Cluster status overview: which node runs each group, which nodes could, and a one-line summary of problems."""
 
 from __future__ import annotations
 
@@ -18,43 +18,43 @@ from clussvc.resources.group_state import group_state
 
 @unique
 class NodeAvailability(Enum):
-    """What a node is to a group that it does not have."""
+    """The availability of a node for a group that it does not own."""
 
     READY = "ready"
     NOT_READY = "not ready"
-    """It said that it could not run something of it."""
+    """The node's readiness check failed for a resource of the group."""
     NOT_ALLOWED = "not allowed"
     AWAY = "-"
-    """It takes nothing now: it is down, paused or stopping."""
+    """The node is down, paused or stopping."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OverviewRow:
-    """A group, with a word for each node in the order of their numbers: its state where it is, else a Place."""
+    """One group. ``places`` has a cell per node, by node number: the state on its owner, else a NodeAvailability."""
 
     group: str
     state: str
     troubled: bool
-    """Something of it is to be online, and is not."""
+    """Whether a resource that should be online is not."""
     places: tuple[str, ...]
     because: str
-    """What failed, or why it is where it is."""
+    """The failure, or else the reason for the group's placement."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Overview:
-    """The page. Troubled groups come first."""
+    """The overview. Groups with problems come first."""
 
     sentence: str
     nodes: tuple[str, ...]
     node_states: tuple[str, ...]
     lines: tuple[OverviewRow, ...]
     groups: int
-    """How many there are; ``lines`` may be fewer."""
+    """The number of matching groups. ``lines`` may hold fewer."""
 
 
 def overview(config: Config, *, lines_max: int, matching: str = "") -> Overview:
-    """As the configuration has it; lines for the groups whose names contain ``matching``."""
+    """Build the overview, with rows for the groups whose names contain ``matching``."""
     nodes = [config.nodes[key] for key in sorted(config.nodes)]
     all_groups = [each for each in config.groups.values() if each.instance_of is None]
     status = [(group, group_summary(config, group)) for group in all_groups]
@@ -95,7 +95,7 @@ def _warnings(ranked: list[tuple[Group, GroupSummary]]) -> Iterator[str]:
 
 
 def _because(status: GroupSummary) -> str:
-    """What failed, if anything has."""
+    """Return the detail of a failed resource, or else the reason for the group's placement."""
     failed = next((each for each in status.failed if each.detail), None)
     return (f"{failed.name}: {failed.detail}" if failed is not None else status.because).rstrip(".")
 

@@ -1,4 +1,4 @@
-"""Whether any one node, network or site may fail: the production planner is asked for each of them."""
+"""Single point of failure (N+1) analysis: runs the real planner on the loss of each node, network or site."""
 
 from __future__ import annotations
 
@@ -14,29 +14,31 @@ from clussvc.model.states import InterfaceState
 
 NO_SITES = "No node says where it stands: cluster node NAME /priv Site=NAME"
 VALID_S = 60.0
-"""Failover periods and windows change an answer without a change of the configuration."""
+"""Lifetime of a cached result. Failover periods and failback windows can change it without a configuration change."""
 QUICK_S = 0.1
 SHARE = 0.05
-"""In a large cluster, where it takes longer than that, no more of the time than this goes into the question."""
+"""Maximum share of time spent on the analysis in a large cluster, where one run takes longer than ``QUICK_S``."""
 SHARE_IDLE = 0.01
-"""The same while the configuration stays as it is."""
+"""Maximum share of time while the configuration is unchanged."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Resilience:
-    """The answer, and what speaks against a yes, a sentence for each node and group."""
+    """Whether the failure is tolerated, and if not, one sentence for each affected node and group."""
 
     safe: bool
     because: tuple[str, ...] = ()
 
 
 def tolerates_node_failure(config: Config, *, now_ms: int) -> Resilience:
-    """As things are: whatever is to be online would be online again, whichever node dies. ``now_ms`` is wall clock."""
+    """Return whether all wanted groups would come online again after any one node fails. ``now_ms`` is the
+    wall clock.
+    """
     return _combine(node_failure_problems(config, now_ms=now_ms))
 
 
 def node_failure_problems(config: Config, *, now_ms: int) -> Mapping[NodeId, tuple[str, ...]]:
-    """For each node that is up, what speaks against its failing now; nothing: it may."""
+    """Return the problems that the failure of each running node would cause. An empty tuple means none."""
     up = (NodesDie(nodes=(node.id,), what=node.name) for node in config.nodes.values() if node.up)
     return {loss.nodes[0]: tuple(problems_after(config, loss, now_ms)) for loss in up}
 
@@ -49,17 +51,17 @@ def _combine(against: Mapping[NodeId, tuple[str, ...]]) -> Resilience:
 
 
 class ResilienceCache:
-    """The newest answer, for those who ask again and again: it is worked out anew when the configuration is another."""
+    """Caches the node failure analysis for callers that poll it, and recomputes it when the configuration changes."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
-        """``clock``: seconds that only grow."""
+        """Create an empty cache. ``clock`` returns monotonic seconds."""
         self._clock = clock
         self._config: Config | None = None
         self._problems: Mapping[NodeId, tuple[str, ...]] = {}
         self._began_s = self._ended_s = 0.0
 
     def node_failure_problems(self, config: Config, *, now_ms: int) -> Mapping[NodeId, tuple[str, ...]]:
-        """As the function of that name says, or said a moment ago."""
+        """Return the current or a recent result of the module-level function of the same name."""
         start_s = self._clock()
         took_s = self._ended_s - self._began_s
         fresh = config is self._config and start_s < self._ended_s + max(VALID_S, took_s / SHARE_IDLE)
@@ -70,12 +72,12 @@ class ResilienceCache:
         return self._problems
 
     def tolerates_node_failure(self, config: Config, *, now_ms: int) -> Resilience:
-        """The same in one answer."""
+        """Return the cached results combined into one."""
         return _combine(self.node_failure_problems(config, now_ms=now_ms))
 
 
 def tolerates_failure(config: Config, kind: str, *, now_ms: int) -> Resilience:
-    """Any one ``node``, ``network`` or ``site``."""
+    """Return whether the cluster tolerates the failure of any one ``node``, ``network`` or ``site``."""
     if kind == "node":
         return tolerates_node_failure(config, now_ms=now_ms)
     networks = (loss_of_network(config, each) for each in config.all_networks if each.role)
@@ -87,7 +89,7 @@ def tolerates_failure(config: Config, kind: str, *, now_ms: int) -> Resilience:
 
 
 def sites(config: Config) -> dict[str, NodesDie]:
-    """The loss of each, by its name in folded case. A node says where it stands by its private property Site."""
+    """Return the loss of each site, by case-folded name. A node's site is its private property Site."""
     found = [
         (n.id, str(v).strip()) for n in config.nodes.values() for k, v in n.private.items() if k.casefold() == "site"
     ]
@@ -98,7 +100,10 @@ def sites(config: Config) -> dict[str, NodesDie]:
 
 
 def loss_of_network(config: Config, lost: Network) -> NodesDie:
-    """Those go on that the best other network joins; where there is none, one node stands for whichever is left."""
+    """Return the loss of a network.
+
+    The nodes that the best other network connects survive. Without such a network, one node represents the survivor.
+    """
     up = sorted(node.id for node in config.nodes.values() if node.up)
     others = (interface_states(config, each) for each in config.all_networks if each.internal and each.id != lost.id)
     joined = ([node for node, state in states.items() if state is InterfaceState.UP] for states in others)
@@ -109,21 +114,21 @@ def loss_of_network(config: Config, lost: Network) -> NodesDie:
 
 
 def second_failure_problems(config: Config, node: Node, now_ms: int) -> Iterator[str]:
-    """What speaks against the loss of a second node while this one is away."""
+    """Yield the problems that a second node failure would cause while this node is away."""
     for other in config.nodes.values():
         if other.up and other.id != node.id:
             yield from problems_after(config, NodesDie(nodes=(node.id, other.id), what=f"{other.name} as well"), now_ms)
 
 
 def problems_after(config: Config, loss: NodesDie, now_ms: int) -> Iterator[str]:
-    """What speaks against it; nothing: everything would be online again."""
+    """Yield the problems that the loss would cause. There are none if everything would come online again."""
     if loss.unreached:
         yield f"Without {loss.what}, clients would not reach {', '.join(loss.unreached[:10])}."
     outcome = simulate(config, loss, now_ms=now_ms)
     if not outcome.holds:
         yield f"Without {loss.what}, {outcome.quorum}"
         return
-    # What nobody has now is no worse without this node.
+    # Ignore groups that have no owner even now.
     ownerless = {change.group for change in outcome.changes if change.after is None and change.before is not None}
     for group in config.groups.values():
         if group.name in ownerless and _serves(config, group):
@@ -133,7 +138,7 @@ def problems_after(config: Config, loss: NodesDie, now_ms: int) -> Iterator[str]
 
 
 def _serves(config: Config, group: Group) -> bool:
-    """Whether anything of it is to be online. An instance of a parallel group leaves others that serve on."""
+    """Return whether the group has wanted resources, and is not one of several instances of a parallel group."""
     if group.instance_of is not None and len(config.instances_of(group.instance_of)) > 1:
         return False
     return any(resource.persistent_state for resource in config.resources_of(group.id))

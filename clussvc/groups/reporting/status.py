@@ -1,7 +1,7 @@
-"""How a group or a resource stands, as administrators see it: one answer, also for what runs in several instances.
+"""Status summaries of groups and resources for administrators, combined across the instances of parallel groups.
 
-The state of a parallel group is derived from the resources of all its instances that have a node, by the rule that
-holds for the resources of one group. An instance that no node can take does not count: that it waits is told by itself.
+The state of a parallel group is derived from the resources of all instances that have an owner, by the same rule as for
+a single group. An instance that no node can take is ignored here and is reported separately.
 """
 
 from __future__ import annotations
@@ -17,48 +17,48 @@ from clussvc.model.view import LiveView
 from clussvc.resources.group_state import group_state
 
 PARALLEL = "(parallel)"
-"""Stands in the place of a node for what is on several of them."""
+"""Shown instead of a node name for a group or resource that runs on several nodes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GroupSummary:
-    """A group with everything that belongs to it."""
+    """The status of a group and its resources."""
 
     state: GroupState
     node: str
-    """Who has it, by name."""
+    """The name of the owner."""
     moving: bool
-    """Something is about to become of its place."""
+    """Whether the group is about to change its owner."""
     halted: bool
     because: str
-    """Why it is where it is, or what keeps it from where it is to be."""
+    """The reason for the group's placement, or what its move is waiting for."""
     resources: tuple[Resource, ...]
-    """Those that count."""
+    """The resources that determine the state."""
 
     @property
     def wanted(self) -> int:
-        """How many resources are wanted online."""
+        """The number of resources that are wanted online."""
         return sum(resource.persistent_state for resource in self.resources)
 
     @property
     def online(self) -> int:
-        """How many are."""
+        """The number of resources that are online."""
         return sum(resource.state is ResourceState.ONLINE for resource in self.resources)
 
     @property
     def failed(self) -> list[Resource]:
-        """Which have failed."""
+        """The failed resources."""
         return [resource for resource in self.resources if resource.state is ResourceState.FAILED]
 
     @property
     def pending(self) -> list[Resource]:
-        """Which are on their way."""
+        """The resources that are starting or stopping."""
         return [resource for resource in self.resources if resource.state.pending]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourceSummary:
-    """A resource, with its copies in the instances of a parallel group."""
+    """The status of a resource, combined across the instances of a parallel group."""
 
     state: GroupState | ResourceState
     node: str
@@ -67,19 +67,19 @@ class ResourceSummary:
 
 
 def has_instances(config: Config, group: Group) -> bool:
-    """Whether the group is parallel, or has not been otherwise for long enough to have no instances."""
+    """Return whether the group is parallel, or was until recently and still has instances."""
     return group.parallel or bool(config.instances_of(group.id))
 
 
 def group_summary(config: Config, group: Group) -> GroupSummary:
-    """Of any group."""
+    """Return the status of any group."""
     if has_instances(config, group):
         return parallel_group_summary(config, group)
     return single_group_summary(config, group, config.resources_of(group.id))
 
 
 def single_group_summary(config: Config, group: Group, resources: Iterable[Resource]) -> GroupSummary:
-    """Of a group that one node has; ``resources`` are its own."""
+    """Return the status of a non-parallel group with the given resources."""
     members = tuple(resources)
     return GroupSummary(
         state=group_state(members),
@@ -92,7 +92,7 @@ def single_group_summary(config: Config, group: Group, resources: Iterable[Resou
 
 
 def parallel_group_summary(config: Config, group: Group) -> GroupSummary:
-    """Of a group that runs in instances."""
+    """Return the combined status of a group that runs in instances."""
     instances = config.instances_of(group.id)
     members = tuple(each for one in instances if one.owned is not None for each in config.resources_of(one.id))
     return GroupSummary(
@@ -106,7 +106,7 @@ def parallel_group_summary(config: Config, group: Group) -> GroupSummary:
 
 
 def resource_summary(config: Config, resource: Resource, view: LiveView) -> ResourceSummary:
-    """Of any resource."""
+    """Return the status of any resource."""
     group, copies = config.groups[resource.group], resource_instances(config, resource)
     if not group.parallel and not copies:
         return ResourceSummary(
@@ -124,7 +124,7 @@ def resource_summary(config: Config, resource: Resource, view: LiveView) -> Reso
 
 
 def detail_of(resource: Resource, view: LiveView) -> str:
-    """What its owner says of its state, or of its last failure if this node is the owner."""
+    """Return the owner's detail text for a resource, or its last failure if this node is the owner."""
     local = view.resources.get(resource.id)
     return resource.detail or (local.last_failure if local else "")
 
@@ -134,7 +134,7 @@ def _leaving(group: Group) -> bool:
 
 
 def _moving(config: Config, instance: Group) -> bool:
-    """One that no node can take waits, and does not move."""
+    """Return whether an instance is moving. One that no node can take is waiting, not moving."""
     if instance.owned is not None:
         return instance.move is not None or instance.failover is not None
     return any(check_can_own(config, instance, node) is None for node in config.nodes)

@@ -1,10 +1,10 @@
-"""What the cluster would do if something happened: the production planner on a configuration that is only supposed.
+"""What-if simulation (dry run): runs the real planner on a hypothetical configuration.
 
-The event is applied to a copy of the configuration by the same ``apply`` that every node uses, then the planner and the
-owners take turns until nothing is left to decide: a group that is to move is released, a released group is assigned.
-Owners are supposed to succeed at everything they do. Nothing is proposed and nobody is asked.
+The event is applied to a copy of the configuration by the same ``apply`` that every node uses. The planner and the
+owners then take turns until nothing is left to decide: moving groups are released, and released groups are assigned.
+Owners are assumed to succeed at everything. Nothing is proposed and no node is contacted.
 
-Without a majority of the voters nobody decides anything and every owner stops what it holds; so that is what is told.
+Without a majority of the voters, no decisions are made and every owner stops its groups. The result then reports that.
 """
 
 from __future__ import annotations
@@ -38,29 +38,29 @@ from clussvc.quorum.majority import is_majority, votes_needed
 from clussvc.resources.restart_policy import RestartVerdict, decide
 
 ROUNDS_MAX = 16
-"""Turns of planner and owners. A group needs two for a move; more than these would be a circle, and is told as one."""
+"""Maximum number of rounds of planner and owners. A move takes two. Exceeding the limit is reported as a loop."""
 
 _SHOWN_EVENTS = frozenset(
     ("node.down", "node.up", "node.paused", "node.resumed", "group.moved", "group.placed", "group.failover_denied")
 )
-"""Records of ``apply`` that become steps; the others only lead there."""
+"""The events of ``apply`` that are shown as steps. The others are intermediate."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeDies:
-    """The node is switched off; the others declare it down."""
+    """The node is powered off, and the others declare it down."""
 
     node: NodeId
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodesDie:
-    """These nodes are lost at once, with ``what``: their site, or the only network that joins them with the others."""
+    """These nodes are lost together with ``what``: their site, or the only network that connects them to the others."""
 
     nodes: tuple[NodeId, ...]
     what: str
     unreached: tuple[str, ...] = ()
-    """Groups whose clients are lost with it, wherever these are."""
+    """Groups whose clients become unreachable, whichever node runs them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -72,7 +72,7 @@ class NodePaused:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeResumed:
-    """An administrator ends the node's pause."""
+    """An administrator resumes the node."""
 
     node: NodeId
 
@@ -86,7 +86,7 @@ class NodeReturns:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GroupMoved:
-    """An administrator moves the group; ``to`` None: to the best possible node."""
+    """An administrator moves the group. If ``to`` is None, it goes to the best possible node."""
 
     group: GroupId
     to: NodeId | None = None
@@ -94,14 +94,14 @@ class GroupMoved:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourceFails:
-    """The resource fails again and again where it is, until its restart policy gives up there."""
+    """The resource fails repeatedly on its owner until its restart policy is exhausted."""
 
     resource: ResourceId
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Changed:
-    """An administrator changes something; all of this would be accepted."""
+    """An administrator makes a change. All of its updates are known to be valid."""
 
     updates: tuple[Update, ...]
 
@@ -111,7 +111,7 @@ Hypothesis = NodeDies | NodesDie | NodePaused | NodeResumed | NodeReturns | Grou
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OwnerChange:
-    """One group and its owners by name; ``after`` None: nobody would own it."""
+    """The owner of a group before and after the event, by name. None means no owner."""
 
     group: str
     before: str | None
@@ -120,30 +120,30 @@ class OwnerChange:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WhatIf:
-    """The answer. All texts are sentences for administrators."""
+    """The result of a simulation. All texts are sentences for administrators."""
 
     event: str
     quorum: str
-    """Which voters would be left, and what that means."""
+    """The remaining voters, and whether they hold quorum."""
     steps: tuple[str, ...] = ()
-    """What would happen, in order."""
+    """The steps that would follow, in order."""
     changes: tuple[OwnerChange, ...] = ()
-    """The groups that would end elsewhere."""
+    """The groups whose owner would change."""
     unchanged: int = 0
-    """How many groups would stay where they are."""
+    """The number of groups whose owner would not change."""
     blocked: tuple[str, ...] = ()
-    """The groups that nobody could take, and why."""
+    """The groups that no node could take, and why."""
     later: tuple[str, ...] = ()
-    """What would follow when a failback window opens."""
+    """The failbacks that would follow when a failback window opens."""
     doubts: tuple[str, ...] = ()
-    """The groups that would come to a node which is not ready for them, and why."""
+    """The groups that would move to a node that is not ready for them, and why."""
     holds: bool = True
-    """Whether the nodes that are left could act."""
+    """Whether the remaining nodes would hold quorum."""
 
 
 @dataclass(slots=True)
 class _Simulation:
-    """The supposed configuration and what led to it."""
+    """The hypothetical configuration and the steps that led to it."""
 
     config: Config
     now_ms: int
@@ -151,7 +151,7 @@ class _Simulation:
     count: int = 0
 
     def do(self, update: Update) -> Report | None:
-        """Apply one update; a refusal is the end of the story."""
+        """Apply one update, and return its refusal if there is one."""
         self.count += 1
         proposal = Proposal(
             request=RequestId(f"supposed {self.count}"), proposer=NodeId(0), at_ms=self.now_ms, update=update
@@ -167,10 +167,10 @@ class _Simulation:
 
 
 def simulate(config: Config, hypothesis: Hypothesis, *, now_ms: int) -> WhatIf:
-    """What would follow; ``now_ms`` is the wall clock, for failover periods and failback windows.
+    """Simulate an event. ``now_ms`` is the wall clock, used for failover periods and failback windows.
 
-    The objects of the hypothesis must exist. An event that is impossible now is answered with the reason as its only
-    step, in the words in which the cluster would refuse it.
+    The objects in the hypothesis must exist. If the event is impossible now, the only step of the result is the message
+    with which the cluster would refuse it.
     """
     simulation = _Simulation(config=config, now_ms=now_ms)
     event = _event_text(config, hypothesis)
@@ -236,7 +236,7 @@ def _event_text(config: Config, hypothesis: Hypothesis) -> str:
 
 
 def _apply_event(simulation: _Simulation, hypothesis: Hypothesis) -> str | None:
-    """Let it happen; answers why it cannot, or has no effect."""
+    """Apply the event. Return the reason if it is impossible or has no effect."""
     config = simulation.config
     match hypothesis:
         case NodeDies():
@@ -294,7 +294,7 @@ def _move(simulation: _Simulation, group: Group, to: NodeId | None) -> str | Non
 
 
 def _fail(simulation: _Simulation, resource: Resource) -> str | None:
-    """All restarts that the policy allows are used up within its period, then one more failure."""
+    """Simulate that the resource uses all restarts within its restart period, and then fails once more."""
     group = simulation.config.groups[resource.group]
     if group.parallel:
         copies = ", ".join(copy.name for copy in resource_instances(simulation.config, resource))
@@ -331,11 +331,11 @@ def _refused(report: Report | None) -> str | None:
     return report.message if report is not None else None
 
 
-# --- what follows ---------------------------------------------------------------------------------------------------
+# --- consequences -----------------------------------------------------------------------------------------------------
 
 
 def _quorum(config: Config) -> tuple[bool, str]:
-    """Whether the nodes that are up can act, and the sentence about it."""
+    """Return whether the nodes that are up hold quorum, and a sentence that explains it."""
     if config.quorum.on_disk:
         up = [node for node in config.nodes.values() if node.up]
         if not up:
@@ -360,8 +360,7 @@ def _names(nodes: list[Node]) -> str:
 
 
 def _settle(simulation: _Simulation) -> None:
-    """Planner and owners take turns until there is nothing left to decide. Time passes only for a failover that has to
-    wait, since that is a part of what follows."""
+    """Alternate planner and owners until nothing is left to decide. Time advances only for a delayed failover."""
     for _ in range(ROUNDS_MAX):
         planned = plan(simulation.config, now_ms=simulation.now_ms)
         updates: list[Update] = [*_releases(simulation.config), *planned.updates]
@@ -379,20 +378,20 @@ def _settle(simulation: _Simulation) -> None:
 
 
 def _releases(config: Config) -> Iterator[GroupReleased]:
-    """What the owners of groups that are to move would say."""
+    """Yield the releases that the owners of moving groups would propose."""
     for group in config.groups.values():
         if group.owned is not None and group.move is not None:
             yield GroupReleased(group=group.id, epoch=group.epoch, node=group.owned, because=group.move.because)
 
 
 def _count(config: Config, *, ownerless: bool = False) -> int:
-    """The groups that are somewhere, or could be, the instances of parallel groups among them."""
+    """Count the groups that can have an owner, including the instances of parallel groups."""
     groups = [group for group in config.groups.values() if not group.parallel]
     return sum(group.owned is None for group in groups) if ownerless else len(groups)
 
 
 def _changes(before: Config, after: Config) -> Iterator[OwnerChange]:
-    """An instance of a parallel group that was on its way out may be gone in the end, and has no owner then."""
+    """Yield the owner changes. An instance that was being removed may be gone afterwards, and then has no owner."""
     for group in before.groups.values():
         old = group.owned
         new = after.groups[group.id].owned if group.id in after.groups else None
@@ -405,7 +404,7 @@ def _changes(before: Config, after: Config) -> Iterator[OwnerChange]:
 
 
 def _readiness_warnings(before: Config, after: Config) -> Iterator[str]:
-    """What nodes have said against groups that would come to them."""
+    """Yield the readiness problems of the nodes that would receive groups."""
     resources = after.resources_by_group()
     for group in after.groups.values():
         old = before.groups[group.id].owned if group.id in before.groups else None
@@ -416,7 +415,7 @@ def _readiness_warnings(before: Config, after: Config) -> Iterator[str]:
 
 
 def _pending_failbacks(config: Config, now_ms: int) -> Iterator[str]:
-    """The groups that wait for their failback window."""
+    """Yield the groups that are waiting for their failback window."""
     resources, hosting = config.resources_by_group(), Hosting.of(config)
     for group in config.groups.values():
         found = failback(config, group, resources=resources[group.id], hosting=hosting, now_ms=now_ms)

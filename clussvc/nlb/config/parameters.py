@@ -1,17 +1,18 @@
-"""Parameters of a load-balanced cluster and of its hosts, as values and as the properties of its resource.
+"""Cluster and host parameters of Network Load Balancing, and their parsing from resource properties.
 
-Cluster parameters and port rules are entered once and are equal on all hosts, since the cluster's log carries
-them. Host parameters are those in which hosts may differ; one string of the property ``HostParameters`` for each host::
+Cluster parameters and port rules are entered once and replicated, so they are equal on all hosts. Host parameters may
+differ between hosts. The property ``HostParameters`` has one string per host::
 
     NODE1 priority=1 dip=192.0.2.1/24 weight:80=30 handling:all:25=2 state=stopped persist=stopped,suspended
 
-``priority`` is the host id, 1..32. ``dip`` gives dedicated addresses, which are never balanced. ``weight:SCOPE`` and
-``handling:SCOPE`` give this host's load and handling priority for the rules that the scope names (see
-:class:`~clussvc.nlb.config.port_rule.RuleScope`); the last one that names a rule counts. Without them the load is that
-of the rule, and the handling priority is the host id, which no other host has. ``state`` is the one in which balancing
-starts on the host, and ``persist`` lists the states that outlive a restart.
+- ``priority`` is the host id, 1..32.
+- ``dip`` lists dedicated addresses, which are never balanced.
+- ``weight:SCOPE`` and ``handling:SCOPE`` set this host's load and handling priority for the rules in the scope (see
+  :class:`~clussvc.nlb.config.port_rule.RuleScope`). The last one that matches a rule applies. By default the load is
+  the rule's, and the handling priority is the host id, which is unique.
+- ``state`` is the host's initial state, and ``persist`` lists the states that survive a restart.
 
-Names of properties are those of the original's registry, where it has them.
+Property names are those of Microsoft NLB's registry values, where these exist.
 """
 
 from __future__ import annotations
@@ -42,11 +43,11 @@ from clussvc.nlb.mac import Address, OperationMode, cluster_mac, mac_text, parse
 _Value = TypeVar("_Value")
 
 VIPS_MAX = 63
-"""Virtual addresses of one cluster besides the primary one; with it they are as many as the packet filter takes."""
+"""Virtual addresses in addition to the primary one. Together with it they fill the packet filter's table."""
 DIPS_MAX = 16
 """Dedicated addresses of one host."""
 LOADS_MAX = 64
-"""Loads and handling priorities that one host may have of its own."""
+"""Maximum number of weight and handling priority overrides of one host."""
 NODE_NAME_LENGTH_MAX = 255
 
 PERIOD_MS_DEFAULT = 100
@@ -55,7 +56,7 @@ TOLERANCE_DEFAULT = 5
 
 @unique
 class HostState(Enum):
-    """What an administrator asked of balancing on a host."""
+    """The desired state of load balancing on a host."""
 
     STARTED = "started"
     STOPPED = "stopped"
@@ -65,52 +66,53 @@ class HostState(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class InterfaceAddress:
-    """An address with the length of its network's prefix."""
+    """An IP address with its prefix length."""
 
     address: Address
     prefix: int
 
     def text(self) -> str:
-        """``192.0.2.1/24``."""
+        """Format the address as in ``192.0.2.1/24``."""
         return f"{self.address}/{self.prefix}"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Team:
-    """A bi-directional affinity team: adapters of one host that decide with the load of the team's master."""
+    """A bi-directional affinity team: interfaces of one node that all use the bucket map of the team's master."""
 
     id: str
     master: bool
     reverse_hash: bool
-    """This adapter sees the traffic in the other direction: the destination counts as the client."""
+    """Whether this interface sees the return traffic, so that the destination counts as the client."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterParameters:
-    """All that is equal on the hosts of one load-balanced cluster."""
+    """The parameters that are equal on all hosts of one NLB cluster."""
 
     address: InterfaceAddress
-    """The primary virtual address; clusters on one segment are told apart by it."""
+    """The primary virtual address (VIP), which distinguishes clusters on the same segment."""
     vips: tuple[InterfaceAddress, ...] = ()
-    """Further virtual addresses."""
+    """Additional virtual addresses."""
     name: str = ""
     mode: OperationMode = OperationMode.UNICAST
     mac: bytes | None = None
-    """The cluster's link address; None: derived from the primary address."""
+    """The cluster's MAC address, or None to derive it from the primary address."""
     mask_source_mac: bool = True
-    """In unicast mode, frames are sent from the host's own or masked address, so that no switch learns the
-    cluster's."""
+    """In unicast mode, send frames from the host's own or a masked MAC address, so that no switch learns the
+    cluster's.
+    """
     igmp_version: int = 2
-    """1..3; 2 because a version 2 querier that hears version 1 must stop honouring leaves (RFC 2236)."""
+    """1..3. The default is 2, because a version 2 querier that sees version 1 must ignore leaves (RFC 2236)."""
     bucket_count: int = BUCKETS_COMPATIBLE
     rules: tuple[PortRule, ...] = DEFAULT_RULES
     """In canonical order."""
     period_ms: int = PERIOD_MS_DEFAULT
-    """Between two heartbeats of a host; 10..10000. The original's 1000 makes failures last ten times as long."""
+    """The heartbeat period, 10..10000. Microsoft's default of 1000 would make outages ten times as long."""
     tolerance: int = TOLERANCE_DEFAULT
-    """Periods of silence after which a host counts as dead; 5..100. So 0.5 s by default."""
+    """Number of periods without a heartbeat after which a host counts as dead, 5..100. The default gives 0.5 s."""
     filter_icmp: bool = False
-    """ICMP is balanced by client; otherwise every host receives it."""
+    """Whether ICMP is balanced by client. Otherwise every host receives it."""
     tcp_timeout_s: int = 60
     """How long a closing connection is remembered."""
     ipsec_timeout_s: int = 86_400
@@ -119,7 +121,7 @@ class ClusterParameters:
 
     @property
     def detection_ms(self) -> int:
-        """The silence after which a host counts as dead."""
+        """The time without a heartbeat after which a host counts as dead."""
         return self.period_ms * self.tolerance
 
     @property
@@ -128,14 +130,14 @@ class ClusterParameters:
         return (self.address.address, *(vip.address for vip in self.vips))
 
     def link_address(self) -> bytes:
-        """Where clients' frames go: six octets."""
+        """Return the MAC address to which clients send their frames."""
         return self.mac or cluster_mac(self.mode, self.address.address)
 
     def code(self) -> int:
-        """The 32-bit digest of all that must be equal on the hosts besides the rules; never 0.
+        """Return a nonzero 32-bit digest of the parameters that must be equal on all hosts, apart from the rules.
 
-        The period, the tolerance and the team are not part of it: hosts may differ in the first two for the moment in
-        which a change spreads, and heartbeats have a word of their own for the team.
+        It excludes the period and the tolerance, which may differ briefly while a change propagates, and the team,
+        which has its own heartbeat field.
         """
         vips = sorted(map(str, self.all_vips))
         words = (*vips, self.mode.value, self.link_address().hex(), str(self.bucket_count), str(int(self.filter_icmp)))
@@ -143,7 +145,7 @@ class ClusterParameters:
         return int.from_bytes(digest, "little") or 1
 
     def validate(self) -> tuple[str, ...]:
-        """All that is wrong with these values, in sentences; empty when they may be used."""
+        """Return all problems with these parameters, as sentences."""
         problems = []
         if not 10 <= self.period_ms <= 10_000:
             problems.append(f"AliveMsgPeriod is {self.period_ms}; give milliseconds in 10..10000.")
@@ -181,7 +183,7 @@ class ClusterParameters:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RuleNumber:
-    """A number that a host has of its own for the rules of a scope."""
+    """A host's own weight or handling priority for the rules in a scope."""
 
     scope: RuleScope
     number: int
@@ -189,30 +191,30 @@ class RuleNumber:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HostParameters:
-    """All in which one host differs from the others of its cluster."""
+    """The parameters of one host."""
 
     node: str
-    """The name of the cluster's node."""
+    """The name of the cluster node."""
     host: HostId
-    """1..32; unique. The lowest one that lives is the default host."""
+    """The unique host id, 1..32. The live host with the lowest id is the default host."""
     dips: tuple[InterfaceAddress, ...] = ()
-    """Dedicated addresses on the balanced adapter: never balanced."""
+    """Dedicated addresses (DIPs) on the load-balanced interface. They are never balanced."""
     initial: HostState = HostState.STARTED
     persist: frozenset[HostState] = frozenset()
-    """States that are found again after a restart of the host."""
+    """The states that survive a restart of the host."""
     weights: tuple[RuleNumber, ...] = ()
     handling: tuple[RuleNumber, ...] = ()
 
     def weight(self, rule: PortRule) -> int:
-        """This host's weight in a rule with many hosts, 0..100."""
+        """Return this host's weight for a Multiple rule, 0..100."""
         return next((each.number for each in reversed(self.weights) if each.scope.matches(rule)), rule.weight)
 
     def handling_priority(self, rule: PortRule) -> int:
-        """This host's priority in a rule with one host, 1..32."""
+        """Return this host's handling priority for a Single rule, 1..32."""
         return next((each.number for each in reversed(self.handling) if each.scope.matches(rule)), int(self.host))
 
     def text(self) -> str:
-        """The canonical text; :func:`parse_host` understands it."""
+        """Return the canonical text, which :func:`parse_host` accepts."""
         words = [shlex.quote(self.node), f"priority={self.host}"]
         if self.dips:
             words.append(f"dip={','.join(dip.text() for dip in self.dips)}")
@@ -225,7 +227,7 @@ class HostParameters:
         return " ".join(words)
 
     def validate(self) -> tuple[str, ...]:
-        """All that is wrong with these values by themselves, in sentences that name the host."""
+        """Return the problems with this host's parameters alone, as sentences that name the host."""
         problems = []
         if not self.node or len(self.node) > NODE_NAME_LENGTH_MAX or not self.node.isprintable():
             problems.append("the name must be that of a node of the cluster")
@@ -250,7 +252,7 @@ class HostParameters:
 
 
 def validate_hosts(cluster: ClusterParameters, hosts: Sequence[HostParameters]) -> tuple[str, ...]:
-    """All that is wrong with the hosts of one cluster, each alone and together; empty when they may be used."""
+    """Return all problems with the hosts of one cluster, including conflicts between them."""
     problems = [problem for host in hosts for problem in host.validate()]
     if len(hosts) > HOSTS_MAX:
         return *problems, f"There are {len(hosts)} hosts; a load-balanced cluster has at most {HOSTS_MAX}."
@@ -321,21 +323,21 @@ CLUSTER_DEFAULTS: Mapping[str, PropertyValue] = {
     "Master": 0,
     "ReverseHash": 0,
 }
-"""The properties from which parameters are read, with what counts when one is not set."""
+"""The properties from which the parameters are read, with their defaults."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NlbParameters:
-    """What the properties of one resource say."""
+    """The cluster and host parameters of one NLB resource."""
 
     cluster: ClusterParameters
     hosts: tuple[HostParameters, ...] = ()
 
 
 def read_parameters(values: Mapping[str, PropertyValue]) -> tuple[NlbParameters | None, tuple[str, ...]]:
-    """The parameters that properties mean, and all that is wrong with them in sentences; None unless all is well.
+    """Parse the parameters. Return the result, or None if there are problems, and all problems as sentences.
 
-    Properties that are not given count as in :data:`CLUSTER_DEFAULTS`; others are passed over.
+    Missing properties take their values from :data:`CLUSTER_DEFAULTS`. Unknown properties are ignored.
     """
     given = {**CLUSTER_DEFAULTS, **{name: value for name, value in values.items() if name in CLUSTER_DEFAULTS}}
     problems: list[str] = []
@@ -447,7 +449,7 @@ def write_parameters(balancing: NlbParameters) -> dict[str, PropertyValue]:
 
 
 def parse_host(text: str) -> HostParameters | str:
-    """The parameters that a text means, or a sentence that says what is wrong. They may still be invalid."""
+    """Parse one host's parameters, or return an error message. The result is not validated."""
     try:
         words = shlex.split(text)
     except ValueError:
@@ -499,7 +501,7 @@ def parse_host(text: str) -> HostParameters | str:
 
 
 def parse_hosts(texts: Iterable[str]) -> tuple[tuple[HostParameters, ...], tuple[str, ...]]:
-    """The hosts that the strings of ``HostParameters`` mean, by host id, and all texts that mean none."""
+    """Parse the strings of ``HostParameters``. Return the hosts sorted by id, and the error messages."""
     read = [parse_host(text) for text in texts if text.strip()]
     hosts = sorted((each for each in read if isinstance(each, HostParameters)), key=lambda host: host.host)
     return tuple(hosts), tuple(each for each in read if isinstance(each, str))
@@ -539,7 +541,7 @@ def _address_problem(given: InterfaceAddress) -> str:
 
 
 def _repeated(values: Sequence[_Value]) -> list[_Value]:
-    """Each value that stands there more than once, in the order of its first place."""
+    """Return each value that occurs more than once, in order of first occurrence."""
     return [value for at, value in enumerate(values) if values.count(value) > 1 and values.index(value) == at]
 
 

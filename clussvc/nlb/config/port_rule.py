@@ -1,14 +1,13 @@
-"""Port rules: how the traffic for the virtual addresses of a cluster is spread, as values, as text, and what makes
-them valid.
+"""Port rules, which define how traffic for the virtual addresses is distributed: values, parsing and validation.
 
-A rule covers a range of ports of one virtual address, or of all those that no rule of their own covers, for TCP,
-UDP or both:
+A rule covers a port range for TCP, UDP or both. It applies to one virtual address, or to all addresses that have no
+matching rule of their own. Its filtering mode is one of:
 
-* **Multiple**: all hosts share the clients, by their weights and by affinity;
-* **Single**: one host takes everything, the one that lives and has the lowest handling priority;
-* **Disabled**: nobody takes anything.
+* **Multiple**: all hosts share the clients, according to their weights and the affinity.
+* **Single**: the live host with the lowest handling priority takes all traffic.
+* **Disabled**: no host takes any traffic.
 
-As text (one string of the property ``PortRules`` for each rule) a rule is its columns in the order of ``nlb params``::
+The property ``PortRules`` has one string per rule, with the columns in the order of ``nlb params``::
 
     All 80-80 TCP Multiple Single Equal
     192.0.2.10 443 TCP Multiple None 30 timeout=20 resource="Web server"
@@ -16,14 +15,14 @@ As text (one string of the property ``PortRules`` for each rule) a rule is its c
     All 8080 TCP Multiple probe=http:/health
     All 0-79 Both Disabled
 
-``VIP PORTS PROTOCOL MODE [AFFINITY [LOAD]] [timeout=MINUTES] [resource=NAME | probe=PROBE]``: affinity (None, Single,
-Network; default Single) and load (Equal or 0..100; default Equal) belong to Multiple alone. ``resource`` names a
-cluster resource; a host on which it is not online is drained for the rule. So is one on which the rule's *probe*
-(:mod:`clussvc.nlb.config.probe`) is not answered. Case does not matter. The text printed is
-always the full, canonical one.
+The syntax is ``VIP PORTS PROTOCOL MODE [AFFINITY [LOAD]] [timeout=MINUTES] [resource=NAME | probe=PROBE]``, and is
+case-insensitive. Affinity (None, Single or Network; default Single) and load (Equal or 0..100; default Equal) apply
+only to Multiple. The rule is drained on a host where the named cluster ``resource`` is not online, or where its health
+probe (:mod:`clussvc.nlb.config.probe`) fails. Rules are always printed in the full canonical form.
 
-Every host sorts its rules alike (:func:`sort_rules`), since heartbeats name a rule only by its place. What must be
-equal on all hosts goes into a rule's 32-bit *code*; load and handling priority may differ for each host and do not.
+All hosts sort their rules in the same way (:func:`sort_rules`), because heartbeats identify a rule only by its index. A
+rule's 32-bit *code* covers everything that must be equal on all hosts. It excludes load and handling priority, which
+may differ per host.
 """
 
 from __future__ import annotations
@@ -43,14 +42,14 @@ from clussvc.nlb.config.probe import HealthProbe, parse_probe
 from clussvc.nlb.mac import Address
 
 RULES_MAX = 32
-"""Port rules of one cluster, as published; heartbeats have one more place, for the default rule."""
+"""Microsoft NLB's limit on port rules per cluster. Heartbeats have one more slot, for the default rule."""
 PORT_MAX = 65_535
 HOSTS_MAX = 32
-"""Hosts of one cluster, as published."""
+"""Microsoft NLB's limit on hosts per cluster."""
 TIMEOUT_MIN_MAX = 240
-"""Minutes for which a client may be remembered after its last connection."""
+"""Maximum affinity timeout in minutes: how long a client may be remembered after its last connection."""
 WEIGHT_EQUAL = 50
-"""What Equal counts as beside weights in numbers."""
+"""The numeric weight that Equal stands for."""
 RESOURCE_NAME_LENGTH_MAX = 255
 
 
@@ -64,17 +63,17 @@ class Protocol(Enum):
 
     @property
     def number(self) -> int:
-        """1, 2, or 3 for both: also a set of bits."""
+        """1 for TCP, 2 for UDP, or 3 for both. The value is also a bit set."""
         return 1 if self is Protocol.TCP else 2 if self is Protocol.UDP else 3
 
     def intersects(self, other: Protocol) -> bool:
-        """Whether some packet belongs to both."""
+        """Return whether the two have a protocol in common."""
         return bool(self.number & other.number)
 
 
 @unique
 class FilteringMode(Enum):
-    """Who takes the traffic of a rule."""
+    """Which hosts take the traffic of a rule."""
 
     MULTIPLE = "Multiple"
     SINGLE = "Single"
@@ -83,7 +82,7 @@ class FilteringMode(Enum):
 
 @unique
 class Affinity(Enum):
-    """Which clients stay together: none (by address and port), one address, or one network (/24; of IPv6, /64)."""
+    """Client affinity (sticky sessions): hash by address and port, by address, or by network (/24, or /64 for IPv6)."""
 
     NONE = "None"
     SINGLE = "Single"
@@ -92,25 +91,25 @@ class Affinity(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PortRule:
-    """One port rule. The defaults are those of the rule that a new cluster has: everything, shared equally."""
+    """One port rule. The defaults give a new cluster's rule, which shares all traffic equally."""
 
     vip: Address | None = None
-    """None: all virtual addresses for which no other rule covers the packet."""
+    """None matches all virtual addresses for which no other rule covers the packet."""
     start_port: int = 0
     end_port: int = PORT_MAX
     """Inclusive."""
     protocol: Protocol = Protocol.BOTH
     mode: FilteringMode = FilteringMode.MULTIPLE
     affinity: Affinity = Affinity.SINGLE
-    """Has a meaning with Multiple only, and is Single otherwise."""
+    """Applies only to Multiple, and is Single otherwise."""
     load: int | None = None
-    """The share of a host that says nothing else: 0..100; None: equal. Has a meaning with Multiple only."""
+    """The weight of hosts that do not override it: 0..100, or None for equal. Applies only to Multiple."""
     timeout_min: int = 0
-    """Minutes, 0..240, for which a client is remembered after its last connection; 0: not at all."""
+    """Minutes (0..240) for which a client is remembered after its last connection. 0 disables this."""
     resource: str = ""
-    """The cluster resource that must be online on a host for it to take new clients; empty: none."""
+    """The cluster resource that must be online on a host for it to accept new clients, if any."""
     probe: HealthProbe | None = None
-    """What the server on a host must answer for it to take new clients; None: it is not asked."""
+    """The health probe that must succeed on a host for it to accept new clients, if any."""
 
     @property
     def weight(self) -> int:
@@ -124,21 +123,23 @@ class PortRule:
 
     @property
     def probed_port(self) -> int:
-        """Where the probe of the rule looks for the server."""
+        """The port that the rule's probe connects to."""
         return (self.probe.port if self.probe is not None else 0) or self.start_port
 
     @property
     def title(self) -> str:
-        """How messages name the rule: ``All 80-80 TCP``."""
+        """The rule's name in messages, such as ``All 80-80 TCP``."""
         return f"{self.vip_text} {self.start_port}-{self.end_port} {self.protocol.value}"
 
     def covers_port(self, port: int) -> bool:
-        """Whether the port lies in the range."""
+        """Return whether the port is in the rule's range."""
         return self.start_port <= port <= self.end_port
 
     def overlaps(self, other: PortRule) -> bool:
-        """Whether both would claim some packet for the same address. A rule for one address wins over one for all, so
-        these two do not overlap."""
+        """Return whether both rules match some packet for the same address.
+
+        A rule for one address takes precedence over a rule for all addresses, so those two do not overlap.
+        """
         return (
             self.vip == other.vip
             and self.protocol.intersects(other.protocol)
@@ -147,16 +148,16 @@ class PortRule:
         )
 
     def code(self) -> int:
-        """The 32-bit digest of all that must be equal on every host; never 0, which stands for no rule.
+        """Return a 32-bit digest of the fields that must be equal on all hosts. It is never 0, which means no rule.
 
-        Neither load, resource nor probe is part of it: they decide only with which weight a host takes part.
+        It excludes load, resource and probe, which affect only a host's weight.
         """
         words = (self.title, self.mode.value, self.affinity.value, str(self.timeout_min))
         digest = hashlib.blake2b("|".join(words).encode(), digest_size=4, person=b"nlb port rule").digest()
         return int.from_bytes(digest, "little") or 1
 
     def text(self) -> str:
-        """The canonical text; :func:`parse_rule` understands it."""
+        """Return the canonical text, which :func:`parse_rule` accepts."""
         columns = [self.title, self.mode.value]
         if self.mode is FilteringMode.MULTIPLE:
             columns += [self.affinity.value, "Equal" if self.load is None else str(self.load)]
@@ -169,7 +170,7 @@ class PortRule:
         return " ".join(columns)
 
     def validate(self) -> tuple[str, ...]:
-        """All that is wrong with this rule by itself, in sentences that name it."""
+        """Return the problems with this rule alone, as sentences that name it."""
         problems = []
         if not 0 <= self.start_port <= self.end_port <= PORT_MAX:
             problems.append(
@@ -210,12 +211,11 @@ class PortRule:
 
 
 DEFAULT_RULES = (PortRule(),)
-"""What a new cluster has: all addresses, ports and protocols, shared equally with single affinity."""
+"""The rules of a new cluster: all addresses, ports and protocols, shared equally with single affinity."""
 
 
 def sort_rules(rules: Iterable[PortRule]) -> tuple[PortRule, ...]:
-    """The one order in which all hosts keep their rules: by port range, then address (all addresses last), then
-    protocol."""
+    """Sort rules into the canonical order: by port range, then address (All last), then protocol."""
 
     def key(rule: PortRule) -> tuple[int, int, int, int, int]:
         family, number = (9, 0) if rule.vip is None else (rule.vip.version, int(rule.vip))
@@ -225,9 +225,9 @@ def sort_rules(rules: Iterable[PortRule]) -> tuple[PortRule, ...]:
 
 
 def validate_rules(rules: Sequence[PortRule], vips: Sequence[Address] | None = None) -> tuple[str, ...]:
-    """All that is wrong with the rules of one cluster, each alone and together; empty when they may be used.
+    """Return all problems with the rules of one cluster, including conflicts between them.
 
-    ``vips``: the virtual addresses of the cluster, if they are known; a rule for another one would never match.
+    ``vips`` are the cluster's virtual addresses, if known. A rule for any other address would never match.
     """
     problems = [problem for rule in rules for problem in rule.validate()]
     if len(rules) > RULES_MAX:
@@ -250,9 +250,9 @@ def validate_rules(rules: Sequence[PortRule], vips: Sequence[Address] | None = N
 
 
 def find_rule(rules: Sequence[PortRule], vip: Address, port: int, protocol: Protocol) -> int | None:
-    """The place of the rule that a packet belongs to: one for its address before one for all; None: the default host's.
+    """Return the index of the rule that matches a packet, or None if it belongs to the default host.
 
-    ``protocol`` is TCP or UDP.
+    A rule for the packet's address takes precedence over a rule for all addresses. ``protocol`` is TCP or UDP.
     """
     for wanted in (vip, None):
         for at, rule in enumerate(rules):
@@ -261,26 +261,27 @@ def find_rule(rules: Sequence[PortRule], vip: Address, port: int, protocol: Prot
     return None
 
 
-# --- which rules somebody means -------------------------------------------------------------------------------------
+# --- rule scopes ------------------------------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RuleScope:
-    """Names rules as commands do: ``[VIP:]PORT``. The rules that contain the port are meant, each as a whole.
+    """A selection of rules, written ``[VIP:]PORT`` as in commands. It matches each whole rule that contains the port.
 
-    ``80``: whatever the address; ``all:80``: rules for all addresses; ``192.0.2.10:80`` and ``[2001:db8::1]:80``:
-    rules of that address; ``all`` in the place of the port: every port; ``all`` alone or ``all:all``: every rule
-    there is.
+    - ``80``: rules for any address.
+    - ``all:80``: only rules that are for all addresses.
+    - ``192.0.2.10:80`` or ``[2001:db8::1]:80``: rules for that address.
+    - ``all`` instead of the port: every port. ``all`` alone, or ``all:all``: every rule.
     """
 
     vip: Address | None = None
     for_all_vips: bool = False
-    """Only rules for all addresses. Without it and without ``vip`` the address does not matter."""
+    """Match only rules for all addresses. If neither this nor ``vip`` is set, the address does not matter."""
     port: int | None = None
-    """None: every port."""
+    """None matches every port."""
 
     def matches(self, rule: PortRule) -> bool:
-        """Whether the rule is one of those meant."""
+        """Return whether the rule is in the scope."""
         if self.vip is not None and rule.vip != self.vip:
             return False
         if self.for_all_vips and rule.vip is not None:
@@ -288,7 +289,7 @@ class RuleScope:
         return self.port is None or rule.covers_port(self.port)
 
     def text(self) -> str:
-        """As it is written."""
+        """Return the scope as it is written in commands."""
         port = "all" if self.port is None else str(self.port)
         if self.vip is None:
             return f"all:{port}" if self.for_all_vips or self.port is None else port
@@ -296,7 +297,7 @@ class RuleScope:
 
 
 def parse_scope(text: str) -> RuleScope | None:
-    """The rules that a text names; None: it is not such a text."""
+    """Parse a scope, or return None if the text is invalid."""
     word = text.strip().lower()
     if word in ("all", "all:all"):
         return RuleScope()
@@ -324,7 +325,7 @@ _SYNTAX = "VIP PORTS PROTOCOL MODE [AFFINITY [LOAD]] [timeout=MINUTES] [resource
 
 
 def parse_rule(text: str) -> PortRule | str:
-    """The rule that a text means, or a sentence that says what is wrong with it. The rule may still be invalid."""
+    """Parse a rule, or return an error message. The result is not validated."""
     try:
         words = shlex.split(text)
     except ValueError:
@@ -391,9 +392,9 @@ def parse_rule(text: str) -> PortRule | str:
 def parse_rules(
     texts: Iterable[str], vips: Sequence[Address] | None = None
 ) -> tuple[tuple[PortRule, ...], tuple[str, ...]]:
-    """The rules that the strings of ``PortRules`` mean, in canonical order, and all that is wrong with them.
+    """Parse the strings of ``PortRules``. Return the rules in canonical order, and all problems.
 
-    Empty strings are passed over. With problems, the rules are those that were understood; they must not be used.
+    Empty strings are skipped. If there are problems, the rules are those that could be parsed, and must not be used.
     """
     read = [parse_rule(text) for text in texts if text.strip()]
     rules = sort_rules(each for each in read if isinstance(each, PortRule))

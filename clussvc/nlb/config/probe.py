@@ -1,6 +1,6 @@
-"""Health probes of port rules: what is asked of the server on a host, as a value and as text, and what makes it valid.
+"""Health probes (health checks) of port rules: values, parsing and validation.
 
-A rule with a probe is drained on a host on which its server does not answer. As text, beside the columns of a rule
+A rule with a probe is drained on a host whose server does not answer. The probe is written after the rule's columns
 (:mod:`clussvc.nlb.config.port_rule`)::
 
     probe=tcp                                           a connection to the first port of the rule is accepted
@@ -8,9 +8,9 @@ A rule with a probe is drained on a host on which its server does not answer. As
     probe=http:/health                                  GET /health is answered with a status of 200..399
     probe=http:8080/health interval=500 limit=200 fall=2 rise=1
 
-``interval`` and ``limit`` are milliseconds: between the beginnings of two probes, and for one of them. After ``fall``
-failures in a row the server counts as dead, after ``rise`` successes in a row as alive again. When a host goes online,
-it takes no clients of the rule before a first success, and the first one is enough.
+``interval`` is the time between the starts of two probes, and ``limit`` the timeout of one, both in milliseconds. The
+server counts as down after ``fall`` consecutive failures, and as up again after ``rise`` consecutive successes. A host
+that comes online accepts no clients for the rule until the first success, and one success is then enough.
 """
 
 from __future__ import annotations
@@ -23,59 +23,60 @@ from enum import Enum, unique
 from typing import Final
 
 INTERVAL_MS_MIN, INTERVAL_MS_MAX = 100, 60_000
-"""With the lower bound 32 rules ask 320 times a second, and what closed connections leave in the kernel for a minute
-(``TIME-WAIT``) below the number of ports that there are for them."""
+"""At the lower bound, 32 rules make 320 probes a second. The closed connections, which stay in ``TIME-WAIT`` for a
+minute, then still do not exhaust the ephemeral ports.
+"""
 INTERVAL_MS_DEFAULT = 1_000
-"""With three failures a dead server is noticed within three seconds, and a probe a second costs a server nothing."""
+"""With three failures, a dead server is detected within three seconds. One probe a second is a negligible load."""
 LIMIT_MS_MIN = 10
 FALL_DEFAULT = 3
-"""One late answer of a busy server must not move its clients to others that are as busy."""
+"""One late answer from a busy server must not move its clients to others that are equally busy."""
 RISE_DEFAULT = 2
 """A server that is starting may answer once and then fail."""
 COUNT_MAX = 10
 PATH_LENGTH_MAX = 255
 
 OPTIONS: Final = ("probe", "interval", "limit", "fall", "rise")
-"""The words of a rule's text that belong to its probe."""
+"""The options in a rule's text that belong to its probe."""
 
 
 @unique
 class ProbeKind(Enum):
-    """What counts as an answer."""
+    """What a probe checks."""
 
     TCP = "tcp"
-    """The connection is accepted. The kernel does that for a server that hangs, too."""
+    """The connection is accepted. Note that the kernel also accepts connections for a hung server."""
     HTTP = "http"
-    """The status of the answer to a GET is one of 200..399."""
+    """A GET request is answered with a status in 200..399."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HealthProbe:
-    """What a host asks of its own server, how often, and what it makes of the answers."""
+    """The target, timing and thresholds of a host's health check of its own server."""
 
     kind: ProbeKind = ProbeKind.TCP
     port: int = 0
-    """Where the server listens; 0: at the first port of the rule."""
+    """The server's port, or 0 for the first port of the rule."""
     path: str = ""
-    """Of HTTP, with its slash; empty for TCP."""
+    """The HTTP path with its leading slash, or empty for TCP."""
     interval_ms: int = INTERVAL_MS_DEFAULT
     limit_ms: int = INTERVAL_MS_DEFAULT
-    """At most the interval, so one probe has ended before the next one begins."""
+    """The timeout. It is at most the interval, so that probes never overlap."""
     fall: int = FALL_DEFAULT
-    """1..10 failures in a row."""
+    """Consecutive failures (1..10) after which the server counts as down."""
     rise: int = RISE_DEFAULT
-    """1..10 successes in a row."""
+    """Consecutive successes (1..10) after which the server counts as up."""
 
     @property
     def target(self) -> str:
-        """``http:8080/health``."""
+        """The target as text, such as ``http:8080/health``."""
         port = str(self.port) if self.port else ""
         if self.kind is ProbeKind.HTTP:
             return f"http:{port}{self.path}"
         return f"tcp:{port}" if port else "tcp"
 
     def text(self) -> str:
-        """The canonical text, without what has its default; :func:`parse_probe` understands its words."""
+        """Return the canonical text, without default values. :func:`parse_probe` accepts its options."""
         words = [f"probe={shlex.quote(self.target)}"]
         if self.interval_ms != INTERVAL_MS_DEFAULT:
             words.append(f"interval={self.interval_ms}")
@@ -88,7 +89,7 @@ class HealthProbe:
         return " ".join(words)
 
     def problems(self) -> tuple[str, ...]:
-        """All that is wrong with these numbers, as parts of a sentence."""
+        """Return all problems with these numbers, as clauses."""
         found = []
         if not INTERVAL_MS_MIN <= self.interval_ms <= INTERVAL_MS_MAX:
             found.append(
@@ -107,9 +108,9 @@ class HealthProbe:
 
 
 def parse_probe(given: Mapping[str, str]) -> HealthProbe | str | None:
-    """The probe that words such as ``{"probe": "tcp", "fall": "2"}`` mean, or what is wrong with them; None: no probe.
+    """Parse options such as ``{"probe": "tcp", "fall": "2"}``. Return the probe, an error message, or None if absent.
 
-    The names are small letters. The numbers may still be invalid.
+    The option names must be lower case. The numbers are not validated.
     """
     text = given.get("probe")
     if text is None:

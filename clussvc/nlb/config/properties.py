@@ -1,13 +1,13 @@
-"""All that the private properties of a resource *Network Load Balancing* say: parameters, adapters, and commands.
+"""Private properties of a *Network Load Balancing* resource: parameters, interfaces and desired host states.
 
-Parameters and port rules are those of :mod:`clussvc.nlb.config.parameters`. Besides there are
+The parameters and port rules are described in :mod:`clussvc.nlb.config.parameters`. The other properties are:
 
-* ``Interface``, the adapter on every host, and ``HostInterfaces``, one string ``NODE ADAPTER`` for each host that has
-  another; empty: the adapter with an address in the subnet of the cluster;
-* ``FilterMode``, how the packet filter is attached to the adapter (:class:`FilterMode`);
-* ``HostStates``, what administrators commanded (:mod:`clussvc.nlb.control`).
+* ``Interface``: the interface on every host. If it is empty, the interface with an address in the cluster's subnet is
+  used. ``HostInterfaces`` overrides it, with one string ``NODE ADAPTER`` per host.
+* ``FilterMode``: how the packet filter is attached to the interface (:class:`FilterMode`).
+* ``HostStates``: the desired states set by administrators (:mod:`clussvc.nlb.control`).
 
-The properties are replicated, so all hosts read the same.
+The properties are replicated, so all hosts read the same values.
 """
 
 from __future__ import annotations
@@ -28,48 +28,52 @@ from clussvc.nlb.mac import Address
 TYPE_NAME = "Network Load Balancing"
 """The name of the resource type."""
 PROFILE_PERIODS_MS: Final = {"fast": 25}
-"""Milliseconds between two heartbeats where the cluster's timing profile asks for another default than 100: with
-``fast`` a silent host counts as dead after 125 ms, since its clients are to be served again within 0.3 s."""
+"""Default heartbeat period for the timing profiles that do not use 100 ms. With ``fast``, a host counts as dead after
+125 ms without heartbeats, because its clients must be served again within 0.3 s.
+"""
 
 
 @unique
 class FilterMode(Enum):
-    """Where the packet filter sees the frames of an adapter."""
+    """The XDP attach mode of the packet filter."""
 
     AUTO = "auto"
-    """The way that was tried on all kinds of adapters, which is the generic one. It never turns to the native mode by
-    itself, since a driver may take the filter and then not do with the frames what it should."""
+    """Always the generic mode, which has been tested on all kinds of interfaces. Native mode is never chosen
+    automatically, because a driver may accept the filter and then mishandle the frames.
+    """
     GENERIC = "generic"
-    """In the kernel, which every adapter can do."""
+    """In the kernel's network stack. Every interface supports it."""
     NATIVE = "native"
-    """In the adapter's driver: cheaper, where the driver can do it. Elsewhere the resource does not come online."""
+    """In the interface's driver, which is cheaper. If the driver does not support it, the resource does not come
+    online.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NlbProperties:
-    """One load-balanced cluster, complete and valid."""
+    """The complete, validated configuration of one NLB cluster."""
 
     cluster: ClusterParameters
     hosts: tuple[HostParameters, ...]
-    """By number."""
+    """Sorted by host id."""
     interface: str = ""
     interfaces: Mapping[str, str] = field(default_factory=dict)
-    """By the name of the node in small letters."""
+    """Interface names by case-folded node name."""
     wishes: Mapping[str, Wishes] = field(default_factory=dict)
-    """Likewise."""
+    """Desired states by case-folded node name."""
     filter_mode: FilterMode = FilterMode.AUTO
 
     @property
     def address(self) -> Address:
-        """The primary virtual address, by which people name the cluster."""
+        """The primary virtual address, by which users refer to the cluster."""
         return self.cluster.address.address
 
     def host(self, node: str) -> HostParameters | None:
-        """The host on that node."""
+        """Return the parameters of the host on the node."""
         return next((host for host in self.hosts if host.node.casefold() == node.casefold()), None)
 
     def desired_state_of(self, node: str) -> Wishes:
-        """What administrators want of the host on that node: what they commanded, or what its parameters say."""
+        """Return the desired state of the host on the node: the last command, or else its initial state."""
         commanded = self.wishes.get(node.casefold())
         if commanded is not None:
             return commanded
@@ -77,19 +81,19 @@ class NlbProperties:
         return Wishes(host=_INITIAL[host.initial]) if host is not None else Wishes()
 
     def interface_on(self, node: str) -> str:
-        """The adapter that is named for a node; empty: it is to be found by its address."""
+        """Return the interface configured for a node, or an empty string if it is to be found by address."""
         return self.interfaces.get(node.casefold(), self.interface)
 
     @property
     def restart_settings(self) -> tuple[object, ...]:
-        """What a running host cannot change: the adapter and the heartbeats of the others are made for it."""
+        """The settings that a running host cannot change, because its interface setup and heartbeats depend on them."""
         cluster = self.cluster
         native = self.filter_mode is FilterMode.NATIVE
         return cluster.address, cluster.mode, cluster.link_address(), cluster.team, native
 
 
 def with_profile(values: Mapping[str, PropertyValue], profile: str) -> Mapping[str, PropertyValue]:
-    """The properties that were set, with what follows from the cluster's timing profile where nothing was."""
+    """Return the properties with the timing profile's default heartbeat period added, unless one is set."""
     period_ms = PROFILE_PERIODS_MS.get(profile)
     if period_ms is None or "AliveMsgPeriod" in values:
         return values
@@ -97,7 +101,7 @@ def with_profile(values: Mapping[str, PropertyValue], profile: str) -> Mapping[s
 
 
 def read_properties(values: Mapping[str, PropertyValue]) -> tuple[NlbProperties | None, tuple[str, ...]]:
-    """What private properties mean, and all that is wrong with them, in sentences; None unless all is well."""
+    """Parse the private properties. Return the result, or None if there are problems, and all problems as sentences."""
     balancing, problems = read_parameters(values)
     wrong = list(problems)
     interface = str(values.get("Interface", "")).strip()
@@ -134,7 +138,9 @@ def read_properties(values: Mapping[str, PropertyValue]) -> tuple[NlbProperties 
 
 
 def _unsupported(cluster: ClusterParameters) -> list[str]:
-    """What can be said and is not done here; to accept it silently would be a lie."""
+    """Return the problems with settings that can be written but are not implemented, so they are not ignored
+    silently.
+    """
     found = [
         f"Port rule '{rule.title}': clients are not remembered after their last connection; leave timeout= out."
         for rule in cluster.rules
@@ -155,12 +161,12 @@ _ADAPTER = re.compile(r"[^\s/]{1,15}")
 
 
 def team_id(values: Mapping[str, PropertyValue]) -> str:
-    """The team that properties name; empty: none."""
+    """Return the team id in the properties, or an empty string."""
     return str(values.get("TeamID", "")).strip().casefold()
 
 
 def claimed_addresses(values: Mapping[str, PropertyValue], *, primary: bool = False) -> frozenset[Address]:
-    """The virtual addresses in properties that may be incomplete or wrong otherwise; or the primary one alone."""
+    """Return the virtual addresses, or only the primary one, from properties that may be incomplete or invalid."""
     further = () if primary else _texts(values, "VirtualIPAddresses")
     texts = (str(values.get("ClusterIPAddress", "")), *further)
     found = set()
@@ -173,7 +179,7 @@ def claimed_addresses(values: Mapping[str, PropertyValue], *, primary: bool = Fa
 
 
 def properties_digest(values: Mapping[str, PropertyValue]) -> str:
-    """Tells whether two sets of complete private properties are the same."""
+    """Return a digest for comparing two complete sets of private properties."""
     return hashlib.blake2b(repr(sorted(values.items())).encode(), digest_size=8).hexdigest()
 
 

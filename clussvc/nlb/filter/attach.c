@@ -1,12 +1,11 @@
 /*
- * The filter in the kernel: maps, the program of program.h loaded into them, and its link to an interface.
+ * Loader for the kernel filter: creates the BPF maps, loads the program of program.h, and attaches it to an interface.
  *
- * Spoken directly to the bpf system call. What the kernel's interface asks for here is old enough: links to XDP are of
- * Linux 5.9, the coarse clock of 5.11.
+ * It calls the bpf system call directly. XDP links need Linux 5.9, and the coarse clock 5.11.
  *
- * A table is replaced by a new map in the map of maps, so every packet meets either the old table or the new one, whole;
- * the call returns when no processor uses the old one any more. The link lives as long as its descriptor: with the
- * process that holds it, the filter is gone.
+ * A table is replaced by putting a new map into the map of maps, so every packet sees either the whole old table or the
+ * whole new one. The call returns when no processor uses the old table any more. The link lives as long as its
+ * descriptor, so the filter is detached when the process exits.
  */
 
 #define _GNU_SOURCE
@@ -42,9 +41,9 @@ typedef struct {
     int maps[MAP_COUNT];
     int program, link, table;
     unsigned processors;
-    struct nlb_set *sets[NLB_FLOW_TABLES]; /* The kernel's own memory. */
+    struct nlb_set *sets[NLB_FLOW_TABLES]; /* Mapped from the kernel. */
     uint32_t set_counts[NLB_FLOW_TABLES];
-    PyObject *loaded; /* The NlbTable by which the flows are named. */
+    PyObject *loaded; /* The NlbTable whose keys hash the flows. */
 } Program;
 
 static int
@@ -59,7 +58,7 @@ address_of(const void *pointer)
     return (uint64_t)(uintptr_t)pointer;
 }
 
-/* The name and what failed; the errno is kept. */
+/* Raise an OSError with the current errno and the operation that failed. */
 static PyObject *
 refuse(const char *what)
 {
@@ -121,7 +120,7 @@ close_fd(int *fd)
     *fd = -1;
 }
 
-/* How many processors a per-processor map has values for: "0-3" or "0-1,4-7" ends with the last one. */
+/* Return the number of values in a per-CPU map. The list of CPUs, such as "0-3" or "0-1,4-7", ends with the highest. */
 static unsigned
 possible_processors(void)
 {
@@ -140,7 +139,7 @@ possible_processors(void)
     return (unsigned)strtoul(last, NULL, 10) + 1;
 }
 
-/* The program with the descriptors of its maps in it, given to the kernel. The log is there if it refuses. */
+/* Patch the map descriptors into the program and load it. If it is refused, `log` holds the verifier's output. */
 static int
 load_program(const int maps[MAP_COUNT], uint32_t flags, char *log)
 {
@@ -177,7 +176,7 @@ load_program(const int maps[MAP_COUNT], uint32_t flags, char *log)
     return program;
 }
 
-/* Frames in several buffers are let through the program where the kernel knows how (5.18); headers are in the first. */
+/* Load the program, with multi-buffer frames enabled where supported (Linux 5.18). Headers are in the first buffer. */
 static int
 load_program_or_say(const int maps[MAP_COUNT])
 {
@@ -292,7 +291,7 @@ program_init(PyObject *object, PyObject *args, PyObject *kwargs)
         else
             self->sets[which] = sets;
     }
-    /* Until the first real one there is a table of zeros: no address is known, so everything passes. */
+    /* Start with a table of zeros. It has no addresses, so every frame passes. */
     uint32_t zero = 0;
     const uint64_t forever = UINT64_MAX;
     bool failed = template < 0 || update_map(maps[MAP_TABLES], &zero, &template) < 0 ||
@@ -412,7 +411,7 @@ program_close(PyObject *object, PyObject *unused)
     Py_RETURN_NONE;
 }
 
-/* 0: not attached, or the interface is gone. */
+/* Return the interface index, or 0 if the filter is not attached or the interface is gone. */
 static PyObject *
 program_interface(PyObject *object, PyObject *unused)
 {
@@ -473,13 +472,13 @@ program_name_of(PyObject *object, PyObject *args)
     return result;
 }
 
-/* A tuple of sums over all processors of so many numbers that begin at that byte of a processor's memory. */
+/* Return a tuple of `count` counters, starting at byte `begin` of the per-CPU data, each summed over all CPUs. */
 static PyObject *
 sums(Program *self, size_t begin, uint32_t count)
 {
     if (!is_open(self))
         return NULL;
-    /* The kernel rounds each processor's value up to eight bytes, which it is anyway. */
+    /* The kernel rounds each per-CPU value up to a multiple of eight bytes, which this struct already is. */
     struct nlb_cpu *values = calloc(self->processors, sizeof *values);
     if (values == NULL)
         return PyErr_NoMemory();
@@ -519,7 +518,7 @@ program_rule_counters(PyObject *object, PyObject *unused)
 
 /* --- flows in the kernel ------------------------------------------------------------------------------------------ */
 
-/* They are looked at and forgotten where they lie, while the program goes on: see core/nlb_sets.h. */
+/* Flows are read and removed in place while the program runs; see core/nlb_sets.h. */
 
 static const struct nlb_table *
 loaded_table(const Program *self)
@@ -530,7 +529,7 @@ loaded_table(const Program *self)
 static uint32_t
 places(const Program *self, uint32_t which)
 {
-    return self->loaded == NULL ? 0 : self->set_counts[which] * NLB_WAYS; /* Nothing is noted before the first table. */
+    return self->loaded == NULL ? 0 : self->set_counts[which] * NLB_WAYS; /* No flows exist before the first table. */
 }
 
 static bool
@@ -588,7 +587,7 @@ program_count(PyObject *object, PyObject *args)
     return result;
 }
 
-/* The flow that Python names, and the table by which it is named; NULL with an exception. */
+/* Parse a flow key from the arguments, and return the table that hashes it, or NULL with an exception set. */
 static const struct nlb_table *
 read_flow(Program *self, PyObject *args, struct nlb_key *key)
 {
@@ -600,7 +599,7 @@ read_flow(Program *self, PyObject *args, struct nlb_key *key)
     return nlb_table_of(value);
 }
 
-/* What is known of one flow: (which, state, seen_ticks), or None. */
+/* Return (which, state, seen_ticks) for one flow, or None. */
 static PyObject *
 program_flow(PyObject *object, PyObject *args)
 {
@@ -618,7 +617,7 @@ program_flow(PyObject *object, PyObject *args)
     Py_RETURN_NONE;
 }
 
-/* Whether an open flow was there to be forgotten. One that is opening stays: its client has just begun anew. */
+/* Remove an open flow, and return whether it existed. An opening flow is kept: its client has just reconnected. */
 static PyObject *
 program_forget(PyObject *object, PyObject *args)
 {
@@ -640,7 +639,7 @@ program_forget_flows(PyObject *object, PyObject *unused)
     Program *self = (Program *)object;
     if (!is_open(self))
         return NULL;
-    /* What is empty already is left alone, so that it costs no memory before it is used. */
+    /* Do not write to empty entries, so that unused pages take no memory. */
     for (uint32_t which = 0; which < NLB_FLOW_TABLES; which++)
         for (uint32_t place = 0; place < self->set_counts[which] * NLB_WAYS; place++) {
             volatile uint64_t *noted = &self->sets[which][place / NLB_WAYS].noted[place % NLB_WAYS];
@@ -683,8 +682,10 @@ program_test_run(PyObject *object, PyObject *args)
                          (Py_ssize_t)length);
 }
 
-/* There is no other way to read the kernel's count of ticks than a program that returns it: this one writes it where a
- * frame begins. It is loaded once for the process, since auditing notes each program that is loaded and unloaded. */
+/*
+ * The kernel's tick count (jiffies) can be read only by a BPF program. This one writes it to the start of a frame. It
+ * is loaded once per process, because auditing logs every load and unload.
+ */
 static int ticks_program = -1;
 
 static int

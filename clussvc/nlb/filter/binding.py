@@ -1,16 +1,16 @@
-"""The packet filter of one interface: give it a table, attach it, ask it what it did and why.
+"""Python interface to the XDP (eBPF) packet filter of one interface: load a table, attach it, and query it.
 
-:class:`XdpFilter` runs in the kernel. Its order of use::
+:class:`XdpFilter` runs in the kernel and is used in this order::
 
-    filter = XdpFilter()                 # loaded into the kernel, attached to nothing
-    filter.load(table)                   # as often as anything changes; whole and at once
-    filter.attach("eth0")                # from now on every frame that eth0 receives is decided
+    filter = XdpFilter()                 # loaded into the kernel, not yet attached
+    filter.load(table)                   # on every change; replaces the table atomically
+    filter.attach("eth0")                # from now on it filters every frame that eth0 receives
     ...
-    filter.close()                       # detached, everything given back
+    filter.close()                       # detaches it and frees everything
 
-The filter lives as long as its object: when the process ends, in whatever way, the kernel detaches it. Then hosts that
-keep their own link address (unicast without masking, multicast, IGMP) accept nothing of the cluster's: frames to the
-cluster's link address are not theirs any more.
+The filter lives only as long as its object: the kernel detaches it when the process exits for any reason. Hosts that
+keep their own MAC address (unicast without masking, multicast, IGMP) then accept no cluster traffic, because frames for
+the cluster's MAC address are not addressed to them.
 
 :class:`NativeFilter` makes the same decisions in this process, for tests, tools and ``explain``.
 """
@@ -49,15 +49,16 @@ if TYPE_CHECKING:
     from clussvc.native import NlbFlowTuple
 
 FLOWS_DEFAULT: Final = 65_536
-"""Connections of which a filter keeps track, at 128 bytes of kernel memory each. The original's default is 262144
-(``MaxConnectionDescriptors``), and so many can be asked for."""
+"""Number of connections that a filter tracks, at 128 bytes of kernel memory each. The default of Microsoft NLB, 262144
+(``MaxConnectionDescriptors``), can be requested.
+"""
 FLOWS_MAX: Final = 1_048_576
-"""The original's limit."""
+"""The limit of Microsoft NLB."""
 
 _WAYS: Final = 16
-"""Places of a set, as the core has it: a connection has its place in one set, whose oldest gives way."""
+"""Entries per set of the C core's set-associative flow table. A full set evicts its oldest entry."""
 _PLACES_PER_FLOW: Final = 2
-"""So that hardly any set is full (one of 120) when the filter has as many connections as it is to keep track of."""
+"""With this headroom, only about one set in 120 is full when the filter tracks its nominal number of connections."""
 
 _VERDICTS: Final = (FrameVerdict.PASS, FrameVerdict.ACCEPT, FrameVerdict.DROP)
 _REASONS: Final = tuple(Reason(word) for word in NLB_REASONS)
@@ -78,21 +79,21 @@ _OPENING_TABLE, _OPEN_TABLE, _FRAGMENTS_TABLE = 0, 1, 2
 _MAPPED: Final = bytes(10) + b"\xff\xff"
 
 TCP, UDP, GRE, ESP = 6, 17, 47, 50
-"""Protocols of IP, as :meth:`XdpFilter.explain` and :class:`Flow` have them. ESP stands for a whole IPsec session."""
+"""IP protocol numbers for :meth:`XdpFilter.explain` and :class:`Flow`. ESP represents a whole IPsec session."""
 
 
 def address_bytes(address: Address) -> bytes:
-    """An address as the filter has it: sixteen bytes, those of IPv4 in the mapped form."""
+    """Return an address in the filter's 16-byte format, with IPv4 addresses mapped into IPv6."""
     return address.packed if address.version == 6 else _MAPPED + address.packed
 
 
 def bytes_address(packed: bytes) -> Address:
-    """The address that sixteen bytes stand for."""
+    """Return the address encoded in 16 bytes."""
     return IPv4Address(packed[12:]) if packed.startswith(_MAPPED) else IPv6Address(packed)
 
 
 def _cells(table: FilterTable, buckets: RuleBuckets) -> bytes:
-    """The byte of each bucket."""
+    """Encode the owner and flags of each bucket as one byte."""
     cells = bytearray(buckets.owners)
     for bucket, owner in enumerate(buckets.owners):
         if owner == table.host:
@@ -112,11 +113,11 @@ def _require_valid(table: FilterTable) -> None:
 def build(
     table: FilterTable, *, tick_ms: float = 1.0, open_sets: int = 1, counters: RuleCounters | None = None
 ) -> NlbTable:
-    """The table as the C core has it. Raises ClusterError(``filter-table-invalid``) with all that is wrong with it.
+    """Convert a table to the C core's format. Raises ClusterError(``filter-table-invalid``) with all its problems.
 
-    ``tick_ms``: the length of a tick of the clock that goes with it, in milliseconds. ``open_sets``: sets in the
-    kernel's table of open connections, a power of two; only the kernel has them. ``counters``: those of the rules;
-    None: all have the same, where nothing is counted by rule.
+    - ``tick_ms``: the length of one tick of the clock that will be used with the table.
+    - ``open_sets``: the number of sets in the kernel's table of open connections, a power of two. Kernel only.
+    - ``counters``: the rules' counters. With None all rules share one, for uses that do not count per rule.
     """
     _require_valid(table)
     times = table.times
@@ -174,24 +175,24 @@ def _decision(values: tuple[int, int, int, int, int, int, int, int]) -> FrameDec
 
 
 class NativeFilter:
-    """The same decisions as in the kernel, made in this process. Time is an argument; nothing is attached."""
+    """The filter running in this process, with the kernel's decisions. Time is an argument, and nothing is attached."""
 
     def __init__(self, table: FilterTable, *, flows_max: int = 4096) -> None:
-        """``flows_max``: a power of two, 16..4194304; 0 to keep track of no flows at all."""
+        """Create the filter. ``flows_max`` is a power of two in 16..4194304, or 0 to track no flows."""
         self._table = build(table)
         self._flows_max = flows_max
         self._flows = NlbFlows(flows_max) if flows_max else None
 
     def load(self, table: FilterTable) -> None:
-        """Replace the table; what is known of flows stays."""
+        """Replace the table. Tracked flows are kept."""
         self._table = build(table)
 
     def decide(self, frame: bytes, now_ms: int = 0) -> FrameDecision:
-        """What becomes of an Ethernet frame. ``now_ms`` must not run backwards."""
+        """Return the decision for an Ethernet frame. ``now_ms`` must not decrease."""
         return _decision(self._table.decide(frame, self._flows, now_ms))
 
     def what_if(self, frame: bytes, now_ms: int = 0) -> FrameDecision:
-        """What :meth:`decide` would say, without noting anything."""
+        """Return what :meth:`decide` would, without recording anything."""
         flows = None
         if self._flows is not None:
             flows = NlbFlows(self._flows_max)
@@ -200,8 +201,10 @@ class NativeFilter:
         return _decision(self._table.decide(frame, flows, now_ms))
 
     def decide_all(self, frames: Sequence[bytes], now_ms: int = 0) -> list[tuple[FrameVerdict, Reason, int, int]]:
-        """For each frame its verdict, the reason, the owner (0: nobody, or none was looked for) and the rule's number
-        (255: none was looked for). The interpreter is free meanwhile."""
+        """Return the verdict, reason, owner and rule number for each frame. Releases the GIL meanwhile.
+
+        The owner is 0 if there is none or none was looked up. The rule number is 255 if none was looked up.
+        """
         ends = array("I")
         end = 0
         for frame in frames:
@@ -212,7 +215,7 @@ class NativeFilter:
         return [(_VERDICTS[out[at]], _REASONS[out[at + 1]], out[at + 2], out[at + 3]) for at in range(0, len(out), 4)]
 
     def flows(self, now_ms: int = 0) -> tuple[Flow, ...]:
-        """What is known, fragments excepted."""
+        """Return the tracked flows, except fragments."""
         entries = self._flows.entries() if self._flows is not None else []
         return tuple(_flow(entry, now_ms, 1.0) for entry in entries if entry[0] != _FRAGMENTS_TABLE)
 
@@ -242,20 +245,21 @@ def _occupied(counts: Mapping[tuple[int, int], int]) -> Mapping[int, frozenset[i
 
 
 class XdpFilter:
-    """The filter of one interface, in the kernel. One thread uses it.
+    """The kernel filter of one interface. It must be used by one thread only.
 
-    Every method may raise ClusterError: ``filter-unavailable`` (the kernel cannot or may not do it; the message says
-    what is missing), ``filter-table-invalid``, ``interface-missing``, ``interface-covered`` (there is a program on an
-    interface that lies upon it), ``interface-taken`` (another XDP program is
-    there; it is named), ``filter-closed``.
+    Every method may raise ClusterError with one of these codes:
+
+    - ``filter-unavailable``: the kernel does not support or permit the operation. The message names what is missing.
+    - ``interface-covered``: an interface stacked on this one has an XDP program.
+    - ``interface-taken``: the interface has another XDP program, which the message names.
+    - ``filter-table-invalid``, ``interface-missing``, ``filter-closed``.
     """
 
     def __init__(self, *, flows_max: int = FLOWS_DEFAULT, sharing: XdpFilter | None = None) -> None:
-        """``flows_max``: connections it keeps track of, 1024..1048576; the oldest give way.
+        """Load the program. It tracks ``flows_max`` connections (1024..1048576) and evicts the oldest.
 
-        ``sharing``: another filter with which it shares what is known of flows. The instances of a team of
-        bi-directional affinity do, so that what the one sees opening is known to the other. Their tables must have the
-        same seed.
+        ``sharing`` is another filter whose flow tables this one shares. Members of a bi-directional affinity team do
+        this, so that each knows the connections that the other saw opening. Their tables must have the same seed.
         """
         if not 1024 <= flows_max <= FLOWS_MAX:
             raise ClusterError("filter-unavailable", f"The filter can keep track of 1024 to {FLOWS_MAX} connections.")
@@ -265,7 +269,7 @@ class XdpFilter:
         self._interface = ""
         self._closed = False
         self._next_cleanup_s = 0.0
-        # The kernel's coarse clock moves once a tick, and says so.
+        # The resolution of the coarse clock is the length of a kernel tick.
         self._tick_ms = time.clock_getres(_CLOCK_MONOTONIC_COARSE) * 1000
         shared: NlbProgram | None = None if sharing is None else sharing._program
         self._program: NlbProgram
@@ -275,11 +279,11 @@ class XdpFilter:
             self._program = NlbProgram(self._open_sets, shared)
 
     def load(self, table: FilterTable) -> None:
-        """Replace the table, whole: every frame is decided by the old one or by the new one, and when this returns,
-        by the new one. What is known of flows stays, but for a table that is not running: a host that starts anew has
-        no connections.
+        """Replace the table atomically. Each frame sees either the old or the new table, and after this returns the
+        new.
 
-        Where ``kept`` is None it is found out here, from what this filter owned before and what it knows.
+        Tracked flows are kept, unless the table is not running: a host that restarts has no connections. Where ``kept``
+        is None, it is derived from the buckets that this filter owned before and the flows that it tracks.
         """
         self._require_open()
         _require_valid(table)
@@ -293,9 +297,11 @@ class XdpFilter:
         self._table, self._built, self._counters = completed, built, counters
 
     def keep_until(self, boot_time_ms: int | None) -> None:
-        """Accept what is for the cluster until that moment of CLOCK_BOOTTIME, and drop it as ``stopped`` from then on,
-        unless this is called again: the deadman, for an agent that stands still. None: without an end, as before the
-        first call. Exact to a tick of the kernel; time in which the machine is suspended does not count.
+        """Set the deadman timer, which protects against a stalled host process.
+
+        Cluster traffic is accepted until this CLOCK_BOOTTIME time, and then dropped as ``stopped`` unless this is
+        called again. None means no deadline, as before the first call. The deadline is accurate to one kernel tick.
+        Time during which the machine is suspended does not count.
         """
         self._require_open()
         with _kernel_errors("set the packet filter's deadman"):
@@ -306,12 +312,12 @@ class XdpFilter:
             self._program.keep_until(NlbProgram.ticks() + int(left_ms / self._tick_ms))
 
     def attach(self, interface: str, *, native: bool = False) -> None:
-        """Decide what that interface receives, from now on. A table must be loaded.
+        """Start filtering the frames that the interface receives. A table must be loaded.
 
-        ``native``: in the driver, before the kernel makes its own structure of a frame: faster, where the driver can
-        do it. Not on virtual Ethernet pairs if link addresses are replaced, whether for unicast or for multicast ones:
-        such a pair decides whom a frame is for before the program sees it, and TCP then takes no accepted frame.
-        Otherwise generic, which every interface can do.
+        The default is generic XDP, which every interface supports. ``native`` runs the filter in the driver, before the
+        kernel allocates a socket buffer, which is faster if the driver supports it. Native mode is refused on a veth
+        pair if MAC addresses are rewritten, whether unicast or multicast: the pair classifies a frame's destination
+        before the program runs, so TCP would discard every accepted frame.
         """
         self._require_open()
         assert self._table is not None, "attached before a table was loaded"
@@ -339,58 +345,58 @@ class XdpFilter:
         self._interface = interface
 
     def detach(self) -> None:
-        """The interface receives without a filter again. Harmless when not attached."""
+        """Detach the filter from its interface. Does nothing if it is not attached."""
         self._program.detach()
         self._interface = ""
 
     def attached(self) -> bool:
-        """Whether the filter is on an interface that still exists."""
+        """Return whether the filter is attached to an interface that still exists."""
         self._require_open()
         with _kernel_errors("ask for the packet filter's interface"):
             return self._program.interface() != 0
 
     @property
     def interface(self) -> str:
-        """The interface it was attached to; empty: none."""
+        """The name of the interface that the filter was attached to, or an empty string."""
         return self._interface
 
     def close(self) -> None:
-        """Detach, and give everything back; harmless when repeated."""
+        """Detach the filter and free its kernel objects. May be called repeatedly."""
         self._closed = True
         self._interface = ""
         self._program.close()
 
     def counters(self) -> Mapping[Reason, int]:
-        """Frames decided since the filter was made, by reason; all reasons are there."""
+        """Return the number of frames for every reason, counted since the filter was created."""
         self._require_open()
         with _kernel_errors("read the packet filter's counters"):
             return dict(zip(_REASONS, self._program.counters(), strict=True))
 
     def packets(self) -> Mapping[str, Packets]:
-        """Frames decided by each rule of the table that is loaded, by its title, and by the default rule; counted
-        since the filter first had the rule, however the tables changed since
-        (:mod:`clussvc.nlb.packets.rule_counters`). Frames that need no rule are in none: later fragments, and ICMP that
-        every host takes.
+        """Return the frame counts of the loaded rules and the default rule, by title.
+
+        A rule's counts start when the filter first had it and survive table changes
+        (:mod:`clussvc.nlb.packets.rule_counters`). Frames that need no rule are not counted: non-first fragments, and
+        ICMP that every host accepts.
         """
         self._require_open()
         return self._counters.packets(self._counted())
 
     def _counted(self) -> list[Packets]:
-        """What each counter says."""
+        """Read all rule counters."""
         with _kernel_errors("read the packet filter's counters"):
             numbers = iter(self._program.rule_counters())
         return [Packets(accepted=accepted, dropped=dropped) for accepted, dropped in zip(numbers, numbers, strict=True)]
 
     def flows(self, limit: int = 1000) -> tuple[Flow, ...]:
-        """Connections and sessions that this host knows, in no order, at most ``limit``. (``nlb open connections``)"""
+        """Return at most ``limit`` tracked connections and sessions, in no order (for ``nlb open connections``)."""
         self._require_open()
         with _kernel_errors("read the packet filter's flows"):
             entries, now = self._program.flows(limit), NlbProgram.ticks()
         return tuple(_flow(entry, now, self._tick_ms) for entry in entries if entry[0] != _FRAGMENTS_TABLE)
 
     def occupied(self) -> Mapping[int, frozenset[int]]:
-        """For each rule (its place, or DEFAULT_RULE) the buckets of which this host has connections, by the table that
-        is loaded: what is not in it is idle here."""
+        """Return, by rule index or DEFAULT_RULE, the buckets of the loaded table in which this host has connections."""
         self._require_open()
         assert self._built is not None, "asked before a table was loaded"
         if time.monotonic() >= self._next_cleanup_s:
@@ -399,14 +405,14 @@ class XdpFilter:
             return _occupied(self._program.count(self._built, NlbProgram.ticks()))
 
     def forget_stale_flows(self) -> int:
-        """Forget the open connections that this machine's own services do not have any more, and say how many.
+        """Remove tracked connections that no longer have a local socket, and return their number.
 
-        The filter sees only what comes in. A server that resets a connection, or a client that vanishes, would leave it
-        open here until it is too old (``FlowTimes.idle_ms``), and a bucket or a host would not come to rest. So where
-        somebody listens on this machine at the flow's address and port, a flow that has been silent for five seconds
-        must have a socket. Where the kernel tracks connections, and so may translate addresses, it is fifteen minutes:
-        the one that listens may stand in for somebody behind this machine. Nothing is forgotten in transit, nor where
-        nobody listens. :meth:`occupied` does it by itself, at most every ten seconds.
+        The filter sees only incoming frames. If a server resets a connection or a client vanishes, the flow would stay
+        open until ``FlowTimes.idle_ms`` expires, and its bucket or host would not finish draining. If a local server
+        listens on the flow's address and port, a flow that has been idle for five seconds must therefore have a socket.
+        With connection tracking (conntrack) the limit is fifteen minutes, because NAT may forward the connection to
+        another machine. Nothing is removed in transit mode, or if no server listens. :meth:`occupied` calls this at
+        most every ten seconds.
         """
         self._require_open()
         assert self._built is not None, "asked before a table was loaded"
@@ -418,7 +424,7 @@ class XdpFilter:
         with _kernel_errors("compare the packet filter's flows with the sockets of this machine"):
             silent_ms = _SILENT_TRACKED_MS if netlink.tracks_connections() else _SILENT_MS
             before = max(0, NlbProgram.ticks() - round(silent_ms / self._tick_ms))
-            # Flows first: a socket that is made meanwhile is then among the sockets.
+            # Read the flows first, so that a socket created meanwhile is in the list of sockets.
             flows = [
                 flow for flow in self._program.flows(FLOWS_MAX, before) if flow[0] == _OPEN_TABLE and flow[5] == TCP
             ]
@@ -441,9 +447,9 @@ class XdpFilter:
         server_port: int = 0,
         opens: bool = True,
     ) -> FrameDecision:
-        """What would become of a packet from that client, and why; nothing is noted or counted.
+        """Return the decision for a hypothetical TCP, UDP or GRE packet, without recording or counting it.
 
-        ``opens``: the first packet of a connection (a SYN); otherwise one in its middle. Only TCP, UDP and GRE.
+        ``opens`` selects the first packet of a connection (a SYN) rather than a later one.
         """
         self._require_open()
         assert self._built is not None, "asked before a table was loaded"
@@ -466,15 +472,17 @@ class XdpFilter:
         return _decision(self._built.decide(frame, flows, now))
 
     def test_run(self, frame: bytes, repeat: int = 1) -> tuple[bool, int, bytes]:
-        """Let the kernel run the program on a frame (14 bytes at least) as if it had been received: whether it lets it
-        through, nanoseconds for one run, and the frame afterwards. Flows are noted and frames counted as always."""
+        """Run the kernel program on a frame of at least 14 bytes, as if it had been received.
+
+        Return whether it passed, the nanoseconds per run, and the resulting frame. Flows and counters are updated.
+        """
         self._require_open()
         with _kernel_errors("run the packet filter for a test"):
             verdict, duration_ns, after = self._program.test_run(frame, repeat)
         return verdict == _XDP_PASS, duration_ns, after
 
     def identity(self) -> tuple[int, str]:
-        """Number and name of the program in the kernel, as ``bpftool prog`` lists it."""
+        """Return the id and name of the kernel program, as ``bpftool prog`` lists them."""
         self._require_open()
         with _kernel_errors("ask for the packet filter's number"):
             number, name, _ = self._program.identity()
@@ -485,7 +493,7 @@ class XdpFilter:
             raise ClusterError("filter-closed", "The packet filter is closed.")
 
     def _complete(self, table: FilterTable) -> FilterTable:
-        """With ``kept`` known for every rule."""
+        """Return the table with ``kept`` filled in for every rule, where it can be derived."""
         every = (*table.rule_buckets, table.default)
         if all(each.kept is not None for each in every):
             return table
@@ -512,7 +520,7 @@ class XdpFilter:
         return _with_kept(table, kept)
 
     def _why_not_attached(self, interface: str, index: int, native: bool, error: ClusterError) -> ClusterError:
-        """Names the program that is there already, if one is."""
+        """Return a more specific error for a failed attach, naming the conflicting program if there is one."""
         cause = error.__cause__
         number = cause.errno if isinstance(cause, OSError) else 0
         if number == errno.EEXIST and not netlink.xdp_programs(index) and (above := netlink.programs_above(index)):
@@ -553,7 +561,7 @@ _CLOCK_MONOTONIC_COARSE: Final = 6
 
 
 def _identity(rule: PortRule) -> tuple[object, ...]:
-    """What must be equal for the buckets of two rules to hold the same clients."""
+    """Return the fields that must be equal for the buckets of two rules to hold the same clients."""
     return rule.vip, rule.start_port, rule.end_port, rule.protocol, rule.affinity
 
 
@@ -572,7 +580,7 @@ def _name(program: int) -> str:
 
 
 class _kernel_errors:
-    """Turns what the kernel refuses into a ClusterError that says what was tried and what may help."""
+    """Context manager that turns an OSError into a ClusterError with the attempted operation and a remedy."""
 
     def __init__(self, what: str) -> None:
         self._what = what
@@ -595,7 +603,7 @@ class _kernel_errors:
 def example_frame(
     table: FilterTable, client: Address, server: Address, protocol: int, client_port: int, server_port: int, opens: bool
 ) -> bytes:
-    """A frame as that client's would be."""
+    """Build the frame that such a client would send."""
     if protocol == TCP:
         flags = 0x02 if opens else 0x10
         transport = struct.pack(">HHIIBBHHH", client_port, server_port, 0, 0, 0x50, flags, 1024, 0, 0)

@@ -1,10 +1,9 @@
-"""Brings the packet filter onto an adapter on which another one lies, such as that of a VLAN, that has a filter
-already.
+"""Attaches the packet filter to an interface below one that already has a filter, such as a VLAN interface.
 
-The kernel attaches no program to an interface while one that lies upon it has a program; the other way round it does.
-So that the order does not matter in which clusters come online, the host above steps aside for a moment: it takes its
-filter off, this one attaches, and the other one attaches again when the connection over which it was asked has ended.
-Meanwhile it takes nothing, since frames for its cluster's link address are nobody's without the filter.
+The kernel refuses to attach an XDP program below an interface that has one, but allows the opposite order. So that
+clusters can come online in any order, the upper host steps aside briefly: it detaches its filter, this host attaches,
+and the upper host reattaches when the connection that carried the request closes. The upper host takes no traffic
+meanwhile, because without the filter, frames for its cluster's MAC address are not accepted.
 """
 
 from __future__ import annotations
@@ -19,11 +18,11 @@ from clussvc.nlb.filter.binding import XdpFilter
 from clussvc.nlb.host.control_socket import connect_to_others
 
 DETACH_MS_MAX = 1_000
-"""For so long a host stays aside at most, should the one that asked stand still."""
+"""Longest time for which a host stays detached, in case the requesting host stalls."""
 
 
 def attach(packets: XdpFilter, link: Link, *, native: bool, directory: Path, resource: ResourceId) -> None:
-    """Attach, with the other hosts of this node out of the way if need be. Raises ClusterError."""
+    """Attach the filter, asking the other hosts on this node to step aside if necessary. Raises ClusterError."""
     try:
         packets.attach(link.name, native=native)
         return

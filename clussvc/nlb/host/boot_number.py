@@ -1,7 +1,7 @@
-"""The number of a load-balancing host's life, which only ever grows.
+"""The boot number of an NLB host, which increases with every start of its process.
 
-The other hosts take what comes from an earlier life for a repetition and do not listen. The time of day alone would not
-do: a host that was started anew after the clock had been set back by an hour would not be heard for an hour.
+Other hosts ignore heartbeats with an older boot number as replays. The time of day alone is not enough: a host that
+restarted after its clock was set back by an hour would be ignored for an hour.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ from typing import Final
 from clussvc.linux.files import write_atomically
 
 BOOT_GAP: Final = 1_000_000
-"""A host counts on by itself when it begins anew; it never gets as far as this in one life."""
+"""A running host increments its boot number whenever it drops its map, but never this often in one process."""
 
 
 def next_boot_number(directory: Path, resource: str) -> int:
-    """Greater than in any earlier life of the host on this node, and usually the time in milliseconds.
+    """Return a number greater than any earlier one of this host on this node, usually the time in milliseconds.
 
     Raises ClusterError(``write-failed``).
     """

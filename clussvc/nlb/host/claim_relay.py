@@ -1,8 +1,7 @@
-"""Carries the claims of this node's load-balancing hosts to other nodes, and reports hosts that have lost heartbeats.
+"""Relays the arbitration claims of this node's NLB hosts to other nodes, and reports hosts that have lost heartbeats.
 
 The host process has no connection to other nodes. For each host, a thread of the service waits for its claims
-(:mod:`clussvc.nlb.protocol.arbitration`), sends them as inquiries over the cluster's own port, and hands the verdicts
-back.
+(:mod:`clussvc.nlb.protocol.arbitration`), sends them as queries over the cluster's own port, and returns the verdicts.
 """
 
 from __future__ import annotations
@@ -25,11 +24,11 @@ from clussvc.nlb.protocol.messages import ClaimVerdict
 from clussvc.ports import ClusterAccess
 
 TOPIC: Final = "nlb"
-"""The topic of inquiries that are addressed to a load-balancing host."""
+"""The topic of node queries that are addressed to an NLB host."""
 WARNING_KEY: Final = "heartbeats"
 RECONNECT_S: Final = 0.2
 POLL_S: Final = 0.02
-"""How often the node that was asked is checked for silence while its answer is awaited."""
+"""How often the target node's reachability is checked while its answer is awaited."""
 LATE_MS_MAX: Final = 250
 """A node counts as unreachable when its cluster heartbeat is late by two intervals, or by this much at most."""
 
@@ -49,7 +48,7 @@ def verdict_of_local_host(directory: Path, resource: ResourceId, request: Mappin
 
 
 def _verdict_in(answer: Mapping[str, Any]) -> ClaimVerdict:
-    """A node or host process of an earlier release gives no verdict, and is treated as it was then."""
+    """Extract the verdict. A node or host process of an earlier release gives none, which counts as unreachable."""
     if answer.get("busy"):
         return ClaimVerdict.RETRY
     return next((each for each in ClaimVerdict if each.value == answer.get("verdict")), ClaimVerdict.UNREACHABLE)
@@ -59,16 +58,16 @@ class ClaimRelay:
     """The relay of one host on this node. It runs at most one job for each other node, and one report."""
 
     def __init__(self, access: ClusterAccess, directory: Path, resource: ResourceId, base: ResourceId) -> None:
-        """``pattern`` identifies the load-balanced cluster on all nodes, ``resource`` its instance here."""
+        """Start the relay. ``base`` identifies the NLB cluster on all nodes, and ``resource`` its local instance."""
         self._access, self._directory, self._resource, self._base = access, directory, resource, base
         self._stopping = threading.Event()
         self._jobs: dict[str, threading.Thread] = {}
         self._reported: str | None = None
-        """The warning that the cluster has; None: unknown."""
+        """The warning that is currently set in the cluster, or None if unknown."""
         threading.Thread(target=self._run, name="nlb-claims", daemon=True).start()
 
     def stop(self) -> None:
-        """Relay nothing more. Returns at once."""
+        """Stop relaying. Returns immediately."""
         self._stopping.set()
 
     def _run(self) -> None:
@@ -79,7 +78,7 @@ class ClaimRelay:
             ):
                 while not self._stopping.is_set() and "claims" in (answer := connection.request({"ask": "outbox"})):
                     self._process_outbox(answer)
-            # A host that was restarted begins without a warning.
+            # A restarted host starts without a warning.
             self._reported = None
 
     def _process_outbox(self, outbox: Mapping[str, Any]) -> None:
@@ -114,7 +113,7 @@ class ClaimRelay:
             asking.join(POLL_S)
         verdict = _verdict_in(answers.get(node.name, {}))
         if verdict is ClaimVerdict.RETRY:
-            # The next claim follows at once, and must find this job finished.
+            # The next claim follows immediately, and must find this job finished.
             self._jobs.pop(f"claim to {node.id}", None)
         self._return_verdict(sent, verdict)
         asking.join()

@@ -1,10 +1,10 @@
-"""What the service tells the load-balancing hosts of its own node, and asks them.
+"""The service's manager of the NLB host processes on its node: pushes facts to them and forwards queries.
 
-A host process decides by facts that only the service knows: the properties as they are now (parameters, rules, what
-administrators commanded), which nodes are up, which resources are online on this node. One thread pushes these facts
-whenever they change, from the moment the resource's group is here. A host that has been told nothing takes no traffic,
-and one whose node loses quorum is ended by its monitor like everything else, so nothing here is needed for safety.
-Claims between hosts that cannot hear each other are relayed by :mod:`clussvc.nlb.host.claim_relay`.
+A host process needs *facts* that only the service knows: the current properties (parameters, rules and desired states),
+which nodes are up, and which resources are online on this node. One thread pushes the facts whenever they change, from
+the moment that this node owns the resource's group. Safety does not depend on this module: a host without facts takes
+no traffic, and if the node loses quorum the resource monitor terminates the host like any other resource. Arbitration
+claims are relayed by :mod:`clussvc.nlb.host.claim_relay`.
 """
 
 from __future__ import annotations
@@ -35,22 +35,22 @@ from clussvc.ports import ClusterAccess
 from clussvc.resources.known_types import find_type
 
 IDLE_MS: Final = 500
-"""How long the thread waits for a change when every host has been told."""
+"""How long the thread waits for a change when all hosts are up to date."""
 GAP_MS: Final = 20
 RETRY_MS: Final = 50
-"""How soon a host that does not listen yet is tried again."""
+"""Retry interval for a host that is not listening yet."""
 
 log = structlog.get_logger()
 
 
 def facts_of(config: Config, resource: Resource, node: NodeId) -> dict[str, Any]:
-    """What the host for ``resource`` on ``node`` is to know; equal as long as nothing of it has changed."""
+    """Return the facts for the host of ``resource`` on ``node``. The result is equal as long as no fact has changed."""
     online = [
         each
         for each in config.resources.values()
         if each.state is ResourceState.ONLINE and config.groups[each.group].owned == node
     ]
-    # A port rule names the resource of a parallel group without the number of the instance.
+    # A port rule names the resource of a parallel group without the instance number.
     names = {each.name for each in online} | {_base_of(config, each).name for each in online}
     private, info = (
         with_profile(_base_of(config, resource).private, config.timing.profile),
@@ -69,7 +69,7 @@ def facts_of(config: Config, resource: Resource, node: NodeId) -> dict[str, Any]
 
 
 def _sharing(config: Config, resource: Resource) -> list[str]:
-    """The nodes on which the resource, or another instance of it, is online."""
+    """Return the nodes on which any instance of the resource is online."""
     base = _base_of(config, resource).id
     owners = [
         config.groups[each.group].owned
@@ -80,8 +80,7 @@ def _sharing(config: Config, resource: Resource) -> list[str]:
 
 
 def _team_of(config: Config, resource: Resource, node: NodeId) -> dict[str, Any] | None:
-    """The team of bi-directional affinity that the resource belongs to: how it is configured, and who else of it is on
-    this node."""
+    """Return the configuration of the resource's bi-directional affinity team, and its other members on this node."""
     team = team_id(_base_of(config, resource).private)
     if not team:
         return None
@@ -107,12 +106,12 @@ def _team_of(config: Config, resource: Resource, node: NodeId) -> dict[str, Any]
 
 
 def _base_of(config: Config, resource: Resource) -> Resource:
-    """The resource of the parallel group, if this is its copy in an instance."""
+    """Return the parallel group's resource if this is one of its instances, and otherwise the resource itself."""
     return config.resources[resource.instance_of] if resource.instance_of is not None else resource
 
 
 def local_nlb_resources(config: Config, node: NodeId) -> list[Resource]:
-    """The load-balancing resources whose group this node runs."""
+    """Return the NLB resources whose groups this node owns."""
     return [
         each for each in config.resources.values() if each.type == TYPE_NAME and config.groups[each.group].owned == node
     ]
@@ -120,21 +119,21 @@ def local_nlb_resources(config: Config, node: NodeId) -> list[Resource]:
 
 @dataclass(slots=True)
 class _HostConnection:
-    """A host that has been told something."""
+    """The connection to a host process, and the facts last sent to it."""
 
     connection: HostConnection
     facts: dict[str, Any]
     last_event: int
-    """The number of the newest of its notes that is in the log."""
+    """The number of the host's newest event that has been copied to the service log."""
     refused: str
-    """Why it did not take the facts; empty: it did."""
+    """Why the host refused the facts, or an empty string."""
 
 
 class NlbHostManager:
-    """The connections to the hosts of this node. ``ask`` may be called from any thread."""
+    """Manages the connections to this node's host processes. ``ask`` may be called from any thread."""
 
     def __init__(self, access: ClusterAccess, directory: Path, secret: bytes) -> None:
-        """``folder``: where the hosts listen; ``secret``: the first one that the cluster has had."""
+        """Create the manager. ``directory`` holds the hosts' sockets, and ``secret`` is the cluster's first secret."""
         self._access = access
         self._directory = directory
         self._first_secret, self._secrets = secret, (secret, b"")
@@ -145,11 +144,11 @@ class NlbHostManager:
         self._thread = threading.Thread(target=self._run, name="balancers", daemon=True)
 
     def start(self) -> None:
-        """Begin to tell."""
+        """Start pushing facts."""
         self._thread.start()
 
     def stop(self) -> None:
-        """Tell nothing any more."""
+        """Stop the thread and the relays, and close all connections."""
         self._stopping.set()
         if self._thread.is_alive():
             self._thread.join(5)
@@ -160,14 +159,16 @@ class NlbHostManager:
             relay.stop()
 
     def use_secrets(self, secret: bytes, other: bytes) -> None:
-        """Returns when the hosts send by the one, and accept the other too, if there is one. Raises ClusterError."""
+        """Make the hosts sign with ``secret`` and also accept ``other``, if given. Raises ClusterError if one is not
+        ready.
+        """
         with self._lock:
             self._secrets = secret, other
             if self._thread.is_alive() and not self._push_all(self._access.config()):
                 raise ClusterError("balancer-mute", "a host of load balancing does not answer yet", retryable=True)
 
     def ask(self, resource: ResourceId, question: Mapping[str, object]) -> Mapping[str, Any]:
-        """See ports.ClusterAccess."""
+        """Send a request to the local host process of an NLB resource, and return its reply. Raises ClusterError."""
         config, node = self._access.config(), self._access.node_id()
         for each in local_nlb_resources(config, node):
             if resource in (each.id, each.instance_of):
@@ -180,7 +181,7 @@ class NlbHostManager:
         raise ClusterError("balancer-not-here", f"{name!r} is not online on {config.node_name(node)}")
 
     def answer(self, inquiry: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Answer another node's inquiry to a host of this node: a claim, or a request for its status."""
+        """Answer another node's query to a host on this node: an arbitration claim or a status request."""
         resource, question = ResourceId(inquiry["resource"]), inquiry["question"]
         if question["ask"] != "claim":
             try:
@@ -197,19 +198,19 @@ class NlbHostManager:
         seen: Config | None = None
         due = False
         while not self._stopping.is_set():
-            # Read first, so that what comes meanwhile ends the wait below.
+            # Read the index first, so that a change made meanwhile ends the wait below.
             index = self._access.view().index
             try:
                 config = self._access.config()
             except ClusterError:
-                # Before the first configuration there is nothing to tell.
+                # There is nothing to push before the first configuration.
                 self._stopping.wait(IDLE_MS / 1000)
                 continue
             if config is not seen or due:
                 seen = config
                 with self._lock:
                     due = not self._push_all(self._access.config())
-                # In a storm of changes the hosts are told fifty times a second, and not of each.
+                # During a burst of changes, push at most fifty times a second.
                 self._stopping.wait(GAP_MS / 1000)
             with self._lock:
                 self._collect_events()
@@ -219,9 +220,9 @@ class NlbHostManager:
                 self._access.wait_for_index(index + 1, IDLE_MS)
 
     def _collect_events(self) -> None:
-        """Write into the log of the service what the hosts of this node have noted since the last time."""
+        """Copy the new events of this node's hosts to the service log."""
         for resource, host in self._hosts.items():
-            # One that does not answer is found out when it is to be told something, or by its monitor.
+            # An unresponsive host is detected by the next push, or by its monitor.
             with contextlib.suppress(ClusterError):
                 answer = host.connection.request({"ask": "notes", "after": host.last_event})
                 for note in answer.get("notes", ()):
@@ -229,7 +230,7 @@ class NlbHostManager:
                     log.info("balancer.note", resource=resource, event_id=note["id"], message=note["text"])
 
     def _push_all(self, config: Config) -> bool:
-        """Bring every host of this node up to date; False when one has to be tried again."""
+        """Bring every host on this node up to date. Return False if one must be retried."""
         node = self._access.node_id()
         wanted = {each.id: each for each in local_nlb_resources(config, node)}
         for gone in self._hosts.keys() - wanted.keys():
@@ -248,7 +249,7 @@ class NlbHostManager:
             "relays_claims": True,
             "key": _derive_key(secret, base.id),
             "other_key": _derive_key(other, base.id) if other else "",
-            # The members of a team must hash alike.
+            # The members of a team must use the same hash.
             "seed": _derive_key(self._first_secret, f"seed {team_id(base.private) or base.id}"),
         }
         known = self._hosts.get(resource.id)
@@ -262,7 +263,7 @@ class NlbHostManager:
             self._hosts.pop(resource.id, None)
             if connection is not None:
                 connection.close()
-            # While it is not online there need not be a process; the first one that listens is told at once.
+            # There need not be a process unless the resource is online or starting. In that case keep retrying.
             return resource.state not in (ResourceState.ONLINE_PENDING, ResourceState.ONLINE)
         refused = str(answer.get("refused", ""))
         if refused and (known is None or known.refused != refused):
@@ -270,10 +271,11 @@ class NlbHostManager:
         self._hosts[resource.id] = _HostConnection(
             connection, facts, known.last_event if known is not None else 0, refused
         )
-        # What keeps a host from beginning may pass, such as a link that is down; one that is online goes on as it was.
+        # A host may refuse to start for a temporary reason, such as a link that is down. An online host keeps its
+        # settings.
         return not refused or resource.state is ResourceState.ONLINE
 
 
 def _derive_key(secret: bytes, resource: str) -> str:
-    """A key that is equal on all hosts of one cluster and known to nobody else: that of heartbeats, of the hash."""
+    """Derive a secret key, for heartbeats or for the hash, that is equal on all hosts of one NLB cluster."""
     return hashlib.blake2b(resource.encode(), key=secret[:64], person=b"nlb heartbeats", digest_size=32).hexdigest()

@@ -1,4 +1,6 @@
-"""The claims of a host process that wait for the service, and their form on the Unix socket and between nodes."""
+"""Queue of a host process's arbitration claims for the service, and their JSON format on the socket and
+between nodes.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +16,7 @@ class ClaimOutbox:
     """The newest undelivered claim for each node."""
 
     def __init__(self, boot: int) -> None:
-        """``life`` distinguishes this process from its predecessors, whose verdicts may still arrive."""
+        """Create the outbox. ``boot`` distinguishes this process from earlier ones, whose verdicts may still arrive."""
         self._boot = boot
         self._claims: dict[str, dict[str, Any]] = {}
 
@@ -44,7 +46,7 @@ class ClaimOutbox:
         return claims
 
     def read_verdict(self, message: Mapping[str, Any]) -> ClaimAnswered | None:
-        """Return the verdict in a message of the service, or None if it is meant for an earlier process."""
+        """Return the verdict in a message from the service, or None if it is meant for an earlier process."""
         try:
             answer = ClaimAnswered(
                 host=HostId(int(message["host"])),
@@ -57,7 +59,7 @@ class ClaimOutbox:
 
 
 def read_claim(message: Mapping[str, Any]) -> ArbitrationClaim:
-    """Return the claim in a question of another node. Raises ClusterError."""
+    """Return the claim in a request from another node. Raises ClusterError."""
     try:
         host = HostId(int(message["host"]))
         return ArbitrationClaim(

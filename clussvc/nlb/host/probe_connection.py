@@ -1,8 +1,8 @@
-"""Asks the server of this machine behind a virtual address whether it answers: one connection, in a loop.
+"""Non-blocking TCP or HTTP health probe of the local server behind a virtual address.
 
-The connection goes to the virtual address as clients' do, and so finds a server that listens on it alone, and none that
-listens elsewhere only. It also comes *from* the virtual address, which the kernel allows only while this machine has
-it: when it has not, the question fails here and is not answered by another host. Nothing here waits.
+The probe connects to the virtual address, as clients do. It therefore finds a server that listens only on that address,
+and does not find one that listens only elsewhere. It also connects *from* the virtual address, which the kernel allows
+only while this machine has the address. Without it the probe fails locally and cannot reach another host.
 """
 
 from __future__ import annotations
@@ -19,17 +19,17 @@ from typing import Final
 from clussvc.nlb.mac import Address
 
 STATUS_BYTES_MAX: Final = 4_096
-"""In which the first line of an answer must end."""
+"""The status line of a response must end within this many bytes."""
 REST_BYTES_MAX: Final = 1 << 16
 _BIND_ADDRESS_NO_PORT: Final = 24
 _STATUS: Final = re.compile(rb"HTTP/1\.[01] ([1-9][0-9]{2})(?: [^\r\n]*)?\r?$")
 
 
 class ProbeConnection:
-    """One question. It registers its own socket with the selector, whose keys carry what is to be called."""
+    """One probe. It registers its socket with the selector, with its callback as the key's data."""
 
     def __init__(self, selector: selectors.BaseSelector, ended: Callable[[str], None]) -> None:
-        """``ended`` is called once, when the question has ended: with nothing when it was answered, or with why not."""
+        """Create the probe. ``ended`` is called once, with an empty string on success and the reason on failure."""
         self._selector = selector
         self._ended = ended
         self._socket: socket.socket | None = None
@@ -38,12 +38,12 @@ class ProbeConnection:
         self._received = b""
 
     def start(self, address: Address, port: int, path: str) -> None:
-        """Connect; with a ``path``, ask for it over HTTP. It may have ended when this returns."""
+        """Connect, and request ``path`` over HTTP if it is given. The probe may already have ended on return."""
         self._path, self._address = path, f"[{address}]" if address.version == 6 else str(address)
         family = socket.AF_INET if address.version == 4 else socket.AF_INET6
         try:
             self._socket = socket.socket(family, socket.SOCK_STREAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
-            # The port is chosen when it connects, so that all that were used in the last minute need not differ.
+            # Defer the port choice until connect, so that ports in TIME-WAIT can be reused for other destinations.
             self._socket.setsockopt(socket.SOL_IP, _BIND_ADDRESS_NO_PORT, 1)
             self._socket.bind((str(address), 0))
             number = self._socket.connect_ex((str(address), port))
@@ -56,12 +56,12 @@ class ProbeConnection:
         self._selector.register(self._socket, selectors.EVENT_WRITE, self._connected)
 
     def cancel(self) -> None:
-        """End without a word."""
+        """Abort the probe without calling ``ended``."""
         self._close()
 
     def _connected(self) -> None:
         if self._socket is None:
-            # Given up in the same turn of the loop in which the selector has found it.
+            # The probe was cancelled in the loop iteration in which the selector reported it.
             return
         number = self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         if number or not self._path:
@@ -71,7 +71,7 @@ class ProbeConnection:
             f"GET {self._path} HTTP/1.1\r\nHost: {self._address}\r\nUser-Agent: clussvc\r\nConnection: close\r\n\r\n"
         )
         try:
-            # A new connection has room for so few bytes.
+            # The send buffer of a new connection always has room for the request.
             self._socket.send(request.encode())
         except OSError as error:
             self._end(_errno_text(error.errno or 0))
@@ -110,7 +110,7 @@ class ProbeConnection:
         with contextlib.suppress(KeyError):
             self._selector.unregister(held)
         with contextlib.suppress(OSError):
-            # What has come is taken, since the kernel answers what was not read with a reset, which servers log.
+            # Read pending data first. Closing with unread data sends a reset, which servers log.
             held.recv(REST_BYTES_MAX)
         held.close()
 

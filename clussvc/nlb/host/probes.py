@@ -1,4 +1,4 @@
-"""The health probes of a host: the machine that judges, and the questions that are under way."""
+"""Runs the health probes of an NLB host, connecting the probe state machine to real connections."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from clussvc.nlb.probe_health import HealthChange, ProbeHealth
 
 
 class ProbeRunner:
-    """For the loop of the host process: nothing here waits. At most one question for each rule is under way."""
+    """Non-blocking probe runner for the host process's loop. Each rule has at most one probe in flight."""
 
     def __init__(self, selector: selectors.BaseSelector, changed: Callable[[HealthChange], None]) -> None:
-        """``changed`` is called when a rule begins or ceases to be served here."""
+        """Create the runner. ``changed`` is called when a rule starts or stops being served here."""
         self._selector = selector
         self._changed = changed
         self._health = ProbeHealth()
@@ -24,7 +24,7 @@ class ProbeRunner:
         self._connections: dict[str, ProbeConnection] = {}
 
     def watch(self, rules: Iterable[PortRule], address: Address, now: int) -> None:
-        """These are the rules; those for all virtual addresses are asked about at ``address``."""
+        """Set the rules. Rules for all virtual addresses are probed at ``address``."""
         self._address = address
         self._cancel(self._health.watch(rules, now))
 
@@ -34,16 +34,16 @@ class ProbeRunner:
         return self._health.answering
 
     def failure(self, title: str) -> str:
-        """Why a rule is not served here; empty: it is, or has no probe."""
+        """Return why a rule is not served here, or an empty string if it is served or has no probe."""
         return self._health.failure(title)
 
     @property
     def deadline_ms(self) -> int | None:
-        """When :meth:`tick` is due; None: nothing is probed."""
+        """When :meth:`tick` is due, or None if there are no probes."""
         return self._health.deadline_ms
 
     def tick(self, now: int) -> None:
-        """Give up what takes too long, and begin what is due."""
+        """Cancel the probes that have timed out, and start those that are due."""
         late, changes = self._health.expire(now)
         self._cancel(late)
         for change in changes:
@@ -57,7 +57,7 @@ class ProbeRunner:
             connection.start(rule.vip or self._address, rule.probed_port, rule.probe.path)
 
     def close(self) -> None:
-        """Ask no more."""
+        """Cancel all probes."""
         self._cancel(tuple(self._connections))
 
     def _cancel(self, titles: Iterable[str]) -> None:

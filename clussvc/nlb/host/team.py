@@ -1,13 +1,13 @@
-"""A team of bi-directional affinity on one node: host processes on several adapters that decide alike, or not at all.
+"""Bi-directional affinity teams: host processes on several interfaces of one node that share one bucket map.
 
-Both sides of a firewall see the same connections, each from its own end. The packets of either direction must reach
-the same machine, so all members of the team decide by the buckets of one of them, the *master*; those that face the
-servers change source and destination first (``ReverseHash``). The other members keep their own heartbeats and
-membership, but not their own buckets.
+Both sides of a firewall see the same connections, each from its own end. The packets of both directions must reach the
+same machine, so all members of the team use the buckets of one member, the *master*. Members that face the servers swap
+source and destination first (``ReverseHash``). The other members keep their own heartbeats and membership, but do not
+use their own buckets.
 
-A machine that lacks one of its members must take nothing on the others: what it accepted on one side would come back on
-the other to nobody. So the members ask each other over their sockets, many times a second, and each takes part in its
-cluster only while all others of the team are able to. Who has not answered for a moment is not able.
+A machine on which one member is missing must take no traffic on the others, because the replies to what it accepts on
+one side would be dropped on the other. The members therefore poll each other over their sockets many times a second,
+and each takes part in its cluster only while all others are ready. A member that stops answering counts as not ready.
 """
 
 from __future__ import annotations
@@ -27,11 +27,11 @@ from clussvc.nlb.protocol.messages import OwnershipTable, RuleState, SlotTable
 
 POLL_INTERVAL_MS: Final = 50
 SILENCE_MS: Final = 400
-"""A member that has not answered for so long is not able; it answers within a millisecond or so."""
+"""A member that has not answered for this long is not ready. It normally answers in about a millisecond."""
 
 
 class TeamMember:
-    """Another member on this node, as this one sees it. For the loop of the host process: nothing here waits."""
+    """Non-blocking client for another team member on this node, used in the host process's loop."""
 
     def __init__(
         self,
@@ -42,7 +42,7 @@ class TeamMember:
         selector: selectors.BaseSelector,
         on_change: Callable[[], None],
     ) -> None:
-        """``news`` is called when an answer says something else than the one before."""
+        """Create the client. ``on_change`` is called when a reply differs from the previous one."""
         self.resource = resource
         self.master = master
         self._directory = directory
@@ -55,7 +55,7 @@ class TeamMember:
         self._last_reply: Mapping[str, Any] = {}
 
     def tick(self, now: int) -> int:
-        """Ask if it is time; when the next time is."""
+        """Poll the member if that is due. Return the time of the next poll."""
         if now < self._polled_ms + POLL_INTERVAL_MS:
             return self._polled_ms + POLL_INTERVAL_MS
         self._polled_ms = now
@@ -68,23 +68,23 @@ class TeamMember:
         try:
             self._socket.send(b'{"ask": "team"}\n')
         except BlockingIOError:
-            # It does not read, and will be silent for too long.
+            # The member is not reading, so it will time out.
             return now + POLL_INTERVAL_MS
         except OSError:
             self.close()
         return now + POLL_INTERVAL_MS
 
     def is_ready(self, now: int) -> bool:
-        """Whether it would take part if all others did."""
+        """Return whether the member would take part if all others did."""
         return now - self._replied_ms < SILENCE_MS and bool(self._last_reply.get("able"))
 
     def table(self, now: int) -> OwnershipTable | None:
-        """What it decides by, if it is able to and told."""
+        """Return the member's table, if it is ready and has sent one."""
         data = self._last_reply.get("table")
         return read_table(data) if data and self.is_ready(now) else None
 
     def close(self) -> None:
-        """Ask no more."""
+        """Close the connection."""
         if self._socket is not None:
             self._selector.unregister(self._socket)
             self._socket.close()
@@ -113,7 +113,7 @@ class TeamMember:
 
 
 def write_table(table: OwnershipTable | None) -> dict[str, Any] | None:
-    """A table in plain values."""
+    """Convert a table to JSON values."""
     if table is None:
         return None
     return {
@@ -130,7 +130,7 @@ def write_table(table: OwnershipTable | None) -> dict[str, Any] | None:
 
 
 def read_table(data: Mapping[str, Any]) -> OwnershipTable:
-    """The inverse. What a member says of the connections that it keeps is its own affair."""
+    """Convert JSON values to a table. The ``kept`` buckets are local to each member and are not transferred."""
     rules, _ = parse_rules([str(rule) for rule in data["rules"]])
     return OwnershipTable(
         number=int(data["number"]),

@@ -1,7 +1,7 @@
-"""Answers neighbours that ask for virtual addresses, on a packet socket: ARP and IPv6 neighbour solicitations.
+"""ARP and IPv6 neighbour discovery responder for the virtual addresses, on a packet socket.
 
-The kernel hands over only frames that may be such a question: a filter of its classic packet language drops the rest
-before this process wakes. What to answer is decided in :mod:`clussvc.nlb.packets.neighbour`.
+A classic BPF filter drops all other frames in the kernel, before this process wakes up. The replies are built by
+:mod:`clussvc.nlb.packets.neighbour`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from clussvc.nlb.packets.neighbour import announcement, build_reply
 _ETH_P_ALL: Final = 3
 _SO_ATTACH_FILTER: Final = 26
 _FRAME_BYTES_MAX: Final = 256
-"""A question is shorter; of a longer frame the rest is cut off."""
+"""Longer frames are truncated. Every request is shorter than this."""
 _FRAMES_AT_ONCE: Final = 64
 
 _FILTER: Final = (
@@ -34,14 +34,14 @@ _FILTER: Final = (
     (0x06, 0, 0, _FRAME_BYTES_MAX),
     (0x06, 0, 0, 0),
 )
-"""Instructions of the classic packet filter: code, jump if true, jump if false, operand."""
+"""Classic BPF instructions: code, jump if true, jump if false, operand."""
 
 
 class ArpResponder:
-    """One adapter. ``fileno`` becomes readable when somebody asks; then call :meth:`serve`."""
+    """The responder on one interface. Call :meth:`serve` when ``fileno`` becomes readable."""
 
     def __init__(self, link: Link, vips: Sequence[Address], cluster_mac: bytes) -> None:
-        """Raises OSError."""
+        """Open the socket. Raises OSError."""
         self._vips = frozenset(vips)
         self._cluster_mac = cluster_mac
         self._own_mac = link.hardware
@@ -50,7 +50,7 @@ class ArpResponder:
         try:
             program = b"".join(struct.pack("=HBBI", *instruction) for instruction in _FILTER)
             buffer = ctypes.create_string_buffer(program)
-            # The structure holds a pointer, so it is laid out by the machine's own rules.
+            # The structure holds a pointer, so it uses native alignment.
             packed = struct.pack("@HP", len(_FILTER), ctypes.addressof(buffer))
             self._socket.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, packed)
             self._socket.bind((link.name, _ETH_P_ALL))
@@ -60,11 +60,11 @@ class ArpResponder:
             raise
 
     def fileno(self) -> int:
-        """For a selector."""
+        """Return the socket's descriptor, for a selector."""
         return self._socket.fileno()
 
     def serve(self) -> None:
-        """Answer what has been asked; of more than a bounded number the rest is left for the next call."""
+        """Answer a bounded number of pending requests. The rest are left for the next call."""
         for _ in range(_FRAMES_AT_ONCE):
             try:
                 frame, where = self._socket.recvfrom(_FRAME_BYTES_MAX)
@@ -74,17 +74,17 @@ class ArpResponder:
                 continue
             reply = build_reply(frame, self._vips, self._cluster_mac, self._own_mac)
             if reply is not None:
-                # A link that goes down meanwhile is told elsewhere; the neighbour asks again.
+                # A link that goes down is reported elsewhere, and the neighbour repeats its request.
                 with contextlib.suppress(OSError):
                     self._socket.send(reply)
                     self.answered += 1
 
     def announce(self) -> None:
-        """Tell everybody where the virtual addresses are."""
+        """Announce the virtual addresses by gratuitous ARP or unsolicited neighbour advertisement."""
         for vip in sorted(self._vips, key=str):
             with contextlib.suppress(OSError):
                 self._socket.send(announcement(vip, self._cluster_mac, self._own_mac))
 
     def close(self) -> None:
-        """Answer no more."""
+        """Stop answering."""
         self._socket.close()

@@ -1,9 +1,8 @@
-"""Heartbeat frames on a network adapter: a packet socket that hears nothing else, because the kernel sorts out the
-rest.
+"""Raw packet socket for sending and receiving NLB heartbeat frames on one interface.
 
-The filter on the socket lets pass what has our EtherType, came from outside (a packet socket also hears what its own
-machine sends), is not longer than a heartbeat can be, and has one of the signatures. So a flood of other traffic
-costs the interpreter nothing.
+A socket filter in the kernel accepts only frames that have our EtherType, came from outside (a packet socket also sees
+its own machine's frames), are no longer than a heartbeat, and have a known signature. A flood of other traffic
+therefore costs the interpreter nothing.
 """
 
 from __future__ import annotations
@@ -22,20 +21,20 @@ from clussvc.nlb.protocol.heartbeat import COMPACT, ETHERTYPE, EXTENDED, MEMBERS
 HEADER_BYTES: Final = 14
 FRAME_BYTES_MAX: Final = HEADER_BYTES + PAYLOAD_BYTES_MAX
 RECEIVE_BUFFER_BYTES: Final = 1 << 20
-"""The kernel keeps some five hundred frames for a thread that is late: those of 32 hosts for more than a second."""
+"""The kernel buffers about 500 frames for a late reader, which is more than a second's worth from 32 hosts."""
 FRAMES_AT_ONCE_MAX: Final = 64
-"""Read in one turn, so that a flood does not keep the thread from sending."""
+"""Frames read per call, so that a flood does not keep the thread from sending."""
 
 _ATTACH_FILTER: Final = 26
 _OUTGOING: Final = 4
 _PACKET_TYPE: Final = 0xFFFFF000 + 4
-"""SKF_AD_OFF + SKF_AD_PKTTYPE: where a socket filter finds where a frame came from."""
+"""SKF_AD_OFF + SKF_AD_PKTTYPE: the offset at which a socket filter reads the packet type, such as outgoing."""
 
 _LOAD_HALF, _LOAD_WORD, _LOAD_LENGTH, _EQUAL, _GREATER, _RETURN = 0x28, 0x20, 0x80, 0x15, 0x25, 0x06
 
 
 def _program() -> bytes:
-    """The filter in classic BPF. Jumps count the instructions to be passed over."""
+    """Return the socket filter in classic BPF. Jump offsets count the instructions to skip."""
     wire = [int.from_bytes(signature.to_bytes(4, "little"), "big") for signature in (MEMBERSHIP, EXTENDED, COMPACT)]
     lines = (
         (_LOAD_HALF, 0, 0, 12),
@@ -55,10 +54,10 @@ def _program() -> bytes:
 
 
 class HeartbeatSocket:
-    """Sends and hears heartbeat frames on one adapter. Use it in a ``with`` statement, or call ``close``.
+    """Sends and receives heartbeat frames on one interface. Use it in a ``with`` statement, or call ``close``.
 
-    Frames for multicast addresses arrive when the adapter has joined these. Raises ClusterError when there is no such
-    adapter, when it cannot carry a heartbeat, or when the system does not permit it.
+    Multicast frames arrive only if the interface has joined their address. Raises ClusterError if the interface does
+    not exist or cannot carry a heartbeat, or if permission is denied.
     """
 
     def __init__(self, interface: str) -> None:
@@ -81,7 +80,7 @@ class HeartbeatSocket:
     def _prepare(self) -> None:
         program = ctypes.create_string_buffer(_program())
         length = (len(program) - 1) // 8
-        # The filter comes first: what arrives between binding and filtering would pass.
+        # Attach the filter before binding. Otherwise frames that arrive in between would not be filtered.
         self._socket.setsockopt(
             socket.SOL_SOCKET, _ATTACH_FILTER, struct.pack("@HP", length, ctypes.addressof(program))
         )
@@ -99,16 +98,17 @@ class HeartbeatSocket:
         self.close()
 
     def close(self) -> None:
-        """Hears nothing any more."""
+        """Close the socket."""
         self._socket.close()
 
     def fileno(self) -> int:
-        """What becomes readable when a frame comes."""
+        """Return the descriptor, which becomes readable when a frame arrives."""
         return self._socket.fileno()
 
     def send(self, frame: bytes) -> bool:
-        """Send a whole frame; False when the adapter does not take it now (it is down, its queue is full, or
-        the frame exceeds its MTU)."""
+        """Send a whole frame. Return False if the interface is down, its queue is full, or the frame exceeds
+        its MTU.
+        """
         try:
             return self._socket.send(frame) == len(frame)
         except BlockingIOError:
@@ -119,7 +119,7 @@ class HeartbeatSocket:
             raise _failed("send", self.interface, error) from error
 
     def receive(self) -> list[tuple[bytes, str]]:
-        """The payloads that have come, at most FRAMES_AT_ONCE_MAX, each with the link address that it came from."""
+        """Return at most FRAMES_AT_ONCE_MAX received payloads, each with its source MAC address."""
         found = []
         for _ in range(FRAMES_AT_ONCE_MAX):
             try:
@@ -128,7 +128,7 @@ class HeartbeatSocket:
                 break
             except OSError as error:
                 if error.errno in (errno.ENETDOWN, errno.ENXIO, errno.ENODEV):
-                    # Said once when the adapter goes down; the link's state is told elsewhere.
+                    # This error occurs once when the interface goes down. The link state is reported elsewhere.
                     break
                 raise _failed("receive", self.interface, error) from error
             if len(frame) > HEADER_BYTES:

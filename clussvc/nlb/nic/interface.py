@@ -1,14 +1,13 @@
-"""Makes an adapter of this machine that of a host: virtual addresses, hardware filter, groups.
+"""Network interface (NIC) setup for an NLB host: virtual addresses, MAC filter and multicast group memberships.
 
-What is made here goes away by itself when the process that made it ends: memberships in the hardware filter and in
-groups belong to its sockets, and virtual addresses have a short lifetime that it extends again and again. Then the
-machine does not answer for the cluster any more, which is the direction in which a load balancer has to fail: a virtual
-address is on no adapter that hears, and frames for the cluster's link address are for nobody.
+Everything set up here disappears when the process exits. Memberships belong to its sockets, and the virtual addresses
+have a short lifetime that it keeps renewing. The machine then stops answering for the cluster, which is the safe way
+for a load balancer to fail: it has no virtual address, and it ignores frames for the cluster's MAC address.
 
-* Virtual addresses are put on the *loopback* interface, with the scope *host*, so that no connection begins from one
-  by itself. :mod:`clussvc.nlb.nic.sysctl` keeps the kernel from telling anybody that they are here; who asks is
-  answered by :mod:`clussvc.nlb.nic.arp_responder`.
-* The adapter's hardware filter is told to let the cluster's link address in.
+* Virtual addresses are added to the *loopback* interface with the scope *host*, so that they are never chosen as the
+  source of a connection. :mod:`clussvc.nlb.nic.sysctl` keeps the kernel from announcing them, and
+  :mod:`clussvc.nlb.nic.arp_responder` answers requests for them.
+* The interface's hardware filter is set to accept the cluster's MAC address.
 """
 
 from __future__ import annotations
@@ -28,12 +27,12 @@ from clussvc.nlb.mac import Address, OperationMode
 from clussvc.nlb.packets.neighbour import solicited_node_group, solicited_node_mac
 
 LIFETIME_S: Final = 3
-"""How long the kernel keeps a virtual address of a process that runs no more; whole seconds are what it counts in."""
+"""How long the kernel keeps a virtual address that is not renewed. The kernel counts in whole seconds."""
 EXTENSION_INTERVAL_S: Final = 0.5
 
 _MACVLAN_MODE: Final = 1
 _PASSTHRU: Final = struct.pack("=I", 8)
-"""Attribute of a macvlan interface in <linux/if_link.h>, and the mode in which it gets everything."""
+"""The mode attribute of a macvlan interface in <linux/if_link.h>, and the mode in which it receives all frames."""
 
 _SOL_PACKET: Final = 263
 _PACKET_ADD_MEMBERSHIP: Final = 1
@@ -42,8 +41,10 @@ _MEMBERSHIP: Final = struct.Struct("=iHH8s")
 
 
 def find_link(name: str, address: Address, mode: OperationMode | None = None) -> Link:
-    """The adapter of that name, or the one with an address in the subnet of the cluster; the narrowest subnet wins, and
-    of several in one subnet one that works. ``mode``: that in which clients are to be heard there, if they are.
+    """Return the named interface, or else the one with an address in the cluster's subnet.
+
+    The narrowest subnet wins, and within a subnet a working interface. With ``mode``, also check that the interface can
+    receive client traffic in that operation mode.
 
     Raises ClusterError: ``no-interface``, ``link-unfit``, ``link-down``.
     """
@@ -78,8 +79,11 @@ def find_link(name: str, address: Address, mode: OperationMode | None = None) ->
 
 
 def _filtering_link_kind(link: Link) -> str:
-    """The kind of an interface that shares another one and is handed unicast frames by their link address (macvlan) or
-    their IP address (ipvlan); empty for others, and for a macvlan that has the other one for itself."""
+    """Return ``macvlan`` or ``ipvlan`` for an interface that receives only unicast frames for its own MAC or IP
+    address.
+
+    Return an empty string for all other interfaces, including a macvlan in passthru mode.
+    """
     kind, data = rtnetlink.kind_of_link(link.index)
     if kind == "macvlan" and data.get(_MACVLAN_MODE, b"")[:4] == _PASSTHRU:
         return ""
@@ -87,30 +91,30 @@ def _filtering_link_kind(link: Link) -> str:
 
 
 def loopback_index() -> int:
-    """The number of the loopback interface."""
+    """Return the index of the loopback interface."""
     return next(link.index for link in rtnetlink.links() if link.flags & rtnetlink.IFF_LOOPBACK)
 
 
 def renew_addresses(vips: Sequence[Address]) -> None:
-    """Have, or go on having, the virtual addresses for LIFETIME_S. Raises OSError."""
+    """Add the virtual addresses, or renew them, for LIFETIME_S. Raises OSError."""
     index = loopback_index()
     for vip in vips:
         rtnetlink.hold_address(index, vip, lifetime_s=LIFETIME_S)
 
 
 def remove_addresses(vips: Iterable[Address]) -> None:
-    """Have them no more. Raises OSError."""
+    """Remove the virtual addresses. Raises OSError."""
     index = loopback_index()
     for vip in vips:
         rtnetlink.drop_address(index, vip)
 
 
 class MacMemberships:
-    """Lets the cluster's link address, and questions of IPv6 neighbours, through the filter of the adapter."""
+    """Makes the interface's hardware filter accept the cluster's MAC address and IPv6 neighbour solicitations."""
 
     def __init__(self, link: Link, mac: bytes, vips: Iterable[Address]) -> None:
-        """Raises OSError."""
-        # A socket for no protocol receives nothing; it only holds the memberships.
+        """Add the memberships. Raises OSError."""
+        # A socket for protocol 0 receives nothing. It only holds the memberships.
         self._socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_CLOEXEC, 0)
         try:
             self._join(link, mac)
@@ -126,15 +130,17 @@ class MacMemberships:
         self._socket.setsockopt(_SOL_PACKET, _PACKET_ADD_MEMBERSHIP, _MEMBERSHIP.pack(link.index, kind, len(mac), mac))
 
     def close(self) -> None:
-        """Leave; the kernel takes the addresses out of the filter."""
+        """Drop the memberships. The kernel removes the addresses from the filter."""
         self._socket.close()
 
 
 class IgmpMembership:
-    """Membership in the IPv4 group of a cluster in the mode igmp; the kernel reports it, and answers queries."""
+    """Membership in the cluster's IPv4 multicast group in the mode igmp. The kernel sends reports and answers
+    queries.
+    """
 
     def __init__(self, link: Link, group: IPv4Address) -> None:
-        """Raises OSError."""
+        """Join the group. Raises OSError."""
         self._socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC)
         try:
             request = struct.pack("=4s4si", group.packed, bytes(4), link.index)
@@ -144,18 +150,21 @@ class IgmpMembership:
             raise
 
     def close(self) -> None:
-        """Leave the group; the kernel tells routers and switches."""
+        """Leave the group. The kernel notifies routers and switches."""
         self._socket.close()
 
 
 class SolicitedNodeMemberships:
-    """Membership in the groups by which neighbours ask for IPv6 addresses. The kernel reports it, so that switches that
-    listen (MLD snooping) send the questions here; for addresses of the adapter itself it does so unasked."""
+    """Memberships in the solicited-node multicast groups of the virtual IPv6 addresses.
+
+    The kernel reports them, so that switches with MLD snooping forward neighbour solicitations to this host. It joins
+    these groups automatically only for the interface's own addresses.
+    """
 
     def __init__(self, link: Link, vips: Iterable[Address]) -> None:
         self._socket: socket.socket | None = None
         for group in {solicited_node_group(vip) for vip in vips if isinstance(vip, IPv6Address)}:
-            # Without IPv6 on the adapter there are no groups; nothing could be sent to its host either.
+            # Joining fails if IPv6 is disabled on the interface, but then no IPv6 traffic can reach this host anyway.
             with contextlib.suppress(OSError):
                 if self._socket is None:
                     self._socket = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC)

@@ -1,14 +1,14 @@
-"""Settings of the kernel that the adapters of a host need, and how they come back to what they were.
+"""Kernel settings (sysctl) that an NLB host needs on its interfaces, and their restoration afterwards.
 
-A virtual address is on the loopback interface, and Linux answers on *every* adapter for all addresses that it has. So
-no adapter of the machine may answer for one, nor speak in its name: a client that learnt the link address of a second
-card on the segment would come past the filter. Adapters beside that of the cluster are asked for no more than that:
-they keep silent about addresses of the scope *host* (``arp_ignore`` 3), which the virtual ones are.
+A virtual address is on the loopback interface, and by default Linux answers ARP on *every* interface for all its
+addresses. No interface may answer for a virtual address or use it as an ARP source: a client that learned the MAC
+address of a second NIC on the segment would bypass the filter. The other interfaces are restricted as little as
+possible. They only ignore requests for addresses of the scope *host* (``arp_ignore`` 3), which virtual addresses have.
 
-Several clusters may need the same setting of one machine, each driven by a process of its own. A book in the run
-folder of the node says for each setting what it was before, what it is now, and who holds it; the last one that lets
-go puts it back. It is written before anything is set, so whoever cleans up after a crash finds what to undo. After a
-reboot nothing in it holds any more.
+Several NLB clusters, each with its own process, may need the same setting on one machine. A ledger in the node's run
+directory records each setting's original value, current value and holders. The last holder to release a setting
+restores it. The ledger is written before anything is changed, so that crash cleanup knows what to undo. It is ignored
+after a reboot.
 """
 
 from __future__ import annotations
@@ -30,12 +30,13 @@ _PROC: Final = Path("/proc/sys/net")
 _BOOT: Final = Path("/proc/sys/kernel/random/boot_id")
 
 _SUFFICIENT: Final[Mapping[str, tuple[int, ...]]] = {"arp_ignore": (1, 2, 3, 8), "arp_announce": (2,)}
-"""Values that serve as well as ours, so that an administrator's is not replaced by one that forbids less. What counts
-is the greater one of the adapter's and of ``all``."""
+"""Values that are sufficient, so that a stricter value set by an administrator is kept. The kernel uses the maximum of
+the interface's value and that of ``all``.
+"""
 
 
 def settings_for(link: Link, other_links: Iterable[Link], cluster: ClusterParameters) -> dict[str, str]:
-    """What the adapter of the cluster needs, and the others ``beside`` it; by path below /proc/sys/net."""
+    """Return the settings for the cluster's interface and the other interfaces, by path below /proc/sys/net."""
     wanted = {f"ipv4/conf/{link.name}/arp_ignore": "1", f"ipv4/conf/{link.name}/arp_announce": "2"}
     names = [link.name]
     for other in other_links:
@@ -43,8 +44,8 @@ def settings_for(link: Link, other_links: Iterable[Link], cluster: ClusterParame
             names.append(other.name)
             wanted |= {f"ipv4/conf/{other.name}/arp_ignore": "3", f"ipv4/conf/{other.name}/arp_announce": "2"}
     if cluster.mode is not OperationMode.UNICAST:
-        # What comes by a multicast link address and has not passed the filter, which makes ordinary frames of them, is
-        # dropped; a second card hears the same frames and has no filter.
+        # Drop unicast packets in multicast frames. The filter rewrites the frames that it accepts to unicast, but a
+        # second NIC receives the same frames and has no filter.
         for name in names:
             wanted |= {f"{family}/conf/{name}/drop_unicast_in_l2_multicast": "1" for family in ("ipv4", "ipv6")}
     if cluster.mode is OperationMode.IGMP:
@@ -53,8 +54,10 @@ def settings_for(link: Link, other_links: Iterable[Link], cluster: ClusterParame
 
 
 def acquire_settings(directory: Path, holder: str, wanted: Mapping[str, str]) -> None:
-    """Have these settings until ``holder`` lets go; those that this kernel does not have are passed over. May be
-    repeated, with more of them. Raises OSError for one that cannot be set."""
+    """Apply these settings until ``holder`` releases them. Settings that this kernel does not have are skipped.
+
+    May be called again with more settings. Raises OSError if one cannot be set.
+    """
     with _locked_ledger(directory) as ledger:
         for gone in [name for name in ledger if _read(name) is None]:
             del ledger[gone]
@@ -76,7 +79,7 @@ def acquire_settings(directory: Path, holder: str, wanted: Mapping[str, str]) ->
 
 
 def release_settings(directory: Path, holder: str) -> None:
-    """What nobody else needs is as it was before, unless somebody has changed it since. Raises OSError."""
+    """Restore the settings that no other holder needs, unless they were changed externally since. Raises OSError."""
     with _locked_ledger(directory) as ledger:
         for name, entry in list(ledger.items()):
             if holder in entry["holders"]:
@@ -89,13 +92,13 @@ def release_settings(directory: Path, holder: str) -> None:
 
 
 def restore_settings(settings: Mapping[str, str]) -> None:
-    """Set them as an earlier release has written them down. Raises OSError."""
+    """Restore settings that an earlier release recorded. Raises OSError."""
     for name, value in settings.items():
         _write(name, value)
 
 
 def _is_sufficient(name: str, present: str, wanted: str) -> bool:
-    """Whether nothing needs to be changed."""
+    """Return whether the present value can be kept."""
     which = name.rpartition("/")[2]
     if which not in _SUFFICIENT:
         return present == wanted
@@ -104,7 +107,7 @@ def _is_sufficient(name: str, present: str, wanted: str) -> bool:
 
 
 def _read(name: str) -> str | None:
-    """None: this kernel, or this machine by now, does not have it."""
+    """Return the value of a setting, or None if it does not exist (any more)."""
     try:
         return (_PROC / name).read_text().strip()
     except OSError:
@@ -118,7 +121,7 @@ def _write(name: str, value: str) -> None:
 
 @contextlib.contextmanager
 def _locked_ledger(directory: Path) -> Iterator[dict[str, Any]]:
-    """What is held, while no other process looks at it."""
+    """Lock the ledger against other processes, and yield its entries."""
     lock = os.open(directory / f"{LEDGER_FILE}.lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX)

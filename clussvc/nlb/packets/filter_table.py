@@ -1,7 +1,7 @@
-"""What the packet filter of one host decides from, and what it says: plain values.
+"""Input and output values of the packet filter: its table, flows and decisions.
 
-A :class:`FilterTable` is complete: with the same table and the same frames every host comes to the same verdicts
-about itself. It is made anew for every change and replaces the former one whole.
+A :class:`FilterTable` is complete: the same table and the same frames always produce the same verdicts. Every change
+builds a new table, which replaces the previous one atomically.
 """
 
 from __future__ import annotations
@@ -15,28 +15,28 @@ from clussvc.nlb.config.port_rule import HOSTS_MAX, RULES_MAX, PortRule, validat
 from clussvc.nlb.mac import MAC_BYTES, Address
 
 BUCKETS_MAX = 1024
-"""Room in the filter for the buckets of one rule."""
+"""The filter's capacity for the buckets of one rule."""
 ADDRESSES_MAX = 64
-"""Virtual addresses of one cluster, and dedicated ones of one host."""
+"""Maximum number of virtual addresses of a cluster, and of dedicated addresses of a host."""
 SEED_BYTES = 16
 DEFAULT_RULE = 32
-"""Stands for the default rule where rules are numbered: what no rule covers, taken by the default host."""
+"""The rule number of the default rule, which sends traffic that no port rule covers to the default host."""
 
 
 @unique
 class FrameVerdict(Enum):
-    """What becomes of a frame."""
+    """The filter's verdict on a frame."""
 
     PASS = "pass"  # noqa: S105
-    """Not for the cluster: as if there were no filter."""
+    """The frame is not for the cluster and is treated as if there were no filter."""
     ACCEPT = "accept"
-    """For the cluster, and this host takes it."""
+    """The frame is for the cluster, and this host takes it."""
     DROP = "drop"
 
 
 @unique
 class Reason(Enum):
-    """Why; the words under which frames are counted."""
+    """The reason for a verdict. The values are the names of the frame counters."""
 
     NOT_IP = "not-ip"
     OTHER_ADDRESS = "other-address"
@@ -65,40 +65,39 @@ class Reason(Enum):
 
 @unique
 class FlowState(Enum):
-    """What a host knows of a connection, a session or a fragmented datagram."""
+    """The tracked state of a connection, a session or a fragmented datagram."""
 
     UNKNOWN = "unknown"
     OPENING = "opening"
     """Its first packet was accepted."""
     OPEN = "open"
     CLOSING = "closing"
-    """A FIN was seen; what follows is the rest of it."""
+    """A FIN was seen, and the remaining packets are still expected."""
     FRAGMENT_ACCEPTED = "fragment-accepted"
     FRAGMENT_DROPPED = "fragment-dropped"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FlowTimes:
-    """For how long a flow is remembered after its last packet, in milliseconds, 1..2**31. The filter measures in ticks
-    of the kernel's timer (1 to 10 ms)."""
+    """Flow timeouts after the last packet, in milliseconds (1..2**31). The filter uses kernel ticks of 1 to 10 ms."""
 
     opening_ms: int = 60_000
-    """A connection whose second packet has not come. Clients give up a connection after about a minute."""
+    """For a connection whose second packet has not arrived. Clients give up after about a minute."""
     idle_ms: int = 86_400_000
-    """An open TCP connection without packets: a day, since nothing says when a silent one ends."""
+    """For an idle open TCP connection. It is a day, because nothing shows when an idle connection has ended."""
     closing_ms: int = 60_000
-    """After a FIN: ``TCPConnectionTimeout`` of the original."""
+    """After a FIN. This is ``TCPConnectionTimeout`` of Microsoft NLB."""
     gre_ms: int = 3_600_000
-    """A PPTP tunnel without packets. (The original's value is not published reliably; tunnels may well be silent.)"""
+    """For an idle PPTP tunnel. Microsoft's value is not reliably documented, and tunnels are often idle."""
     ipsec_ms: int = 86_400_000
-    """An IPsec session: ``IPSecConnectionTimeout`` of the original."""
+    """For an IPsec session. This is ``IPSecConnectionTimeout`` of Microsoft NLB."""
     fragment_ms: int = 30_000
-    """Fragments of a datagram: as long as the stack waits for the rest."""
+    """For the fragments of a datagram. It equals the IP stack's reassembly timeout."""
     touch_ms: int = 1_000
-    """For how long a flow in use need not be noted anew."""
+    """Minimum interval between timestamp updates of an active flow."""
 
     def validate(self) -> tuple[str, ...]:
-        """What is wrong with the times."""
+        """Return the problems with these timeouts."""
         named = {name: getattr(self, name) for name in self.__slots__}
         return tuple(
             f"The time {name} of the filter is {value}; give milliseconds in 1..{1 << 31}."
@@ -109,24 +108,28 @@ class FlowTimes:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RuleBuckets:
-    """Who takes what of one rule.
+    """The bucket owners of one rule.
 
-    All modes use buckets: with Single and for the default rule one host owns all of them.
+    All modes use buckets. With Single, and for the default rule, one host owns all of them.
     """
 
     owners: BucketMap
-    """For each bucket the host that owns it, or nobody (0)."""
+    """The owner of each bucket, or 0 for none."""
     dirty: frozenset[int] = frozenset()
-    """Own buckets of which another host still has connections: of these this host takes what opens a connection and
-    what it knows, and leaves everything else of TCP, GRE and IPsec to the other."""
+    """Own buckets in which another host still has connections. In these, this host accepts only opening packets and
+    flows that it tracks, and leaves all other TCP, GRE and IPsec packets to the other host.
+    """
     kept: frozenset[int] | None = None
-    """Buckets of others of which this host may still have connections; None: any. Only there does it look for them."""
+    """Other hosts' buckets in which this host may still have connections, or None for all. Flows of other hosts'
+    buckets are looked up only in these.
+    """
     cut: bool = False
-    """This host takes nothing of the rule, not even what it knows (the command ``disable``). To *drain* a rule, only
-    give its buckets away."""
+    """Whether this host drops all traffic of the rule, even tracked flows (the command ``disable``). To *drain* a rule,
+    only its buckets are given away.
+    """
 
     def validate(self, buckets: int, title: str) -> tuple[str, ...]:
-        """What is wrong, in sentences that name the rule."""
+        """Return the problems, as sentences that name the rule."""
         problems = []
         if len(self.owners) != buckets:
             problems.append(f"{title} has owners for {len(self.owners)} buckets; there are {buckets}.")
@@ -138,22 +141,22 @@ class RuleBuckets:
 
 
 def all_to(host: int, buckets: int) -> RuleBuckets:
-    """One host owns everything, as with Single and for the default rule."""
+    """Return buckets that all belong to one host, as with Single and for the default rule."""
     return RuleBuckets(owners=(host,) * buckets)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FilterTable:
-    """All that the filter of one host decides from, besides the frames and the flows it knows."""
+    """The complete configuration of one host's filter. Decisions depend only on it, the frame and the tracked flows."""
 
     generation: int = 0
-    """A number of the maker's choice, 0..2**64-1; it is only told."""
+    """An informational number in 0..2**64-1, chosen by the caller."""
     seed: bytes
-    """The key of the hash: sixteen bytes, equal on all hosts of the cluster."""
+    """The 16-byte hash key, which is the same on all hosts of the cluster."""
     buckets: int = BUCKETS_COMPATIBLE
     host: HostId
     running: bool
-    """False: stopped, suspended, or without quorum. Then everything for virtual addresses is dropped."""
+    """False if the host is stopped, suspended or without quorum. All traffic for virtual addresses is then dropped."""
     vips: tuple[Address, ...]
     dedicated: tuple[Address, ...] = ()
     rules: tuple[PortRule, ...] = ()
@@ -161,28 +164,31 @@ class FilterTable:
     rule_buckets: tuple[RuleBuckets, ...] = ()
     """One for each rule."""
     default: RuleBuckets
-    """Of what no rule covers; owned by the default host."""
+    """The buckets for traffic that no rule covers, which the default host owns."""
     cluster_mac: bytes
-    """The link address of the cluster."""
+    """The cluster's MAC address."""
     own_mac: bytes | None = None
-    """Replaces the cluster's link address in what is accepted, for hosts that keep their own; None: nothing does."""
+    """Replaces the cluster's MAC address in accepted frames, for hosts that keep their own. None disables rewriting."""
     filter_icmp: bool = False
-    """Whether echo requests and the like are shared among the hosts; otherwise all of them answer. What an ICMP error
-    quotes decides where it goes."""
+    """Whether ICMP, such as echo requests, is load-balanced. Otherwise all hosts answer. An ICMP error is assigned by
+    the packet that it quotes.
+    """
     reverse: bool = False
-    """Source and destination change their parts before anything is looked for: the inner side of a team of
-    bi-directional affinity."""
+    """Whether source and destination are swapped before any lookup, as on the inner side of a bi-directional affinity
+    team.
+    """
     transit: bool = False
-    """Frames for other addresses are shared as well if they are sent to the cluster's link address: the hosts route
-    between networks, as in a team."""
+    """Whether frames for other IP addresses are also balanced if they are sent to the cluster's MAC address. This is
+    for hosts that route between networks, as in a team.
+    """
     times: FlowTimes = field(default_factory=FlowTimes)
 
     def title(self, rule: int) -> str:
-        """How messages name a rule."""
+        """Return the rule's name for messages."""
         return "The default rule" if rule == DEFAULT_RULE else f"Port rule '{self.rules[rule].title}'"
 
     def validate(self) -> tuple[str, ...]:
-        """All that is wrong with the table, in sentences; empty when a filter can take it."""
+        """Return all problems with the table, as sentences. A filter can load it if there are none."""
         problems = [*validate_rules(self.rules, self.vips), *self.times.validate()]
         if len(self.seed) != SEED_BYTES:
             problems.append(f"The seed of the hash has {len(self.seed)} bytes; it must have {SEED_BYTES}.")
@@ -209,38 +215,38 @@ class FilterTable:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Flow:
-    """A connection or session that a host knows."""
+    """A connection or session that a host tracks."""
 
     client: Address
     client_port: int
-    """0 for sessions (GRE, IPsec), which belong to the client's address."""
+    """0 for sessions (GRE, IPsec), which are identified by the client's address."""
     server: Address
     server_port: int
     protocol: int
     """6 TCP, 47 GRE, 50 IPsec."""
     state: FlowState
     idle_ms: int
-    """For how long nothing of it has been noted; notes are at most a second late (``FlowTimes.touch_ms``)."""
+    """Time since the flow's timestamp was updated. The timestamp lags by at most ``FlowTimes.touch_ms``."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FrameDecision:
-    """What a filter says of one frame, and why."""
+    """The filter's verdict on one frame, with its reason."""
 
     verdict: FrameVerdict
     reason: Reason
     rule: int | None = None
-    """Its place among the rules, or :data:`DEFAULT_RULE`; None: no rule was looked for."""
+    """The index of the rule, :data:`DEFAULT_RULE`, or None if no rule was looked up."""
     bucket: int | None = None
     owner: int | None = None
-    """The host that owns the bucket; 0: nobody."""
+    """The host that owns the bucket, or 0 for none."""
     known: FlowState = FlowState.UNKNOWN
-    """What was known of the flow before."""
+    """The state of the flow before this frame."""
     rewrite: bool = False
-    """The frame's link address is replaced by the host's own."""
+    """Whether the frame's destination MAC address is replaced by the host's own."""
 
     def because(self, table: FilterTable) -> str:
-        """The decision as a sentence for people."""
+        """Return a human-readable explanation of the decision."""
         sentence = _EXPLANATIONS[self.reason]
         if self.rule is None or self.bucket is None:
             return sentence

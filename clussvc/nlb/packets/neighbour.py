@@ -1,13 +1,13 @@
-"""What a host answers when asked for the link address of the cluster: ARP and IPv6 neighbour discovery, as bytes.
+"""ARP and IPv6 neighbour discovery packets for the virtual addresses: replies and gratuitous ARP.
 
-Every host hears every question and gives the same answer: *the virtual address is at the cluster's link address*. The
-frame itself comes from the host's own link address, so that no switch ever learns the cluster's and stops sending to
-all hosts. The kernel is kept from answering by itself (see the type Network Load Balancing), since it would name the
-host's own.
+Every host receives every request and gives the same reply: *the virtual address is at the cluster's MAC address*. The
+frame itself is sent from the host's own MAC address, so that no switch learns the cluster's address and stops flooding
+it to all hosts. The kernel is prevented from replying (see the type Network Load Balancing), because it would name the
+host's own MAC address.
 
-Only questions for a virtual address are answered; anything else, and whatever is malformed, is nobody's business here.
-A probe for a duplicate (sender 0.0.0.0, or ``::``) is answered too: the address is taken. For a multicast link address
-routers may want a static entry, since RFC 1812 forbids them to believe such an answer.
+Only requests for a virtual address are answered. Other and malformed frames are ignored. Duplicate address detection
+probes (sender 0.0.0.0 or ``::``) are answered too, because the address is in use. Routers may need a static ARP entry
+for a multicast MAC address, because RFC 1812 forbids them to accept such a reply.
 """
 
 from __future__ import annotations
@@ -30,11 +30,11 @@ _TARGET_LINK_ADDRESS = 2
 _ALL_NODES = IPv6Address("ff02::1")
 _SOLICITED_NODES = IPv6Address("ff02::1:ff00:0").packed[:13]
 _HOPS = 255
-"""RFC 4861: a packet that was routed has fewer, and is not to be believed."""
+"""RFC 4861: a packet with a lower hop limit has been routed and must be ignored."""
 
 
 def build_reply(frame: bytes, vips: Collection[Address], cluster_mac: bytes, own_mac: bytes) -> bytes | None:
-    """The frame that answers this one; None: it is not a question for a virtual address."""
+    """Return the reply to a frame, or None if it is not a request for a virtual address."""
     if len(frame) < _ETHERNET.size:
         return None
     _, source, ethertype = _ETHERNET.unpack_from(frame)
@@ -46,7 +46,7 @@ def build_reply(frame: bytes, vips: Collection[Address], cluster_mac: bytes, own
 
 
 def announcement(vip: Address, cluster_mac: bytes, own_mac: bytes) -> bytes:
-    """Tells everybody, unasked, where the address is: a gratuitous ARP request, or an unsolicited advertisement."""
+    """Return a gratuitous ARP request (IPv4) or an unsolicited neighbour advertisement (IPv6) for the address."""
     if isinstance(vip, IPv4Address):
         body = _ARP.pack(1, 0x0800, 6, 4, 1, cluster_mac, vip.packed, bytes(6), vip.packed)
         return _ETHERNET.pack(BROADCAST_MAC, own_mac, ETHERTYPE_ARP) + body
@@ -54,12 +54,12 @@ def announcement(vip: Address, cluster_mac: bytes, own_mac: bytes) -> bytes:
 
 
 def solicited_node_group(vip: IPv6Address) -> IPv6Address:
-    """Where questions for an IPv6 address are sent to (RFC 4291)."""
+    """Return the multicast group to which solicitations for an IPv6 address are sent (RFC 4291)."""
     return IPv6Address(_SOLICITED_NODES + vip.packed[13:])
 
 
 def solicited_node_mac(vip: IPv6Address) -> bytes:
-    """The link address of that group; the adapter must let it in."""
+    """Return the MAC address of the solicited-node group, which the interface must accept."""
     return b"\x33\x33\xff" + vip.packed[13:]
 
 
@@ -72,7 +72,7 @@ def _answer_arp(
     if (kind, protocol, hardware_size, size, operation) != (1, 0x0800, 6, 4, 1):
         return None
     if asker == target or source == own_mac or IPv4Address(target) not in vips:
-        # An announcement by another host of the cluster asks for its own address.
+        # A gratuitous ARP from another host of the cluster requests its own address.
         return None
     reply = _ARP.pack(1, 0x0800, 6, 4, 2, cluster_mac, target, asker_mac, asker)
     return _ETHERNET.pack(source, own_mac, ETHERTYPE_ARP) + reply
@@ -95,7 +95,7 @@ def _answer_solicitation(
     if target not in vips:
         return None
     if asker == bytes(16):
-        # A probe for a duplicate comes from nobody and is answered to everybody.
+        # A duplicate address detection probe has no source address, so the reply goes to all nodes.
         return _advertisement(target, _ALL_NODES, b"\x33\x33\x00\x00\x00\x01", cluster_mac, own_mac, _OVERRIDE)
     flags = _SOLICITED | _OVERRIDE
     return _advertisement(target, IPv6Address(asker), source, cluster_mac, own_mac, flags)
@@ -114,7 +114,9 @@ def _advertisement(
 
 
 def _checksum(source: bytes, target: bytes, message: bytes) -> int:
-    """The Internet checksum over the pseudo header and the message; 0 for a message that carries the right one."""
+    """Return the Internet checksum of the pseudo header and the message. It is 0 for a message with a valid
+    checksum.
+    """
     data = source + target + struct.pack("!II", len(message), _ICMPV6) + message
     data += bytes(len(data) % 2)
     total: int = sum(struct.unpack(f"!{len(data) // 2}H", data))

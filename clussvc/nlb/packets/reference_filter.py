@@ -1,20 +1,21 @@
-"""The packet filter's decision once more, in Python and in plain words: the twin of the C core.
+"""Reference implementation of the packet filter in Python.
 
-It is slow and simple, and was written from the description, not from the other: where the two differ, one of them is
-wrong. Tests hold the C core, in the extension and in the kernel, to this meaning; the laws of load balancing (one host
-takes a packet, a leave moves only what the leaver had, ...) are proved on it as properties.
+It is slow and simple, and was written from the specification rather than from the C core, so a difference between the
+two shows a bug in one of them. Tests compare the C core, both in the extension and in the kernel, against it. The
+properties of load balancing (exactly one host accepts a packet, a host that leaves moves only its own clients, and so
+on) are tested on it.
 
-What a frame meets, in this order:
+A frame is checked in this order:
 
-1. what is no IP, or not for a virtual address, passes (in a team, whatever is sent to the cluster's link address is
-   shared too);
-2. a host that is not running takes nothing;
-3. damaged headers are dropped; neighbour discovery goes to every host; so does ICMP, unless it is shared;
-4. later fragments go where the first one went, and to every host if it has not been seen;
-5. a rule that is cut on this host takes nothing;
-6. a packet in the middle of a connection or session that this host knows is accepted;
-7. a disabled rule takes nothing;
-8. the client's bucket decides: the owner accepts, but of a bucket that is dirty only what opens something.
+1. Frames that are not IP, or not for a virtual address, pass. In a team, everything that is sent to the cluster's MAC
+   address is balanced too.
+2. A host that is not running accepts nothing.
+3. Damaged headers are dropped. Every host accepts neighbour discovery, and ICMP unless it is balanced.
+4. Later fragments follow the first one. If that has not been seen, every host accepts them.
+5. A rule that is disabled on this host accepts nothing.
+6. A later packet of a connection or session that this host tracks is accepted.
+7. A rule with the mode Disabled accepts nothing.
+8. The owner of the client's bucket accepts the packet. In a dirty bucket it accepts only opening packets.
 """
 
 from __future__ import annotations
@@ -47,7 +48,7 @@ _MASK = (1 << 64) - 1
 
 
 def siphash13(key: bytes, message: bytes) -> int:
-    """SipHash with one round for each word and three at the end (Aumasson and Bernstein, 2012); 64 bits."""
+    """Return the 64-bit SipHash-1-3 of a message (Aumasson and Bernstein, 2012)."""
     k0, k1 = int.from_bytes(key[:8], "little"), int.from_bytes(key[8:], "little")
     v0, v1 = k0 ^ 0x736F6D6570736575, k1 ^ 0x646F72616E646F6D
     v2, v3 = k0 ^ 0x6C7967656E657261, k1 ^ 0x7465646279746573
@@ -81,9 +82,9 @@ def siphash13(key: bytes, message: bytes) -> int:
 
 
 def bucket_of(seed: bytes, buckets: int, affinity: Affinity, client: Address, port: int | None) -> int:
-    """The bucket of a client: of its address and port, of its address, or of its network.
+    """Return a client's bucket: the hash of its address and port, its address, or its network.
 
-    ``port``: None where there is none, so that all of a session or of a fragmented protocol falls into one bucket.
+    ``port`` is None if there is none, so that a whole session or fragmented protocol falls into one bucket.
     """
     message = client.packed
     if affinity is Affinity.NETWORK:
@@ -93,24 +94,24 @@ def bucket_of(seed: bytes, buckets: int, affinity: Affinity, client: Address, po
     return (siphash13(seed, message) >> 32) * buckets >> 32
 
 
-# --- what is known --------------------------------------------------------------------------------------------------
+# --- flow tracking ----------------------------------------------------------------------------------------------------
 
 FlowKey = tuple[Address, int, Address, int, int]
-"""Client and its port, server and its port, protocol of IP. Sessions have no ports; all of IPsec is ESP."""
+"""Client address and port, server address and port, IP protocol. Sessions have no ports, and all IPsec is ESP."""
 FragmentKey = tuple[Address, Address, int, int]
 """Client, server, protocol, identification."""
 
 
 @dataclass(slots=True)
 class Flows:
-    """What one host remembers, without a limit."""
+    """The flows that one host tracks, without a size limit."""
 
     states: dict[FlowKey, tuple[FlowState, int]] = field(default_factory=dict)
-    """With the time at which the last packet was noted."""
+    """The state of each flow, and the time at which its last packet was recorded."""
     fragments: dict[FragmentKey, tuple[FlowState, int]] = field(default_factory=dict)
 
     def known(self, table: FilterTable, key: FlowKey, now_ms: int) -> FlowState:
-        """What is known of a flow, unless it is too long ago."""
+        """Return the state of a flow, or UNKNOWN if it has timed out."""
         state, seen_ms = self.states.get(key, (FlowState.UNKNOWN, now_ms))
         times, protocol = table.times, key[4]
         by_protocol = {_TCP: times.idle_ms, _GRE: times.gre_ms, _ESP: times.ipsec_ms}
@@ -119,28 +120,28 @@ class Flows:
         return FlowState.UNKNOWN if now_ms - seen_ms > limit_ms else state
 
     def known_fragment(self, table: FilterTable, key: FragmentKey, now_ms: int) -> FlowState:
-        """What became of the first fragment."""
+        """Return whether the first fragment was accepted or dropped, or UNKNOWN."""
         state, seen_ms = self.fragments.get(key, (FlowState.UNKNOWN, now_ms))
         return FlowState.UNKNOWN if now_ms - seen_ms > table.times.fragment_ms else state
 
 
-# --- what a frame is ------------------------------------------------------------------------------------------------
+# --- parsing ----------------------------------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Packet:
-    """A frame that is to be shared."""
+    """A parsed frame that is subject to load balancing."""
 
     client: Address
     server: Address
     client_port: int = 0
     server_port: int = 0
     protocol: int = 0
-    """As the flow has it."""
+    """The protocol as it appears in the flow key."""
     rule_protocol: Protocol | None = None
     rule_port: int = 0
     tracked: bool = False
-    """It belongs to a flow of which hosts keep track."""
+    """Whether the packet belongs to a kind of flow that hosts track."""
     quoted: bool = False
     icmp: bool = False
     opens: bool = False
@@ -149,7 +150,7 @@ class _Packet:
     transit: bool = False
     fragment: FragmentKey | None = None
     later: bool = False
-    """Not the first fragment."""
+    """Whether this is a fragment other than the first."""
 
     @property
     def key(self) -> FlowKey:
@@ -168,7 +169,7 @@ _MALFORMED = _final(FrameVerdict.DROP, Reason.MALFORMED)
 
 
 def _read(table: FilterTable, frame: bytes) -> FrameDecision | _Packet:
-    """What a frame is, or the decision if nothing more is needed for it."""
+    """Parse a frame. Return the decision instead if it needs no rule lookup."""
     if len(frame) < 14:
         return _MALFORMED
     to_cluster = frame[:6] == table.cluster_mac
@@ -181,8 +182,9 @@ def _read(table: FilterTable, frame: bytes) -> FrameDecision | _Packet:
 
 
 def _check_destination(table: FilterTable, target: Address, group: bool, to_cluster: bool) -> FrameDecision | bool:
-    """Whether the packet passes through the cluster without being for one of its addresses; a decision if it is for
-    none of the hosts to share."""
+    """Return whether the packet is in transit rather than for a virtual address, or the decision if it is not
+    balanced.
+    """
     if target in table.dedicated:
         return _final(FrameVerdict.PASS, Reason.DEDICATED)
     through = target not in table.vips
@@ -214,7 +216,7 @@ def _read_ipv6(table: FilterTable, packet: bytes, to_cluster: bool) -> FrameDeci
         return _MALFORMED
     source, target = IPv6Address(packet[8:24]), IPv6Address(packet[24:40])
     if target.ipv4_mapped is not None:
-        # Such an address stands for IPv4 inside a program and is never on the wire.
+        # An IPv4-mapped address is used only inside programs, never on the wire.
         return _final(FrameVerdict.PASS, Reason.OTHER_ADDRESS)
     through = _check_destination(table, target, packet[24] == 0xFF, to_cluster)
     if isinstance(through, FrameDecision):
@@ -238,7 +240,7 @@ def _read_ipv6(table: FilterTable, packet: bytes, to_cluster: bool) -> FrameDeci
             if place & 1:
                 fragment = here
             elif fragment is not None:
-                # Several fragment headers are nonsense; the last one names the datagram.
+                # Multiple fragment headers are invalid. The last one identifies the datagram.
                 fragment = here
         else:
             size = 8 * rest[1] + 8
@@ -286,7 +288,7 @@ def _read_transport(
 
 
 def _classify(packet: _Packet, protocol: int) -> _Packet | None:
-    """Flow and rule of a packet whose ends and ports are known; None for protocols without a flow or rule."""
+    """Add the flow and rule keys to a packet with known endpoints. Return None for protocols that have neither."""
     session = replace(packet, client_port=0, server_port=0, tracked=True)
     ike = protocol == _UDP and packet.server_port in (_IKE, _IKE_NAT)
     if protocol in (_ESP, _AH) or ike:
@@ -302,7 +304,7 @@ def _classify(packet: _Packet, protocol: int) -> _Packet | None:
 
 
 def _opens_ike(port: int, message: bytes) -> bool:
-    """Whether this is the first message of IKE: the answerer has no number yet."""
+    """Return whether this is the first IKE message, in which the responder's SPI is still zero."""
     if port == _IKE_NAT:
         if message[:4] != bytes(4):
             return False
@@ -328,7 +330,7 @@ def _read_icmp(
 
 
 def _read_quoted(table: FilterTable, packet: _Packet, quote: bytes, target: Address) -> _Packet | None:
-    """The flow of the packet that an ICMP error quotes. It went from us, so its ends are the other way round."""
+    """Return the flow of the packet that an ICMP error quotes. This host sent it, so its endpoints are swapped."""
     sender: Address
     receiver: Address
     if target.version == 4:
@@ -356,9 +358,9 @@ def _read_quoted(table: FilterTable, packet: _Packet, quote: bytes, target: Addr
 
 
 def _rule_and_bucket(table: FilterTable, packet: _Packet) -> tuple[int, int]:
-    """Rule and bucket."""
+    """Return the packet's rule and bucket."""
     rule = DEFAULT_RULE
-    # What passes through is for no virtual address, so only rules of all addresses can be meant.
+    # A packet in transit is for no virtual address, so only rules for all addresses can match.
     if packet.rule_protocol is not None:
         found = _find(table, packet, packet.rule_port, packet.rule_protocol)
         rule = DEFAULT_RULE if found is None else found
@@ -373,14 +375,14 @@ def _rule_and_bucket(table: FilterTable, packet: _Packet) -> tuple[int, int]:
             DEFAULT_RULE,
         )
     affinity = Affinity.SINGLE if rule == DEFAULT_RULE else table.rules[rule].affinity
-    # A control connection of PPTP must fall where its tunnel does, and that has no port.
+    # A PPTP control connection must fall into the same bucket as its tunnel, which has no port.
     alone = packet.protocol == _TCP and packet.rule_port == _PPTP
     port = packet.client_port if packet.protocol in (_TCP, _UDP) and not alone else None
     return rule, bucket_of(table.seed, table.buckets, affinity, packet.client, port)
 
 
 def _local(table: FilterTable, packet: _Packet) -> Address:
-    """The address of ours that the packet was sent to."""
+    """Return the local address that the packet was sent to."""
     return packet.client if table.reverse else packet.server
 
 
@@ -399,7 +401,7 @@ def _find(table: FilterTable, packet: _Packet, port: int, protocol: Protocol) ->
 
 
 def decide(table: FilterTable, flows: Flows, frame: bytes, now_ms: int) -> FrameDecision:
-    """What becomes of a frame; ``flows`` takes note of it."""
+    """Return the decision for a frame, and update ``flows``."""
     read = _read(table, frame)
     if isinstance(read, FrameDecision):
         decision = read
@@ -474,7 +476,7 @@ def _not_mine(rule: int, mode: FilteringMode, owner: int) -> Reason:
 
 
 def _note_continued(table: FilterTable, flows: Flows, packet: _Packet, known: FlowState, now_ms: int) -> None:
-    """A packet in the middle: RST ends the flow, FIN begins its end, and the second packet makes it open."""
+    """Track a later packet of a flow: RST removes it, FIN starts closing it, and the second packet opens it."""
     if packet.rst:
         del flows.states[packet.key]
     elif packet.fin:
@@ -488,7 +490,7 @@ def _note_continued(table: FilterTable, flows: Flows, packet: _Packet, known: Fl
 
 
 def _note_accepted(flows: Flows, packet: _Packet, known: FlowState, now_ms: int) -> None:
-    """A packet that its bucket brought here: one that opens, or one of a connection from before the filter."""
+    """Track a packet accepted by bucket: it opens a flow, or belongs to a connection that predates the filter."""
     if packet.opens:
         if known is FlowState.CLOSING:
             flows.states[packet.key] = (FlowState.OPEN, now_ms)
@@ -499,7 +501,7 @@ def _note_accepted(flows: Flows, packet: _Packet, known: FlowState, now_ms: int)
 
 
 def _note_related(flows: Flows, packet: _Packet, accepted: bool, now_ms: int) -> None:
-    """Later fragments follow the first one; a control connection of PPTP opens the tunnel."""
+    """Track related traffic: later fragments follow the first, and a PPTP control connection opens its tunnel."""
     if packet.fragment is not None and not packet.quoted:
         state = FlowState.FRAGMENT_ACCEPTED if accepted else FlowState.FRAGMENT_DROPPED
         flows.fragments[packet.fragment] = (state, now_ms)

@@ -1,13 +1,13 @@
-"""Which of the filter's counters counts the packets of which rule.
+"""Assignment of the packet filter's counters to port rules.
 
-The filter has more counters than a table has rules, and its table says for each rule which one is meant. So a rule
-keeps its counter, and with it what was counted, when others come before it or go, when its owners, its mode or its
-affinity change, and when it is away for a while, as all rules are while the host is stopped. A rule is what its title
-says: address, ports and protocol. One with other ports is another rule, and begins at nothing.
+The filter has more counters than a table has rules, and the table names the counter of each rule. A rule therefore
+keeps its counts when other rules are added or removed, when its owners, mode or affinity change, and when it is
+unloaded for a while, as all rules are while the host is stopped. A rule is identified by its title: address, ports and
+protocol. A rule with different ports is a new rule and starts at zero.
 
-A counter never runs backwards, and nobody sets it to nothing: other processors may be counting. A new rule gets one
-that no rule of the loaded table has, so that nothing counts there, and what it says at that moment is deducted from
-then on. The one that was away for longest gives its counter up.
+Counters are never decreased or reset, because other processors may be incrementing them. A new rule gets a counter that
+the loaded table does not use, and the counter's value at that moment is subtracted from then on. If none is free, the
+rule that has been unloaded for longest gives up its counter.
 """
 
 from __future__ import annotations
@@ -17,14 +17,14 @@ from dataclasses import dataclass
 from typing import Final
 
 COUNTERS: Final = 128
-"""In the filter: twice the rules of a table, the default rule included, and more."""
+"""Number of counters in the filter: more than twice the rules of a table, including the default rule."""
 DEFAULT_TITLE: Final = "Default"
-"""Names the default rule, which has no ports."""
+"""The title of the default rule, which has no ports."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Packets:
-    """Packets of one rule that this host has decided."""
+    """The numbers of packets of one rule that this host has accepted and dropped."""
 
     accepted: int = 0
     dropped: int = 0
@@ -34,21 +34,22 @@ class Packets:
 class _Assignment:
     counter: int
     before: Packets
-    """What it had counted when the rule got it."""
+    """The counter's value when it was assigned to the rule."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RuleCounters:
-    """The counters of the rules of one table, and of those that are away."""
+    """The counters of the rules in the loaded table, and of earlier rules."""
 
     assignments: tuple[tuple[str, _Assignment], ...] = ()
-    """By the rule's title. Those of the loaded table are last; before them, whoever went first is first."""
+    """Assignments by rule title: unloaded rules in the order of their removal, followed by the loaded rules."""
     loaded: frozenset[str] = frozenset()
 
     def with_rules(self, titles: Sequence[str], counted: Sequence[Packets]) -> RuleCounters:
-        """For a table with these rules, the default rule included, each named once, at most half of the counters.
+        """Return the assignment for a new table. Call it while the previous table is still loaded.
 
-        ``counted``: what each counter says now; the table that is loaded must still be the one before.
+        ``titles`` are unique, include the default rule, and number at most half the counters. ``counted`` holds the
+        current value of each counter.
         """
         assert len(set(titles)) == len(titles) <= COUNTERS // 2, "rules are named once each"
         assert len(counted) == COUNTERS, "every counter says something"
@@ -57,7 +58,7 @@ class RuleCounters:
             number for number in range(COUNTERS) if number not in {assignment.counter for assignment in lanes.values()}
         ]
         kept = {title: lanes.pop(title) for title in titles if title in lanes}
-        # Those of the loaded table may be counting until the next one is there.
+        # Rules of the loaded table may keep counting until the next table is loaded.
         unloaded = [title for title in lanes if title not in self.loaded]
         for title in titles:
             if title not in kept:
@@ -66,11 +67,11 @@ class RuleCounters:
         return RuleCounters(assignments=(*lanes.items(), *kept.items()), loaded=frozenset(titles))
 
     def counter_of(self, title: str) -> int:
-        """The counter of a rule of the table."""
+        """Return the counter of a rule in the table."""
         return dict(self.assignments)[title].counter
 
     def packets(self, counted: Sequence[Packets]) -> Mapping[str, Packets]:
-        """What was counted for each rule of the table, by its title, out of what each counter says."""
+        """Return the counts of each rule in the table, by title, given the current value of each counter."""
         return {
             title: Packets(
                 accepted=counted[assignment.counter].accepted - assignment.before.accepted,

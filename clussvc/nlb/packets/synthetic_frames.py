@@ -1,7 +1,7 @@
-"""Frames made up to ask the filter about: how a packet with certain addresses would look.
+"""Synthetic Ethernet frames for ``nlb explain``.
 
-``nlb explain`` asks no model of the filter but the filter itself, which wants to see a frame. Such a frame has no
-payload and no checksums, since the filter looks at neither.
+The command queries the real filter, not a model of it, so it needs a frame. These frames have no payload and no
+checksums, because the filter reads neither.
 """
 
 from __future__ import annotations
@@ -14,16 +14,16 @@ from ipaddress import IPv4Address, ip_address
 from clussvc.nlb.mac import Address
 
 PROTOCOLS = {"tcp": 6, "udp": 17, "icmp": 1, "gre": 47, "ipsec": 50}
-"""The protocols that can be asked about, by the numbers of IP; ICMP of IPv6 has its own."""
+"""The protocols that can be queried, with their IP protocol numbers. ICMPv6 has a different number."""
 FLAGS = {"": 0x10, "syn": 0x02, "fin": 0x11, "rst": 0x04}
-"""Flags of TCP; without any it is a packet from the middle of a connection (ACK)."""
+"""TCP flags by name. Without a name, the packet is from the middle of a connection (ACK)."""
 _WITH_PORTS = ("tcp", "udp")
 _ICMPV6 = 58
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PacketQuery:
-    """A packet to ask about."""
+    """A hypothetical packet."""
 
     protocol: str
     client: Address
@@ -33,7 +33,7 @@ class PacketQuery:
     flags: str = ""
 
     def frame(self, to_mac: bytes, from_mac: bytes = bytes(6)) -> bytes:
-        """The frame as it would reach a host."""
+        """Return the frame as a host would receive it."""
         body = self._body()
         if isinstance(self.server, IPv4Address):
             number = PROTOCOLS[self.protocol]
@@ -61,8 +61,10 @@ class PacketQuery:
 
 
 def parse_query(protocol: str, client: str, server: str, flags: str) -> PacketQuery | str:
-    """The packet that these words mean, or what is wrong with them. Addresses may have a port: ``192.0.2.1:80``,
-    ``[2001:db8::1]:80``; TCP and UDP need both."""
+    """Parse the arguments of ``nlb explain``. Return the packet, or an error message.
+
+    Addresses may include a port, as in ``192.0.2.1:80`` or ``[2001:db8::1]:80``. TCP and UDP require both ports.
+    """
     protocol, flags = protocol.casefold(), flags.casefold()
     if protocol not in PROTOCOLS:
         return f"{protocol!r} is not a protocol; the protocols are: {', '.join(PROTOCOLS)}."

@@ -1,12 +1,11 @@
-"""The next bucket maps of a cluster, as a function of what its members say of themselves.
+"""Agreement: computes the next bucket maps from the statements of all NLB hosts.
 
-Every host says in its heartbeats what it owns (its *claims*), under which generation, and with which weight it
-takes part. Hosts that have heard the same statements compute the same next maps, and a 64-bit value that is equal
-exactly if the statements and the rules are. So they need not send each other maps to agree; they compare the values.
+Each host announces in its heartbeats the buckets that it owns (its *claims*), their generation, and its weights. Hosts
+that have received the same statements compute the same next maps, and the same 64-bit value, which is equal only if the
+statements and rules are. To agree, hosts therefore compare these values and need not exchange maps.
 
-Claims can contradict each other: after a partition both sides have given out all buckets. A claim of a higher
-generation counts more; of equal ones, that of the lower host. The maps built on these *base* owners move no bucket
-without need.
+Claims can conflict: after a partition, both sides have assigned all buckets. The claim of the higher generation wins,
+then that of the lower host id. The next maps start from these *base* owners and move no bucket unnecessarily.
 """
 
 from __future__ import annotations
@@ -23,50 +22,49 @@ from clussvc.nlb.config.port_rule import FilteringMode, PortRule
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HostStatement:
-    """What one host says of itself that enters the next maps. The tuples have a place for each rule and one, the last,
-    for the default rule."""
+    """One host's input to the next maps. The tuples have one slot per rule, and a last slot for the default rule."""
 
     host: HostId
     host_code: int
     boot: int
     generation: int
-    """Of the map that the host has adopted; 0: none, and then it claims nothing."""
+    """Generation of the host's adopted map. 0 means that it has none and claims nothing."""
     table_code: int
-    """Of the rules by which it decides at present."""
+    """Code of the rules that the host currently filters by."""
     map_words: tuple[int, ...]
-    """Its claims as map words."""
+    """The host's claims, encoded as map words."""
     weights: tuple[int, ...]
 
     @property
     def rank(self) -> tuple[int, int, int]:
-        """Orders claims: the smallest counts most."""
+        """Sort key for conflicting claims. The smallest wins."""
         return -self.generation, int(self.host), self.host_code
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Agreement:
-    """What follows from the statements of all members."""
+    """The next maps, computed from the statements of all members."""
 
     value: int
     """64 bits, never 0."""
     generation: int
-    """Under which the maps will be adopted: above those of all members."""
+    """The generation under which the maps will be adopted. It is higher than that of any member."""
     statements: Mapping[HostId, HostStatement]
     claims: Mapping[HostId, tuple[int, ...]]
-    """As bitmaps."""
+    """Each member's current buckets, as bitmaps."""
     maps: tuple[BucketMap, ...]
-    """For each rule, and for the default rule."""
+    """One map per rule, and one for the default rule."""
     shares: Mapping[HostId, tuple[int, ...]]
-    """What each member owns by them, as bitmaps."""
+    """Each member's buckets in the new maps, as bitmaps."""
 
     @property
     def members(self) -> frozenset[HostId]:
-        """Who takes part."""
+        """The hosts that take part."""
         return frozenset(self.statements)
 
 
 def agreement_value(statements: Iterable[HostStatement], codes: Sequence[int], buckets: int) -> int:
-    """The number by which hosts see that they would adopt the same maps."""
+    """Return the digest by which hosts verify that they would adopt the same maps."""
     digest = hashlib.blake2b(struct.pack(f"<I{len(codes)}I", buckets, *codes), digest_size=8, person=b"nlb agreement")
     for statement in sorted(statements, key=lambda each: each.host):
         digest.update(
@@ -91,7 +89,7 @@ def agree(
     codes: Sequence[int],
     buckets: int,
 ) -> Agreement:
-    """What these statements lead to. ``claims`` has the bitmaps behind their words; ``codes`` one number a slot."""
+    """Compute the agreement. ``claims`` holds the bitmaps behind the map words, and ``codes`` one code per slot."""
     ranked = sorted(statements, key=lambda each: each.rank)
     maps = []
     for slot in range(len(rules) + 1):
@@ -116,7 +114,7 @@ def agree(
 
 
 def merge_claims(ranked: Sequence[tuple[HostId, int]], buckets: int) -> BucketMap:
-    """The owners of buckets by the claims of hosts; the first that claims a bucket has it."""
+    """Return the bucket owners according to the ranked claims. The first host that claims a bucket gets it."""
     owners = [NOBODY] * buckets
     taken = 0
     for host, claimed in ranked:

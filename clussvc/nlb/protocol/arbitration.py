@@ -1,18 +1,19 @@
-"""Arbitration between load-balancing hosts that cannot hear each other's heartbeats.
+"""Arbitration between NLB hosts that do not receive each other's heartbeats, to prevent a split brain.
 
-A silent host may be dead, or only its heartbeats may be lost. Before the leader of a convergence adopts a map, it
-therefore sends a *claim* over the cluster network to every configured host that it does not hear and whose node is up:
+A host without heartbeats may be dead, or its heartbeats may only be lost. Before the host that leads a convergence
+adopts a map, it therefore sends a *claim* over the cluster network to every configured host whose node is up and whose
+heartbeats are missing:
 
 | verdict | the other host | the claimant |
 |---|---|---|
 | granted | takes no traffic, or has just given up its map | may adopt |
 | refused | has the better claim | goes on standby |
-| retry | cannot decide yet | keeps its former map and asks again |
-| unreachable | cannot be asked | presumes it dead, may adopt, and keeps asking |
+| retry | cannot decide yet | keeps its previous map and repeats the claim |
+| unreachable | cannot be contacted | presumes it dead, may adopt, and keeps repeating the claim |
 
-A grant is valid until the claimant loses its own map or hears the other host again, and a host that grants a claim
-discards all grants that it holds. Two hosts can therefore never hold each other's grant at the same time. The ranking
-in :func:`prevails` only decides which side serves; safety does not depend on it.
+A grant is valid until the claimant loses its own map or receives a heartbeat from the other host, and a host that
+grants a claim discards all grants that it holds. Two hosts can therefore never hold each other's grant at the same
+time. The ranking in :func:`prevails` only decides which side serves; safety does not depend on it.
 """
 
 from __future__ import annotations
@@ -33,9 +34,9 @@ RETRY_MS: Final = 50
 def prevails(claim: ArbitrationClaim, own: ArbitrationClaim, *, claimant_is_heard: bool) -> bool:
     """Return whether ``claim`` beats the claim of the host that receives it.
 
-    In order: the side that receives client traffic, that can serve more rules, that has a map, that has more hosts,
-    whose heartbeats arrive, and that has the lowest host id. A host that hears the claimant is on the same segment, so
-    client traffic does not distinguish the two.
+    The criteria, in order: the side that receives client traffic, can serve more rules, has a map, has more hosts, has
+    heartbeats that arrive, and has the lowest host id. A host that receives the claimant's heartbeats is on the same
+    segment, so client traffic does not distinguish the two.
     """
 
     def rank(each: ArbitrationClaim) -> tuple[int, ...]:
@@ -58,7 +59,7 @@ class Arbiter:
         self.hosts: frozenset[HostId] = frozenset()
         """The configured hosts; empty while the service cannot deliver claims."""
         self.standby_for: HostId | None = None
-        """The host that serves in place of this one."""
+        """The host that serves instead of this one."""
         self.loss_report = ""
         """The report of lost heartbeats that keep this host from serving; empty if there is none."""
         self._granted: set[HostId] = set()
@@ -69,7 +70,7 @@ class Arbiter:
         self._due_ms: dict[HostId, int] = {}
 
     def reset(self) -> None:
-        """Discard all grants, and the verdicts that are still on their way."""
+        """Discard all grants, and ignore the verdicts that are still in flight."""
         self._granted.clear()
         self._presumed_dead.clear()
         self._first_ticket.clear()
@@ -85,11 +86,11 @@ class Arbiter:
             self.standby_for = None
 
     def record_leave(self, host: HostId) -> None:
-        """Record that a host has announced that it leaves, which is as good as a grant."""
+        """Record that a host has announced that it is leaving, which is equivalent to a grant."""
         self._granted.add(host)
 
     def undecided(self, unheard: Collection[HostId]) -> list[HostId]:
-        """Return those of the unheard hosts that may still take traffic."""
+        """Return the hosts without heartbeats that may still be taking traffic."""
         return sorted(set(unheard) - self._granted - self._presumed_dead)
 
     def due(self, unheard: Collection[HostId], now_ms: int) -> list[HostId]:

@@ -1,4 +1,4 @@
-"""Where a load-balancing host stands with the others: whether the adopted map still holds, and if not, why."""
+"""Determines whether an NLB host's adopted map is still valid, and if not, the cause of the next convergence."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from clussvc.nlb.protocol.peers import PeerSelection
 
 
 def is_settled(agreement: Agreement, selection: PeerSelection, mine: HostStatement) -> bool:
-    """Whether everybody is where the adopted map has put him, or is about to go there."""
+    """Return whether every member has adopted the map, or is about to, and nothing has changed since."""
     if {mine.host, *selection.others} != agreement.members:
         return False
     if mine.weights != agreement.statements[mine.host].weights:
@@ -32,7 +32,7 @@ def is_settled(agreement: Agreement, selection: PeerSelection, mine: HostStateme
 def cause_of(
     agreement: Agreement, selection: PeerSelection, mine: HostStatement, *, other_rules: bool
 ) -> tuple[ConvergenceCause, str]:
-    """Why the adopted map does not hold any more. ``other_rules``: it is one for other rules than the present ones."""
+    """Return why the adopted map is no longer valid. ``other_rules`` means that it was made for different rules."""
     me = mine.host
     if other_rules:
         return ConvergenceCause.MODIFIED_RULES, "the rules or parameters have changed"
@@ -55,7 +55,7 @@ def cause_of(
 
 
 def stall_reports(members_by_host: Mapping[HostId, frozenset[HostId]], lasting_ms: int) -> tuple[str, ...]:
-    """Pairs of hosts of which one does not reckon with the other. ``said``: the members that each host announces."""
+    """Describe each pair of hosts of which one does not list the other among the members that it announces."""
     return tuple(
         f"Host {one} does not hear host {other}, or does not admit it, and so no change has been agreed upon for"
         f" {lasting_ms // 1000} s; everybody goes on with the former map. Look at what is"

@@ -1,20 +1,20 @@
-"""What a load-balancing host takes: the map that it has adopted, less what others have not let go, and what
-outlives a move.
+"""Bucket handover: derives the buckets that an NLB host serves from its adopted map and the other hosts' progress.
 
-Maps are adopted at different moments on different hosts. What a host loses by a map it gives up when it adopts it. What
-it gains from a host that lives is *pending* until that host has said that it has adopted the map too. What another host
-claims with more right is *yielded*, whatever the map says: after a cut both sides have maps.
+Hosts adopt a map at different moments. A host gives up the buckets that it loses as soon as it adopts the map. A bucket
+that it gains from a live host is *pending* until that host has announced that it has adopted the map too. A bucket for
+which another host has a better claim is *yielded*, regardless of the map, because after a partition both sides have
+maps.
 
-Connections outlive all of this. Buckets that a host does not take any more, and in which it may have connections, are
-*held*; it says so in its heartbeats. Buckets that it has *gained* are dirty until the others have said that they hold
-nothing there.
+Connections survive a handover. Buckets that a host no longer serves but may still have connections in are *held*, and
+it announces them in its heartbeats. Buckets that it has *gained* are dirty until the other hosts have announced that
+they hold no connections there.
 
-| bucket | new connections | other packets without a connection of this host |
+| bucket | new connections | other packets that belong to no local connection |
 |---|---|---|
-| own | taken | taken |
-| own, dirty | taken | dropped in silence |
-| own, pending or yielded | another host's | dropped |
-| another's, held | another host's | dropped |
+| own | accepted | accepted |
+| own, dirty | accepted | dropped silently |
+| own, pending or yielded | left to another host | dropped |
+| another host's, held | left to another host | dropped |
 """
 
 from __future__ import annotations
@@ -39,24 +39,23 @@ from clussvc.nlb.protocol.messages import OwnershipTable, RuleState, SlotTable
 from clussvc.nlb.protocol.peers import PeerHost
 
 KNOWN_MAPS_MAX = 4_096
-"""Bitmaps that are remembered by their digest, where words hold digests: 33 slots of 32 hosts, three generations
-long."""
+"""Capacity of the cache of bitmaps by digest: 33 slots of 32 hosts for three generations."""
 
 Claims = tuple[int, ...]
-"""A bitmap of buckets for each slot: each rule, and the default rule at the end."""
+"""One bucket bitmap per slot: one for each rule, followed by one for the default rule."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RuleSet:
-    """The rules by which hosts decide, and what follows from them."""
+    """The port rules of a cluster, with the codes derived from them."""
 
     rules: tuple[PortRule, ...]
     codes: tuple[int, ...]
-    """Of these rules, and of the cluster's parameters at the end."""
+    """The code of each rule, followed by the code of the cluster parameters."""
     code_words: tuple[int, ...]
-    """The codes as heartbeats carry them."""
+    """The codes in the layout of a heartbeat."""
     table_code: int
-    """One number for all of it."""
+    """A digest of all codes and the bucket count."""
     buckets: int
 
 
@@ -69,13 +68,13 @@ class AdoptedMap:
     own: Claims
 
     def uses_same_rules(self, reported: MembershipHeartbeat) -> bool:
-        """Whether the words of a heartbeat are about the rules by which this host decides, and its sender too."""
+        """Return whether a heartbeat's sender both filters by, and is configured with, the rules of this map."""
         same = reported.table_code == self.rule_set.table_code and reported.codes == self.rule_set.code_words
         return reported.generation > 0 and same
 
 
 class KnownMaps:
-    """Bitmaps by their words, where a word is a digest; the newest :data:`KNOWN_MAPS_MAX`."""
+    """Cache of the newest :data:`KNOWN_MAPS_MAX` bitmaps by map word, for clusters whose map words are digests."""
 
     def __init__(self, buckets: int) -> None:
         self.buckets = buckets
@@ -85,7 +84,7 @@ class KnownMaps:
         return len(self._known)
 
     def add(self, bits: int) -> None:
-        """Remember a bitmap."""
+        """Add a bitmap to the cache."""
         if self.buckets <= MAP_BITS or bits == 0:
             return
         word = map_word(bits, self.buckets)
@@ -95,46 +94,46 @@ class KnownMaps:
             self._known.popitem(last=False)
 
     def bits(self, word: int) -> int | None:
-        """The bitmap behind a map word; None: nobody has told it."""
+        """Return the bitmap for a map word, or None if it has not been received."""
         if self.buckets <= MAP_BITS:
             return word & (1 << self.buckets) - 1
         return 0 if word == 0 else self._known.get(word)
 
     def claims(self, statement: HostStatement) -> Claims | None:
-        """The bitmaps that a host claims; None if some are not known."""
+        """Return the bitmaps that a host claims, or None if any of them is unknown."""
         bits = [self.bits(word) for word in statement.map_words]
         return None if None in bits else tuple(each or 0 for each in bits)
 
 
 class Handover:
-    """What one host takes. ``peers`` in the methods are all other machines that are heard."""
+    """The handover state of one host. In the methods, ``peers`` are all other machines whose heartbeats arrive."""
 
     def __init__(self, host: HostId, host_code: int) -> None:
         self._host = host
         self._host_code = host_code
         self.adopted: AdoptedMap | None = None
         self.table: OwnershipTable | None = None
-        """What the filter was told last."""
+        """The table that was last sent to the filter."""
         self._pending: dict[HostId, Claims] = {}
         self._yielded: list[int] = []
         self._held: list[int] = []
         self._gained: list[int] = []
         self._contested: list[int] = []
-        """Own buckets that another host takes as well, with less right; it will leave them as soon as it hears."""
+        """Own buckets that another host also serves with a weaker claim. It yields them on receiving a heartbeat."""
         self._taken: Claims | None = None
-        """Of which buckets the filter was told to take new connections, by the adopted rules."""
+        """The buckets in which the filter was last told to accept new connections, under the adopted rules."""
         self._reports_from = 0
-        """A report of connections counts if it was made under this table or a later one."""
+        """A connection report is valid only if it was made under the table with this number or a later one."""
 
     # --- the map ----------------------------------------------------------------------------------------------------
 
     @property
     def generation(self) -> int:
-        """Of the adopted map; 0: none."""
+        """The generation of the adopted map, or 0 if there is none."""
         return self.adopted.agreement.generation if self.adopted else 0
 
     def claims(self, rule_set: RuleSet) -> Claims:
-        """What this host owns, for rules that may be others than those by which it decides."""
+        """Return this host's buckets in the slots of ``rule_set``, which may differ from the adopted rules."""
         adopted = self.adopted
         if adopted is None or adopted.rule_set.buckets != rule_set.buckets:
             return (0,) * len(rule_set.codes)
@@ -144,32 +143,32 @@ class Handover:
         return tuple(by_code.get(code, 0) for code in rule_set.codes)
 
     def has_other_rules(self, rule_set: RuleSet) -> bool:
-        """Whether the adopted map is one for other rules than these."""
+        """Return whether the adopted map was made for different rules."""
         return self.adopted is not None and self.adopted.rule_set.table_code != rule_set.table_code
 
     def is_outsider(self, host: HostId) -> bool:
-        """Whether a host has no part in the adopted map."""
+        """Return whether a map is adopted and the host is not one of its members."""
         return self.adopted is not None and host not in self.adopted.agreement.members
 
     def may_take(self, peer: PeerHost) -> bool:
-        """Whether a host takes traffic, or may do so without our having heard of it: it was to adopt our map."""
+        """Return whether a peer takes traffic, or may do so unnoticed because it was due to adopt this host's map."""
         if peer.heartbeat.generation or self.adopted is None:
             return peer.heartbeat.generation > 0
         basis = self.adopted.agreement.statements.get(peer.heartbeat.host)
         return basis is not None and (basis.boot, basis.host_code) == (peer.heartbeat.boot, peer.heartbeat.host_code)
 
     def _uses_same_rules(self, reported: HostStatement, rule_set: RuleSet) -> bool:
-        """Whether another host decides by these rules already, as this one does."""
+        """Return whether both this host and the other one already filter by these rules."""
         return not self.has_other_rules(rule_set) and reported.table_code == rule_set.table_code
 
     def forget(self) -> None:
-        """This host has no map any more, and takes nothing."""
+        """Drop the adopted map, so that this host takes no traffic."""
         self.adopted = None
         self._pending.clear()
         self._taken = None
 
     def adopt(self, agreement: Agreement, rule_set: RuleSet, dead: Callable[[HostId], bool]) -> None:
-        """From now on this host lives by these maps. ``dead``: whether the cluster has declared a host down."""
+        """Adopt the agreed maps. ``dead`` returns whether the cluster has declared a host's node down."""
         own = agreement.shares[self._host]
         new_rules = self.has_other_rules(rule_set)
         taken = (0,) * len(own) if self.adopted is None or new_rules else self.taking()
@@ -179,14 +178,14 @@ class Handover:
                 continue
             waiting = own
             if self._uses_same_rules(reported, rule_set):
-                # What this host takes already, it goes on to take. Of a host that decides by other rules until it
-                # adopts, any packet may be its own.
+                # Keep serving the buckets that this host already serves. If the other host still uses different rules,
+                # any packet may be its own, so all buckets wait for it.
                 claimed = agreement.claims[host]
                 waiting = tuple(bits & theirs & ~mine for bits, theirs, mine in zip(own, claimed, taken, strict=True))
             if any(waiting):
                 pending[host] = waiting
         if new_rules or self.adopted is None:
-            # Under other rules nobody knows yet to which buckets the connections belong.
+            # After a rule change it is not yet known which buckets the existing connections fall into.
             everywhere = (1 << rule_set.buckets) - 1 if new_rules else 0
             self._held = [everywhere] * len(own)
             self._gained = [everywhere] * len(own)
@@ -198,15 +197,15 @@ class Handover:
         self._pending = pending
         self.adopted = AdoptedMap(agreement=agreement, rule_set=rule_set, own=own)
 
-    # --- what others say --------------------------------------------------------------------------------------------
+    # --- announcements of other hosts ---------------------------------------------------------------------------------
 
     def release_from_dead(self, dead: Callable[[HostId], bool]) -> None:
-        """Hosts that the cluster has declared down have let go of everything."""
+        """Stop waiting for hosts that the cluster has declared down. They have released all buckets."""
         for host in [host for host in self._pending if dead(host)]:
             del self._pending[host]
 
     def release(self, peer: PeerHost, maps: KnownMaps) -> None:
-        """Whether a host that had buckets of ours has let them go by what it says now."""
+        """Stop waiting for the pending buckets that the peer's latest heartbeat shows as released."""
         waiting = self._pending.get(peer.heartbeat.host)
         if waiting is None or self.adopted is None:
             return
@@ -219,7 +218,7 @@ class Handover:
             or peer.heartbeat.generation == 0
             or peer.heartbeat.state is ConvergenceState.LEAVING
         ):
-            # It has begun anew, and what it had it has not any more.
+            # The peer has restarted or left, so it has none of its earlier buckets.
             left = ()
         elif peer.heartbeat.generation >= self.generation:
             claims = maps.claims(peer.statement)
@@ -232,7 +231,7 @@ class Handover:
             del self._pending[peer.heartbeat.host]
 
     def yield_to(self, peers: Collection[PeerHost], maps: KnownMaps) -> None:
-        """Leaves what others claim with more right, and reckons with connections of those who have less."""
+        """Yield the buckets that peers have a better claim to, and mark those with a weaker claim as contested."""
         adopted = self.adopted
         if adopted is None:
             return
@@ -244,7 +243,7 @@ class Handover:
                 continue
             same_rules = adopted.uses_same_rules(peer.heartbeat) and maps.buckets == adopted.rule_set.buckets
             if not same_rules or self.is_outsider(peer.heartbeat.host):
-                # It lives by other rules, or has balanced without this host: its connections may lie in any bucket.
+                # The peer uses other rules or has balanced without this host, so its connections may be in any bucket.
                 contested = [had | own for had, own in zip(contested, adopted.own, strict=True)]
             if not same_rules:
                 continue
@@ -260,10 +259,10 @@ class Handover:
         self._contested = contested
         self._gained = [was | more for was, more in zip(self._gained, contested, strict=True)]
 
-    # --- what is taken ----------------------------------------------------------------------------------------------
+    # --- served buckets -----------------------------------------------------------------------------------------------
 
     def taking(self) -> Claims:
-        """The buckets of which this host takes new connections, by the rules that it has adopted."""
+        """Return the buckets in which this host accepts new connections, under the adopted rules."""
         if self.adopted is None:
             return ()
         taken = [own & ~left for own, left in zip(self.adopted.own, self._yielded, strict=True)]
@@ -272,11 +271,13 @@ class Handover:
         return tuple(taken)
 
     def held(self) -> Claims:
-        """The buckets that this host does not take, and in which it may still have connections."""
+        """Return the buckets that this host does not serve but may still have connections in."""
         return tuple(bits & ~mine for bits, mine in zip(self._held, self.taking(), strict=True)) if self.adopted else ()
 
     def report(self, number: int, buckets: Sequence[int]) -> bool:
-        """In which buckets the filter has connections, by the table of that number; whether that changes anything."""
+        """Record the buckets in which the filter had connections under table ``number``. Return whether that
+        is news.
+        """
         if self.adopted is None or len(buckets) != len(self._held) or number < self._reports_from:
             return False
         before = self._held
@@ -284,13 +285,13 @@ class Handover:
         return before != self._held
 
     def is_current_report(self, number: int) -> bool:
-        """Whether a report that was made under that table tells of all connections in buckets that were given up."""
+        """Return whether a report made under this table covers all connections in the buckets that were given up."""
         return number >= self._reports_from
 
     def dirty(self, peers: Collection[PeerHost], *, unheard: bool) -> Claims:
-        """Own buckets of which others still have connections; those that are clean now stay clean.
+        """Return the own buckets in which other hosts still have connections. A bucket that is clean stays clean.
 
-        ``unheard``: a host that is not among the peers may still have connections.
+        ``unheard`` means that a host that is not among the peers may still have connections.
         """
         adopted = self.adopted
         assert adopted is not None
@@ -308,14 +309,13 @@ class Handover:
                 if busy and self._gained[slot]:
                     dirty[slot] |= self._gained[slot] & bits_of_groups(busy, adopted.rule_set.buckets)
         if unsure:
-            # What has not been said yet cannot be known to be clean.
+            # A bucket counts as dirty until every host has reported on it.
             return tuple(self._gained)
         self._gained = dirty
         return tuple(dirty)
 
     def track_connections(self) -> None:
-        """What this host does not take any more, it may still have connections of; the filter will tell. What it takes
-        now and did not take before, others may have connections of."""
+        """Mark lost buckets as held until the filter reports on them, and gained buckets as possibly dirty."""
         taking = self.taking()
         if self._taken is not None:
             left = [was & ~bits for was, bits in zip(self._taken, taking, strict=True)]
@@ -326,7 +326,7 @@ class Handover:
                 self._reports_from = self._next_number()
         self._taken = taking
 
-    # --- the table of the filter ------------------------------------------------------------------------------------
+    # --- the filter's table -------------------------------------------------------------------------------------------
 
     def _next_number(self) -> int:
         return (self.table.number if self.table else 0) + 1
@@ -340,10 +340,10 @@ class Handover:
         *,
         unheard: bool,
     ) -> bool:
-        """Makes the table anew; whether it has changed.
+        """Rebuild the table, and return whether it has changed.
 
-        ``passing`` has by the code of a rule what is done with its packets, ``rest`` is for the default rule and rules
-        that are gone, and ``idle`` is the table of a host that takes nothing.
+        ``passing`` holds the state of each rule by its code. ``rest`` is the state of the default rule and of removed
+        rules. ``idle`` is the table of a host that takes no traffic.
         """
         adopted = self.adopted
         fresh = idle
@@ -371,7 +371,7 @@ class Handover:
         return True
 
     def _with_previous_owners(self, slot: int, owners: BucketMap, off: int) -> BucketMap:
-        """The map with those hosts in the place of this one from whom it waits to get the buckets."""
+        """Return the map with each bucket in ``off`` assigned to the host that has yet to release it, if any."""
         result = list(owners)
         for bucket in range(len(result)):
             if off >> bucket & 1:

@@ -1,11 +1,10 @@
-"""Heartbeats of load balancing in bytes: the published frames, with our words where the original keeps its own
-reserved.
+"""Wire format of NLB heartbeats: Microsoft's published frames, extended in their reserved fields.
 
 A frame of EtherType 0x886F carries a *membership heartbeat* of exactly 1496 bytes, or an *extended heartbeat* of any
-length, both behind a common header. Packet analysers decode all of it. The layout (offsets in bytes, little-endian but
-for the addresses):
+length. Both start with a common header, and packet analysers decode both. Offsets are in bytes. All fields except
+addresses are little-endian.
 
-| offset | what | offset | what |
+| offset | field | offset | field |
 |---|---|---|---|
 | 0 | signature | 32 | packets handled |
 | 4 | version, 0x0204 | 36 | team |
@@ -18,24 +17,24 @@ for the addresses):
 | 26 | number of port rules, 16 bits | 1232 | 33 load weights |
 | 28 | host code | 1364 | 33 *reserved words, see below* |
 
-The words in italics are ours. The reserved ones hold: a mark, the generation of the adopted map, the sender's boot (8
-bytes) and sequence number, flags, the agreement (8 bytes), the code of the adopted rules, the number of buckets;
-then nothing; and in the last four an **authentication code** over the whole payload (keyed BLAKE2b, 128 bits). A
-payload whose code is not right is forged, whatever else it says, and is refused before anything else is believed.
+The fields in italics are our extensions. The reserved words hold a marker, the generation of the adopted map, the
+sender's boot number (8 bytes) and sequence number, flags, the agreement (8 bytes), the code of the adopted rules and
+the number of buckets, followed by padding. The last four words are an **authentication code** over the whole payload
+(keyed BLAKE2b, 128 bits). A payload with a wrong code is refused as forged before any of its values is used.
 
-What the published numbers mean where nobody has said it: both host ids count from 1, 0 is none; places 0..n-1 of the
-33 are the port rules in canonical order, and the last is the default rule, whose code covers the cluster's parameters;
-the states are those of :class:`State`.
+Where the published format is undocumented, we interpret it as follows. Both host ids count from 1, and 0 means none.
+Slots 0..n-1 of the 33 are the port rules in canonical order. The last slot is the default rule, whose code covers the
+cluster parameters. The states are those of :class:`ConvergenceState`.
 
-**Compact heartbeats.** The published form does not fit into an MTU below 1496, and a host cannot see the MTU of a
-switch or tunnel. Every membership heartbeat is therefore also sent in a compact form of at most 793 bytes, under a
-signature of its own that earlier releases drop in the kernel. It has the same fixed fields, followed by code, current
-map, idle map and weight of the slots in use. It leaves out the new and ready maps, which no receiver acts on.
+**Compact heartbeats.** The published format does not fit an MTU below 1496, and a host cannot see the MTU of a switch
+or tunnel. Every membership heartbeat is therefore also sent in a compact format of at most 793 bytes, under its own
+signature, which earlier releases drop in the kernel. It has the same fixed fields, followed by the code, current map,
+idle map and weight of each slot in use. It omits the new and ready maps, which no receiver acts on.
 
-**Maps.** A map word holds a bitmap of buckets if the cluster has 64 of them or fewer, and a 64-bit digest of the bitmap
-otherwise. The bitmaps themselves then travel in extended heartbeats (an item of a type that analysers show as
-unknown), in as many parts as they need; a receiver keeps what it has heard and looks it up by its digest. The words for
-idle and ready buckets always are bitmaps, of 60 groups of neighbouring buckets if need be.
+**Maps.** A map word holds a bucket bitmap if the cluster has at most 64 buckets, and otherwise a 64-bit digest of the
+bitmap. The bitmaps are then sent in as many extended heartbeats as needed, in an item that analysers show as unknown. A
+receiver caches them and looks them up by digest. The idle and ready words are always bitmaps, if necessary of 60 groups
+of adjacent buckets.
 """
 
 from __future__ import annotations
@@ -59,15 +58,15 @@ EXTENDED: Final = 0xC0DE01C0
 COMPACT: Final = 0xC0DE01C5
 VERSION: Final = 0x0204
 SLOTS: Final = RULES_MAX + 1
-"""Places for port rules, and one for the default rule."""
+"""One slot per port rule, and one for the default rule."""
 DEFAULT_SLOT: Final = RULES_MAX
 MEMBERSHIP_BYTES: Final = 1_496
 PAYLOAD_BYTES_MAX: Final = 1_500
 MTU_MIN: Final = 1_280
-"""The smallest MTU with which hosts work: every payload but the published membership heartbeat fits into it."""
+"""The smallest supported MTU. Every payload except the published membership heartbeat fits into it."""
 MAP_BITS: Final = 64
 GROUPS: Final = 60
-"""Into so many groups of neighbours buckets are gathered where a word says something of each of more than 64."""
+"""Number of groups of adjacent buckets in an idle or ready word, if there are more than 64 buckets."""
 KEY_BYTES_MIN: Final = 16
 KEY_BYTES_MAX: Final = 64
 HOST_NAME_LENGTH_MAX: Final = 255
@@ -75,16 +74,16 @@ HOST_NAME_LENGTH_MAX: Final = 255
 NO_ADDRESS: Final = IPv4Address(0)
 
 _MARK: Final = 0x314E4C43
-"""The bytes CLN1: the first reserved word of this form."""
+"""The bytes CLN1, which mark this format in the first reserved word."""
 _CODE_BYTES: Final = 16
 _HEADER: Final = struct.Struct("<III4s4s")
 _MEMBERSHIP: Final = struct.Struct("<III4s4sHHHHIIII33I33Q33Q33Q33Q33I" + "IIQIIQII" + "76s16s")
 _COMPACT: Final = struct.Struct("<III4s4sHHHHIIII" + "IIQIIQII")
 _COMPACT_SLOT: Final = struct.Struct("<IQQB")
 _HEAD_FIELDS: Final = 13
-"""Fields that precede the slots in the published form."""
+"""Number of fields that precede the slots in the published format."""
 _EXTENDED: Final = struct.Struct("<BBHI" + "QIHH")
-"""Of our own item: its type, length and reserved fields; then boot, sequence number, the part's number, of how many."""
+"""Header of our own item: type, length and reserved fields, then boot, sequence number, bucket count and slot count."""
 _ITEM_NAME: Final = 1
 _ITEM_OURS: Final = 0x43
 _NAME_ITEM: Final = struct.Struct("<BBHI")
@@ -94,19 +93,19 @@ assert _MEMBERSHIP.size == MEMBERSHIP_BYTES
 
 
 class ConvergenceState(IntEnum):
-    """The numbers of the convergence state on the wire."""
+    """The convergence state, with its numbers on the wire."""
 
     LEAVING = 0
-    """The host has given up everything and says so; it sends no more heartbeats after a few of these."""
+    """The host has given up all buckets. It sends a few heartbeats in this state and then stops."""
     CONVERGING = 1
     STABLE = 2
-    """The host sees all members announce the agreement that it announces."""
+    """All members announce the same agreement as this host."""
     CONVERGED = 3
 
 
 @unique
 class FrameRefusal(Enum):
-    """Why a payload was not accepted; each reason has a counter."""
+    """The reason for refusing a payload. Each reason has a counter."""
 
     LENGTH = "wrong length"
     SIGNATURE = "unknown signature"
@@ -117,7 +116,7 @@ class FrameRefusal(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TeamWord:
-    """What a heartbeat says of a bi-directional affinity team."""
+    """The heartbeat field that describes a bi-directional affinity team."""
 
     active: bool = False
     master: bool = False
@@ -125,17 +124,17 @@ class TeamWord:
     participants: int = 0
     """0..31."""
     xor_of_addresses: int = 0
-    """Of the low 16 bits of every participant's cluster address."""
+    """The XOR of the low 16 bits of every participant's cluster address."""
 
     @property
     def word(self) -> int:
-        """As it is sent."""
+        """The encoded field."""
         bits = int(self.active) | int(self.master) << 1 | int(self.reverse) << 2
         return bits | self.participants << 3 | self.xor_of_addresses << 8
 
     @staticmethod
     def of(word: int) -> TeamWord:
-        """As it is received."""
+        """Decode the field."""
         return TeamWord(
             active=bool(word & 1),
             master=bool(word & 2),
@@ -150,53 +149,56 @@ _ZEROS: Final = (0,) * SLOTS
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MembershipHeartbeat:
-    """What a host says of itself, several times a second. The tuples have one number for each of the 33 slots."""
+    """The state that a host announces several times a second. The tuples have one number for each of the 33 slots."""
 
     host: HostId
     cluster: bytes
     """Four octets of the primary address; see :func:`~clussvc.nlb.mac.address_octets`."""
     dip: IPv4Address = NO_ADDRESS
     default_host: int = 0
-    """As the sender sees it; 0: none yet."""
+    """The default host as the sender sees it, or 0 if there is none yet."""
     state: ConvergenceState = ConvergenceState.CONVERGING
     rules: int = 0
     """The number of port rules, 0..32."""
     host_code: int = 0
-    """32 bits that belong to the machine: another one with the same host id has another one."""
+    """32 bits that identify the machine, to distinguish two machines with the same host id."""
     packets: int = 0
-    """Accepted so far, modulo 2^32."""
+    """The number of packets accepted so far, modulo 2^32."""
     team: TeamWord = TeamWord()
     members: frozenset[HostId] = frozenset()
-    """Those with whom the sender converges, or has converged; itself included."""
+    """The hosts that the sender is converging or has converged with, including itself."""
     codes: tuple[int, ...] = _ZEROS
     current: tuple[int, ...] = _ZEROS
-    """Map words: what the sender owns by the map it has adopted."""
+    """Map words of the buckets that the sender owns in its adopted map."""
     new: tuple[int, ...] = _ZEROS
-    """Map words: what it will own when this convergence ends."""
+    """Map words of the buckets that it will own when this convergence ends."""
     idle: tuple[int, ...] = _ZEROS
-    """Groups that hold no connection of the sender in buckets that it does not own."""
+    """Bucket groups in which the sender has no connection in a bucket that it does not own."""
     ready: tuple[int, ...] = _ZEROS
-    """Groups in which the sender takes no bucket that it has lost. Since all lost ones are given up at once when a map
-    is adopted, it is told by the generation as well."""
+    """Bucket groups in which the sender serves no bucket that it has lost. The generation carries the same information,
+    because a host gives up all lost buckets when it adopts a map.
+    """
     weights: tuple[int, ...] = _ZEROS
-    """Of rules with many hosts, 0..100; of those with one host, the handling priority 1..32; 0: takes nothing new."""
+    """The weight (0..100) for a Multiple rule, or the handling priority (1..32) for a Single rule. 0 means that the
+    sender accepts no new connections.
+    """
     generation: int = 0
-    """Of the adopted map; grows with each; 0: the sender has none."""
+    """The generation of the adopted map, which increases with each map. 0 means that the sender has none."""
     boot: int = 0
-    """Grows with each start of the sender."""
+    """Increases with each start of the sender."""
     seq: int = 0
-    """Grows with each heartbeat of a boot."""
+    """Increases with each heartbeat within a boot."""
     draining: bool = False
-    """The sender will stop when its connections have ended."""
+    """Whether the sender will stop once its connections have closed."""
     agreement: int = 0
-    """64 bits that are equal if hosts would adopt the same next map; once converged, those of the adopted one."""
+    """64 bits that are equal if hosts would adopt the same next map. After convergence, those of the adopted map."""
     table_code: int = 0
-    """32 bits that are equal if hosts decide by the same rules at present; 0: the sender decides by none."""
+    """32 bits that are equal if hosts currently filter by the same rules. 0 means that the sender has no map."""
     buckets: int = 60
 
 
 def encode(heartbeat: MembershipHeartbeat, key: bytes) -> bytes:
-    """The payload of 1496 bytes."""
+    """Return the 1496-byte payload of the published format."""
     members = sum(1 << (member - 1) for member in heartbeat.members)
     body = _MEMBERSHIP.pack(
         MEMBERSHIP, VERSION, heartbeat.host, heartbeat.cluster, heartbeat.dip.packed,
@@ -211,7 +213,7 @@ def encode(heartbeat: MembershipHeartbeat, key: bytes) -> bytes:
 
 
 def encode_compact(heartbeat: MembershipHeartbeat, key: bytes) -> bytes:
-    """Return the payload of the compact form."""
+    """Return the payload of the compact format."""
     members = sum(1 << (member - 1) for member in heartbeat.members)
     head = _COMPACT.pack(
         COMPACT, VERSION, heartbeat.host, heartbeat.cluster, heartbeat.dip.packed,
@@ -257,10 +259,10 @@ def decode_any(payload: bytes, key: bytes, cluster: bytes) -> MembershipHeartbea
 
 
 def decode(payload: bytes, key: bytes, cluster: bytes) -> MembershipHeartbeat | FrameRefusal:
-    """The membership heartbeat that a payload means, if it is one of this cluster's. Nothing raises.
+    """Return the membership heartbeat in a payload, or why it is refused. Never raises.
 
-    Bytes behind the 1496 are padding and are passed over. The cluster's address is looked at first, so that another
-    cluster's heartbeats do not count as forged; then authentication, then values.
+    Bytes after the first 1496 are padding and are ignored. The cluster address is checked first, so that another
+    cluster's heartbeats do not count as forged. Authentication is checked next, and the values last.
     """
     if len(payload) < _HEADER.size:
         return FrameRefusal.LENGTH
@@ -277,7 +279,7 @@ def decode(payload: bytes, key: bytes, cluster: bytes) -> MembershipHeartbeat | 
 
 
 def _heartbeat_of(fields: Sequence[Any]) -> MembershipHeartbeat | FrameRefusal:
-    """Validate the authenticated fields of a heartbeat, given in the order of the published form."""
+    """Validate the authenticated fields of a heartbeat, given in the order of the published format."""
     (
         _, version, host, address, dip, same_host, default_host, state, rules, host_code, packets, team, members,
         *words, mark, generation, boot, seq, flags, agreement, table_code, buckets,
@@ -327,8 +329,7 @@ def _members(bits: int) -> frozenset[HostId]:
 
 
 def map_word(bits: int, buckets: int) -> int:
-    """The word that stands for a bitmap of so many buckets: itself, or its digest, which is never 0 unless it is
-    empty."""
+    """Return the map word for a bitmap: the bitmap itself if it fits, else its digest. Only an empty bitmap gives 0."""
     if buckets <= MAP_BITS or bits == 0:
         return bits
     return _digest(bits, buckets)
@@ -341,7 +342,7 @@ def _digest(bits: int, buckets: int) -> int:
 
 
 def group_bits(bits: int, buckets: int) -> int:
-    """The groups in which any bucket of a bitmap lies."""
+    """Return the groups that contain any bucket of the bitmap."""
     if buckets <= MAP_BITS:
         return bits
     size = -(-buckets // GROUPS)
@@ -350,7 +351,7 @@ def group_bits(bits: int, buckets: int) -> int:
 
 
 def bits_of_groups(groups: int, buckets: int) -> int:
-    """All buckets of the groups."""
+    """Return the bitmap of all buckets in these groups."""
     if buckets <= MAP_BITS:
         return groups & (1 << buckets) - 1
     size = -(-buckets // GROUPS)
@@ -360,7 +361,7 @@ def bits_of_groups(groups: int, buckets: int) -> int:
 
 
 def all_groups(buckets: int) -> int:
-    """The word in which every group is set."""
+    """Return the word in which every group is set."""
     return (1 << min(buckets, GROUPS if buckets > MAP_BITS else buckets)) - 1
 
 
@@ -391,7 +392,7 @@ class MapPart:
 
 
 def encode_name(message: HostName, key: bytes) -> bytes:
-    """The payload: the published item with the name, then ours, which analysers show as unknown."""
+    """Return the payload: the published name item, followed by our own item, which analysers show as unknown."""
     name = message.name[:HOST_NAME_LENGTH_MAX].encode("utf-16-le", errors="replace") + b"\0\0" + bytes(_NAME_PADDING)
     units = -(-(_NAME_ITEM.size + len(name)) // 8)
     return _signed(
@@ -405,7 +406,7 @@ def encode_name(message: HostName, key: bytes) -> bytes:
 
 
 def encode_maps(message: MapPart, key: bytes) -> list[bytes]:
-    """The payloads, as many as are needed: ten slots of 960 buckets go into each."""
+    """Return as many payloads as the bitmaps need. Each holds ten slots of 960 buckets."""
     size = (message.buckets + 7) // 8
     slots = sorted(message.bits)
     per_part = (MTU_MIN - _HEADER.size - _EXTENDED.size - _CODE_BYTES) // (size + 1)
@@ -425,7 +426,7 @@ def encode_maps(message: MapPart, key: bytes) -> list[bytes]:
 
 
 def decode_extended(payload: bytes, key: bytes, cluster: bytes) -> HostName | MapPart | FrameRefusal:
-    """The extended heartbeat that a payload means. Nothing raises."""
+    """Return the extended heartbeat in a payload, or why it is refused. Never raises."""
     if not _HEADER.size + _EXTENDED.size + _CODE_BYTES <= len(payload) <= PAYLOAD_BYTES_MAX:
         return FrameRefusal.LENGTH
     if payload[:4] != EXTENDED.to_bytes(4, "little"):
@@ -471,12 +472,12 @@ def decode_extended(payload: bytes, key: bytes, cluster: bytes) -> HostName | Ma
 
 
 def frame(destination: bytes, source: bytes, payload: bytes) -> bytes:
-    """The Ethernet frame, without its check sequence."""
+    """Return the Ethernet frame, without its frame check sequence."""
     return destination + source + ETHERTYPE.to_bytes(2, "big") + payload
 
 
 def valid_key(key: bytes) -> bool:
-    """Whether the length of a key is 16..64 bytes."""
+    """Return whether a key has 16..64 bytes."""
     return KEY_BYTES_MIN <= len(key) <= KEY_BYTES_MAX
 
 
@@ -485,7 +486,7 @@ def _code(body: bytes, key: bytes) -> bytes:
 
 
 def _signed(body: bytes, key: bytes) -> bytes:
-    """The last 16 bytes become the code of all that stands before them."""
+    """Replace the last 16 bytes by the authentication code of all preceding bytes."""
     assert valid_key(key), f"a key of {len(key)} bytes"
     return body[:-_CODE_BYTES] + _code(body[:-_CODE_BYTES], key)
 
@@ -495,6 +496,5 @@ def _is_signed(payload: bytes, key: bytes) -> bool:
 
 
 def slot_words(values: Sequence[int], default: int) -> tuple[int, ...]:
-    """The 33 words of a heartbeat: those of the port rules in order, nothing, and the default rule's in the last
-    place."""
+    """Lay out values in the 33 slots of a heartbeat: the port rules in order, zeros, and the default rule last."""
     return (*values, *(0,) * (DEFAULT_SLOT - len(values)), default)

@@ -1,4 +1,4 @@
-"""What a load-balancing host tells: events for the log, a short history for ``nlb display``, and counters."""
+"""Event log entries, counters, and the convergence history (``nlb display``) of an NLB host."""
 
 from __future__ import annotations
 
@@ -15,44 +15,47 @@ HISTORY_MAX = 64
 
 
 def name_hosts(hosts: Iterable[HostId]) -> str:
-    """``host 2``, ``hosts 1, 2``."""
+    """Format host ids as ``host 2`` or ``hosts 1, 2``."""
     numbers = sorted(hosts)
     return f"host{'s' if len(numbers) > 1 else ''} {', '.join(map(str, numbers))}"
 
 
 class EventRecorder:
-    """Of one host. Notes are among the actions of its convergence machine, in their order."""
+    """Collects the output of one host's convergence machine. Log events are queued in order with its other actions."""
 
     def __init__(self) -> None:
         self.counters: Counter[str] = Counter()
         self.history: deque[HistoryLine] = deque(maxlen=HISTORY_MAX)
         self.findings: tuple[Misconfiguration, ...] = ()
-        """What is wrong now between this host and others."""
+        """The current misconfigurations between this host and others."""
         self._found_ms: dict[str, int | None] = {}
-        """Since when each finding lasts; None once it has been noted."""
+        """When each finding first appeared, or None once it has been logged."""
         self._actions: list[NlbAction] = []
 
     def emit(self, action: NlbAction) -> None:
-        """To be done after everything else."""
+        """Append an action to the queue."""
         self._actions.append(action)
 
     def take_actions(self) -> tuple[NlbAction, ...]:
-        """All actions, and forget them."""
+        """Remove and return all queued actions."""
         actions, self._actions = tuple(self._actions), []
         return actions
 
     def log_event(self, event_id: int, name: str, message: str, severity: Severity = Severity.INFORMATION) -> None:
-        """An event for the log."""
+        """Queue an event for the log."""
         self.emit(LogEvent(event_id=event_id, name=name, message=message, severity=severity))
 
     def add_history(self, now_ms: int, state: str, generation: int, hosts: tuple[HostId, ...], because: str) -> None:
-        """A step of convergence."""
+        """Add a convergence step to the history."""
         self.history.append(HistoryLine(at_ms=now_ms, state=state, generation=generation, hosts=hosts, because=because))
 
     # --- misconfigurations ------------------------------------------------------------------------------------------
 
     def set_findings(self, findings: tuple[Misconfiguration, ...], now_ms: int, *, lasting_ms: int) -> None:
-        """Notes what has been wrong for so long; a change that spreads makes hosts differ for a moment."""
+        """Store the findings, and log those that have lasted for ``lasting_ms``.
+
+        The delay hides the short period in which hosts differ while a configuration change propagates.
+        """
         self.findings = findings
         if not findings:
             self._found_ms.clear()
@@ -66,11 +69,11 @@ class EventRecorder:
 
     @property
     def found_ms(self) -> list[int]:
-        """Since when each finding lasts that was not noted yet."""
+        """The start times of the findings that have not been logged yet."""
         return [since_ms for since_ms in self._found_ms.values() if since_ms is not None]
 
     def count_refused(self, me: HostId, reason: FrameRefusal) -> None:
-        """Counts what was not believed, and tells of the first of its kind."""
+        """Count a refused frame, and log the first one of each kind."""
         name = f"frames refused: {reason.value}"
         self.counters[name] += 1
         if self.counters[name] == 1 and reason is not FrameRefusal.LENGTH:

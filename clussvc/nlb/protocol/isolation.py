@@ -1,7 +1,7 @@
-"""Whether a load-balancing host hears: the others, clients, or nobody at all.
+"""Isolation detection: whether an NLB host receives frames from other hosts, from clients, or not at all.
 
-A host that hears no other one, while the cluster's log says that others are to share, is one of two: the only one that
-works, or deaf. See :mod:`clussvc.nlb.protocol.convergence` for what follows.
+If a host receives no heartbeats although the configuration shows other hosts as online, either it is the only one that
+works or it is isolated. :mod:`clussvc.nlb.protocol.convergence` describes what it does then.
 """
 
 from __future__ import annotations
@@ -10,47 +10,50 @@ from clussvc.model.ids import HostId
 from clussvc.nlb.config.parameters import ClusterParameters
 
 LOST_MAX = 2
-"""Heartbeats in a row of which nobody hears, without anything being wrong. A host that stops to send them stops to take
-traffic so many periods before others can count it as dead."""
+"""Consecutive heartbeats that may be lost in normal operation. A host that stops sending stops taking traffic this many
+periods before the others can declare it dead.
+"""
 
 
 class IsolationDetector:
-    """Of one host. Times are those of its convergence machine."""
+    """What one host knows about its own connectivity. Times are those of its convergence machine."""
 
     def __init__(self) -> None:
         self.nodes_up: frozenset[HostId] | None = None
-        """The hosts whose nodes are up in the cluster; None: nobody has said."""
+        """The hosts whose nodes are up in the cluster, or None if unknown."""
         self.hosts_online: frozenset[HostId] | None = None
-        """Who is to share the clients by the cluster's log; None: nobody has said."""
+        """The hosts that should be serving according to the configuration, or None if unknown."""
         self.left: set[HostId] = set()
-        """Who has said goodbye and was not heard since."""
+        """The hosts that have announced that they are leaving, and have sent no other heartbeat since."""
         self.last_heartbeat_ms = 0
-        """When a host was heard last, or this one started."""
+        """When the last heartbeat was received, or this host started."""
         self.last_client_ms: int | None = None
-        """When a client is known to have been heard last."""
+        """When client traffic was last seen."""
         self.suspected_since_ms: int | None = None
-        """Since when this host waits for a sign that it is not deaf."""
+        """Since when this host has been waiting for evidence that it is not isolated."""
         self.isolated = False
 
     def is_down(self, host: HostId) -> bool:
-        """Whether the cluster says that the host's node is not up."""
+        """Return whether the cluster reports the host's node as not up."""
         return self.nodes_up is not None and host not in self.nodes_up
 
     def expected_peers(self, me: HostId) -> frozenset[HostId]:
-        """Who is to share the clients by the cluster's log, besides this host."""
+        """Return the other hosts that should be serving according to the configuration."""
         others = (self.hosts_online or frozenset()) - {me} - self.left
         return others if self.nodes_up is None else others & self.nodes_up
 
     def record_client_traffic(self, now_ms: int) -> bool:
-        """Frames of clients have arrived; whether that ends a doubt."""
+        """Record that client frames have arrived. Return whether the host was isolated or suspected to be."""
         self.last_client_ms = now_ms
         doubted = self.isolated or self.suspected_since_ms is not None
         self.isolated = False
         return doubted
 
     def suspects_isolation(self, me: HostId, cluster: ClusterParameters, now_ms: int, *, hears_hosts: bool) -> bool:
-        """Whether this host may be deaf, so that it must not act as the only one. What arrived before the others would
-        have been missed says nothing."""
+        """Return whether this host may be isolated, so that it must not act as the only host.
+
+        Client traffic is evidence only if it arrived after the other hosts' heartbeats were overdue.
+        """
         missed_ms = self.last_heartbeat_ms + LOST_MAX * cluster.period_ms
         hears = self.last_client_ms is not None and self.last_client_ms > missed_ms
         if hears_hosts or hears or not self.expected_peers(me):

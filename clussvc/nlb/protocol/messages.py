@@ -1,4 +1,4 @@
-"""What the convergence machine is told, and what it wants done: plain values, as of the core of the cluster service."""
+"""Events, actions and status views of the NLB convergence machine, as plain values."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from clussvc.nlb.config.port_rule import PortRule
 from clussvc.nlb.protocol.heartbeat import FrameRefusal, HostName, MapPart, MembershipHeartbeat, TeamWord
 from clussvc.nlb.protocol.misconfiguration import Misconfiguration
 
-# --- what it is told ------------------------------------------------------------------------------------------------
+# --- events -----------------------------------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HeartbeatReceived:
-    """An authenticated membership heartbeat of this cluster arrived. ``source`` names the link address it came from."""
+    """An authenticated membership heartbeat of this cluster arrived. ``source`` is the sender's MAC address."""
 
     heartbeat: MembershipHeartbeat
     source: str = ""
@@ -34,35 +34,39 @@ class MapsReceived:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NameReceived:
-    """A host said its name."""
+    """A host announced its name."""
 
     name: HostName
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HeartbeatRefused:
-    """A frame arrived that is not to be believed."""
+    """A frame arrived and was refused."""
 
     reason: FrameRefusal
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NlbTick:
-    """Time has passed; due at the machine's deadline, harmless at any time."""
+    """Time has passed. A tick is due at the machine's deadline, and is harmless at any other time."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodesUp:
-    """Which hosts' nodes are up by the cluster's log. A host that is missing is dead: it has let go of everything, and
-    the others take its share at once. None: nothing is known, and only heartbeats count."""
+    """The hosts whose nodes are up in the configuration, or None if unknown, in which case only heartbeats count.
+
+    A host that is missing is dead: it has released all buckets, and the others take over its share immediately.
+    """
 
     hosts: frozenset[HostId] | None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HostsOnline:
-    """Which hosts are to share the clients, by the cluster's log: their resource is online and nobody has stopped them.
-    None: nothing is known, and a host that hears nobody takes itself for the only one."""
+    """The hosts that should be serving: their resource is online and no administrator has stopped them.
+
+    None means unknown. A host that receives no heartbeats then assumes that it is the only one.
+    """
 
     hosts: frozenset[HostId] | None
 
@@ -76,22 +80,20 @@ class HostsConfigured:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ArbitrationClaim:
-    """A request to serve all clients without a host that cannot be heard; see
-    :mod:`clussvc.nlb.protocol.arbitration`.
-    """
+    """A request to serve all clients without a host whose heartbeats are missing (see :mod:`.arbitration`)."""
 
     host: HostId
     side: frozenset[HostId]
     """The claimant and the hosts with which it exchanges heartbeats."""
     hears_clients: bool
     served_rules: int
-    """For how many rules a host of this side accepts new clients."""
+    """The number of rules for which a host of this side accepts new clients."""
     has_map: bool
 
 
 @unique
 class ClaimVerdict(Enum):
-    """The answer to a claim. The values travel between nodes."""
+    """The answer to a claim. The values are sent between nodes."""
 
     GRANTED = "granted"
     REFUSED = "refused"
@@ -110,52 +112,52 @@ class ClaimAnswered:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClientTrafficSeen:
-    """Frames for the virtual addresses have arrived since the last look; see :attr:`Convergence.is_in_doubt`."""
+    """Frames for the virtual addresses have arrived since the last poll; see ``Convergence.needs_client_polling``."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class QuorumChanged:
-    """Whether this node may act. Without quorum a host takes no traffic; with it, it joins again."""
+    """The node gained or lost quorum. Without quorum a host takes no traffic. It rejoins when quorum returns."""
 
     held: bool
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LinkChanged:
-    """Whether the balanced adapter has a carrier."""
+    """The load-balanced interface gained or lost its carrier."""
 
     up: bool
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourcesOnline:
-    """The names of the cluster's resources that are online on this node; rules that are bound to others are drained."""
+    """The names of the resources that are online on this node. Rules bound to other resources are drained."""
 
     names: frozenset[str]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ProbesAnswered:
-    """The titles of the rules whose probe says that they are served on this host; others with a probe are drained."""
+    """The titles of the rules whose health probe succeeds on this host. Other rules with a probe are drained."""
 
     titles: frozenset[str]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ConnectionsReported:
-    """What the filter knows of connections, when it decided by the table of that number."""
+    """The filter's open connections, counted under the table with this number."""
 
     number: int
     total: int
     buckets: tuple[int, ...]
     """For each slot of the table, the bitmap of buckets with an open connection here."""
     packets: int = 0
-    """Accepted so far."""
+    """The number of packets accepted so far."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ParametersChanged:
-    """Other parameters are to be used from now on."""
+    """The cluster or host parameters have changed."""
 
     cluster: ClusterParameters
     host: HostParameters
@@ -163,7 +165,7 @@ class ParametersChanged:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TeamChanged:
-    """The bi-directional affinity team of this adapter, as its members on this host are now."""
+    """The current state of this interface's bi-directional affinity team on this node."""
 
     team: TeamWord
 
@@ -191,7 +193,7 @@ NlbEvent = (
 
 @unique
 class Control(Enum):
-    """What an administrator asks of a host."""
+    """An administrator's command to a host."""
 
     START = "start"
     STOP = "stop"
@@ -210,12 +212,12 @@ class RuleControl(Enum):
 
 
 class HostStatus(IntEnum):
-    """The published status codes of controls and queries."""
+    """Microsoft NLB status codes of commands and queries."""
 
     OK = 1000
     ALREADY = 1001
     DRAIN_STOP = 1002
-    """Done; a draining was interrupted by it."""
+    """The command succeeded and interrupted a drainstop."""
     BAD_PARAMS = 1003
     NOT_FOUND = 1004
     STOPPED = 1005
@@ -227,15 +229,15 @@ class HostStatus(IntEnum):
     MEDIA_DISCONNECTED = 1014
 
 
-# --- what it wants done ---------------------------------------------------------------------------------------------
+# --- actions ----------------------------------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SendHeartbeat:
-    """To be sent at once. After it has been sent, and only then, the filter may take traffic until ``valid_until_ms``.
+    """Send a heartbeat now. Only after it has been sent may the filter take traffic until ``valid_until_ms``.
 
-    That is the deadman of the filter: others count this host as dead when they have not heard it for the detection
-    time, and a filter that outlives its agent must have stopped by then.
+    This is the filter's deadman timer. Other hosts declare this one dead after the detection time without heartbeats,
+    and a filter whose host process has stalled must have stopped by then.
     """
 
     heartbeat: MembershipHeartbeat
@@ -244,7 +246,7 @@ class SendHeartbeat:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SendMaps:
-    """The bitmaps behind the heartbeat's map words; to be sent after it."""
+    """Send the bitmaps behind the heartbeat's map words, after the heartbeat."""
 
     part: MapPart
 
@@ -260,59 +262,61 @@ class SendClaim:
 
 @unique
 class RuleState(Enum):
-    """What this host does with the packets of a rule."""
+    """How this host handles the packets of a rule."""
 
     ENABLED = "enabled"
     DRAINING = "draining"
-    """Only what belongs to connections that it has."""
+    """Only packets of existing connections are accepted."""
     DISABLED = "disabled"
-    """Nothing at all."""
+    """No packets are accepted."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SlotTable:
-    """How this host decides packets of one rule."""
+    """This host's bucket ownership for one rule."""
 
     owners: BucketMap
-    """Who takes new connections of each bucket, as far as this host knows. This host takes exactly those where it
-    stands itself: not yet those that a former owner has not let go."""
+    """The host that accepts new connections in each bucket, as far as this host knows. This host appears only for
+    buckets that their previous owner has released.
+    """
     dirty: int = 0
-    """Own buckets of which another host still has connections: what belongs to no connection of this host, and begins
-    none, is to be dropped in silence."""
+    """Own buckets in which another host still has connections. Packets that neither open a connection nor belong to a
+    local one are dropped silently.
+    """
     kept: int = 0
-    """Buckets of others of which this host may still have connections, as a bitmap."""
+    """Bitmap of other hosts' buckets in which this host may still have connections."""
     passing: RuleState = RuleState.ENABLED
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OwnershipTable:
-    """All that the filter decides by. ``number`` grows with each."""
+    """The bucket ownership that the filter enforces. ``number`` increases with each table."""
 
     number: int
     generation: int
-    """Of the adopted maps; 0: none."""
+    """The generation of the adopted maps, or 0 if there are none."""
     active: bool
-    """False: this host takes no traffic for virtual addresses at all, whatever the slots say."""
+    """If False, this host takes no traffic for virtual addresses, regardless of the slots."""
     host: HostId
     rules: tuple[PortRule, ...]
     slots: tuple[SlotTable, ...]
-    """One for each rule, and one for the default rule, which is the last."""
+    """One per rule, followed by one for the default rule."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UseTable:
-    """The filter has to decide by this from now on: all of it at once."""
+    """Load this table into the filter, atomically."""
 
     table: OwnershipTable
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogEvent:
-    """An event for the log. ``event_id`` is the published number, 0 if there is none."""
+    """An event for the log. ``event_id`` is the Microsoft NLB event number, or 0 if there is none."""
 
     event_id: int
     name: str
-    """The stable dotted word for programs."""
+    """The stable dotted name, for programs."""
     message: str
     severity: Severity = Severity.INFORMATION
 
@@ -320,12 +324,12 @@ class LogEvent:
 NlbAction = SendHeartbeat | SendMaps | SendClaim | UseTable | LogEvent
 
 
-# --- what it shows --------------------------------------------------------------------------------------------------
+# --- status views -----------------------------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HistoryLine:
-    """One step of convergence. ``at_ms`` is the clock of the machine."""
+    """One step of convergence. ``at_ms`` is the time on the convergence machine's clock."""
 
     at_ms: int
     state: str
@@ -337,7 +341,7 @@ class HistoryLine:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PeerView:
-    """What a host knows of another one."""
+    """The state of another host, as this one sees it."""
 
     host: HostId
     name: str
@@ -347,21 +351,21 @@ class PeerView:
     silent_ms: int
     draining: bool
     member: bool
-    """Of the map that this host has adopted."""
+    """Whether it is a member of this host's adopted map."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HostView:
-    """The answer to a query."""
+    """The state of a host, as returned to a query."""
 
     host: HostId
     status: HostStatus
     state: str
     """stopped, suspended, converging, draining, converged, converged as DEFAULT, media disconnected."""
     because: str
-    """What the state waits for, or is due to; empty if there is nothing to say."""
+    """The cause of the state, or what the host is waiting for. May be empty."""
     members: tuple[HostId, ...]
-    """With whom this host has converged or is converging; itself included."""
+    """The hosts that this one is converging or has converged with, including itself."""
     default_host: int
     convergences: int
     """How often the host has entered the converging state since it joined."""
@@ -376,4 +380,4 @@ class HostView:
     maps: tuple[BucketMap, ...]
     """The adopted maps, for each rule and the default rule; empty if there are none."""
     stall_reports: tuple[str, ...]
-    """Who has kept all from converging for long, in sentences: hosts that do not hear each other."""
+    """Sentences that name the hosts whose missing heartbeats have stalled convergence for a long time."""

@@ -1,8 +1,7 @@
-"""Differences between hosts that must not balance together: found in heartbeats, named with the hosts and the way out.
+"""Detects configuration mismatches between NLB hosts by comparing heartbeats, and reports them with a remedy.
 
-A difference is between two hosts. Which of them is not admitted follows from one thing: a host that has no map takes no
-traffic, so the others may go on without it; a host that has one takes traffic, so nobody may share out anew over
-its head.
+A mismatch is between two hosts. A host without a map takes no traffic, so the others can continue without it. A host
+with a map takes traffic, so no new map may be adopted without it.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from clussvc.nlb.protocol.heartbeat import DEFAULT_SLOT, MembershipHeartbeat
 
 @unique
 class ConvergenceCause(Enum):
-    """Why hosts converge: the published numbers."""
+    """The reason for a convergence, with the numbers that Microsoft NLB uses."""
 
     BAD_CONFIGURATION = 1
     NEW_MEMBER = 2
@@ -32,25 +31,24 @@ class ConvergenceCause(Enum):
 
     @property
     def text(self) -> str:
-        """For people."""
+        """The human-readable name."""
         return self.name.lower().replace("_", " ")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Misconfiguration:
-    """One finding."""
+    """One configuration mismatch."""
 
     cause: ConvergenceCause
     event_id: int
-    """The published number of the event."""
+    """The Microsoft NLB event number."""
     hosts: tuple[HostId, ...]
-    """The two hosts between which the difference is, or the one that it is about."""
+    """The two hosts that differ, or the one host concerned."""
     message: str
 
 
 def compare(one: MembershipHeartbeat, other: MembershipHeartbeat, rules: Sequence[PortRule]) -> list[Misconfiguration]:
-    """What keeps two hosts from balancing together. ``rules`` are those of the first one; only the names come from
-    them."""
+    """Return the mismatches between two hosts. ``rules`` are the first host's, and are used only for their titles."""
     if one.codes == other.codes and one.buckets == other.buckets and (one.team.word | 1) == (other.team.word | 1):
         # The number of rules follows from the codes, which are never 0.
         return []
@@ -104,14 +102,14 @@ def compare(one: MembershipHeartbeat, other: MembershipHeartbeat, rules: Sequenc
 
 
 def _labelled(heartbeat: MembershipHeartbeat) -> str:
-    """The host id, with a dedicated address if there is one."""
+    """Format the host id, with its dedicated address if it has one."""
     return f"{heartbeat.host} ({heartbeat.dip})" if int(heartbeat.dip) else str(heartbeat.host)
 
 
 def duplicate_handling(
     heartbeats: Mapping[HostId, MembershipHeartbeat], rules: Sequence[PortRule]
 ) -> list[Misconfiguration]:
-    """Hosts that have the same handling priority in a rule with a single host."""
+    """Return a finding for each pair of hosts with the same handling priority in a Single rule."""
     found = []
     for slot, rule in enumerate(rules):
         if rule.mode is not FilteringMode.SINGLE:
@@ -132,7 +130,7 @@ def duplicate_handling(
 
 
 def inactive_team(heartbeat: MembershipHeartbeat) -> list[Misconfiguration]:
-    """A host whose team is not complete: its other adapters do not balance, or not as their team mates."""
+    """Return a finding if the host's bi-directional affinity team is incomplete or inconsistent."""
     if heartbeat.team.participants == 0 or heartbeat.team.active:
         return []
     return [
@@ -147,7 +145,7 @@ def inactive_team(heartbeat: MembershipHeartbeat) -> list[Misconfiguration]:
 
 
 def duplicate_host(host: HostId, one: str, other: str) -> Misconfiguration:
-    """Two machines with one host id; ``one`` and ``other`` say which machines."""
+    """Return the finding for two machines with the same host id. ``one`` and ``other`` name the machines."""
     return Misconfiguration(
         cause=ConvergenceCause.DUPLICATE_HOST,
         event_id=17,

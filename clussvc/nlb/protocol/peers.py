@@ -1,7 +1,7 @@
-"""Whom a load-balancing host reckons with: other machines, what keeps them from balancing together, and what follows.
+"""Peer table entries of an NLB host, and the selection of the peers that it may share traffic with.
 
-Hosts that differ in what must be equal do not share. Which of two is passed over follows from one thing: a host that
-takes no traffic can be left out, and one that takes traffic cannot, so then nobody shares out anew.
+Hosts whose configurations conflict do not share traffic. A conflicting host that takes no traffic can be left out. One
+that takes traffic cannot, so the conflict then blocks any new map.
 """
 
 from __future__ import annotations
@@ -22,12 +22,12 @@ from clussvc.nlb.protocol.misconfiguration import (
 )
 
 MachineId = tuple[HostId, int]
-"""A host id and a host code: one machine, even if another one has the same host id."""
+"""A host id and a host code. The pair identifies a machine even if another one uses the same host id."""
 
 
 @dataclass(slots=True)
 class PeerHost:
-    """What is known of one machine. ``said`` is its last heartbeat; ``statement`` and ``idle`` are parts of it."""
+    """The known state of another machine. ``statement`` and ``idle`` are extracted from its last ``heartbeat``."""
 
     heartbeat: MembershipHeartbeat
     received_ms: int
@@ -37,12 +37,12 @@ class PeerHost:
 
     @property
     def title(self) -> str:
-        """How messages name a machine whose host id says nothing."""
+        """The machine's name in messages about a duplicate host id."""
         return f"{self.source or 'another machine'} ({self.heartbeat.dip})"
 
 
 def peer_of(heartbeat: MembershipHeartbeat, *, received_ms: int, source: str) -> PeerHost:
-    """The machine that a heartbeat speaks of."""
+    """Build a peer entry from a heartbeat."""
     slots = range(heartbeat.rules)
     statement = HostStatement(
         host=heartbeat.host,
@@ -59,13 +59,13 @@ def peer_of(heartbeat: MembershipHeartbeat, *, received_ms: int, source: str) ->
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PeerSelection:
-    """Whom this host reckons with at a moment."""
+    """The result of comparing this host's configuration with that of its peers."""
 
     others: Mapping[HostId, PeerHost]
-    """Those with whom it may share."""
+    """The peers that this host may share traffic with."""
     findings: tuple[Misconfiguration, ...]
     blocked: bool
-    """Some difference must go away before anybody may share out anew."""
+    """Whether a conflict must be resolved before a new map may be adopted."""
 
 
 def select_peers(
@@ -75,10 +75,10 @@ def select_peers(
     rules: Sequence[PortRule],
     may_take: Callable[[PeerHost], bool],
 ) -> PeerSelection:
-    """Who may share, who is not admitted, and whether anything forbids to share out anew.
+    """Decide which peers are admitted, and whether a conflict blocks a new map.
 
-    ``mine`` is what this host says of itself, with a generation if it has a map. ``may_take`` tells whether another one
-    takes traffic, or may do so.
+    ``mine`` describes this host, and has a generation if the host has a map. ``may_take`` returns whether a peer takes
+    traffic or may be doing so.
     """
     mapped = mine.generation > 0
     findings = inactive_team(mine)
@@ -88,13 +88,13 @@ def select_peers(
         differs[key] = [*compare(mine, peer.heartbeat, rules), *inactive_team(peer.heartbeat)]
         if key[0] == mine.host:
             differs[key].append(duplicate_host(mine.host, f"this one ({mine.dip})", peer.title))
-    # Somebody who takes traffic and agrees with this host vouches for it: those who differ are the strangers then.
+    # If this host or a peer with the same configuration takes traffic, the hosts that differ are the ones to exclude.
     anchored = mapped or any(may_take(peer) and not differs[key] for key, peer in peers.items())
     admitted: dict[HostId, PeerHost] = {}
     for key, peer in sorted(peers.items(), key=lambda each: each[1].statement.rank):
         wrong = differs[key]
         if not wrong and key[0] in admitted:
-            # Who has the better claim sits there already.
+            # The machine with the better claim to this host id has already been admitted.
             wrong = [duplicate_host(key[0], admitted[key[0]].title, peer.title)]
             blocked |= not may_take(admitted[key[0]])
         findings += wrong

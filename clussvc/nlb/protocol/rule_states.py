@@ -1,4 +1,4 @@
-"""What a load-balancing host does with the packets of each rule, and with which weight it takes part."""
+"""The state (enabled, draining or disabled) and the weight of each port rule on one NLB host."""
 
 from __future__ import annotations
 
@@ -23,28 +23,28 @@ _NOTES = {
 
 
 class RuleStates:
-    """Of one host: commands, its resources and its servers decide together."""
+    """Derives each rule's state from administrator commands, bound resources and health probes."""
 
     def __init__(self) -> None:
         self.draining = False
-        """Whether the whole host takes nothing new."""
+        """Whether the whole host accepts no new connections."""
         self.online: frozenset[str] = frozenset()
-        """The resources that are online here, by names without case."""
+        """The case-folded names of the resources that are online on this node."""
         self.answering: frozenset[str] = frozenset()
-        """The titles of rules whose servers answer here."""
+        """The titles of the rules whose health probe succeeds on this host."""
         self._states: dict[int, RuleState] = {}
-        """What was commanded, by the code of the rule."""
+        """The states that administrators set, by rule code."""
         self._cached_weights: tuple[object, tuple[int, ...]] | None = None
 
     def configure(self, rule_set: RuleSet, host: HostParameters) -> None:
-        """These are the rules. What was commanded for others is forgotten."""
+        """Set the rules. The states of rules that no longer exist are discarded."""
         self._rule_set = rule_set
         self._host = host
         self._states = {code: state for code, state in self._states.items() if code in rule_set.codes}
         self._cached_weights = None
 
     def passing(self, slot: int) -> RuleState:
-        """What this host does with the packets of one of its configured rules."""
+        """Return the effective state of one of the configured rules."""
         rule = self._rule_set.rules[slot]
         state = self._state(self._rule_set.codes[slot])
         if state is not RuleState.ENABLED:
@@ -55,7 +55,7 @@ class RuleStates:
         return state
 
     def weights(self) -> tuple[int, ...]:
-        """This host's number for each slot; 0: it takes nothing new."""
+        """Return this host's weight or handling priority for each slot. 0 means that it accepts no new connections."""
         basis = (self.draining, self.online, self.answering, tuple(self._states.items()))
         if self._cached_weights is not None and self._cached_weights[0] == basis:
             return self._cached_weights[1]
@@ -72,7 +72,7 @@ class RuleStates:
         return weights
 
     def set_states(self, passing: Mapping[int, RuleState]) -> bool:
-        """What is wanted of the rules by their codes; those that are not named are enabled. Whether that is new."""
+        """Set the desired rule states by rule code. Missing rules are enabled. Return whether anything changed."""
         wanted = {code: passing.get(code, RuleState.ENABLED) for code in self._rule_set.codes[:-1]}
         changed = wanted != {code: self._state(code) for code in wanted}
         self._states = wanted

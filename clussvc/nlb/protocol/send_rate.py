@@ -1,42 +1,43 @@
-"""When a load-balancing host speaks: at once what is new, and otherwise at the pace of the cluster."""
+"""Heartbeat send rate of an NLB host: changes are sent immediately, and everything else periodically."""
 
 from __future__ import annotations
 
 LEAVE_REPEATS = 3
-"""Heartbeats in which a host that leaves says so; two may be lost."""
+"""Number of heartbeats in which a host announces that it is leaving. Two of them may be lost."""
 SEND_GAP_PARTS = 20
-"""What is sent at once is sent at least a twentieth of a period after the last heartbeat, so that a host sends at most
-twenty times as many in a storm of changes as at rest."""
+"""Heartbeats are at least a twentieth of a period apart, which bounds the rate during a burst of changes to twenty
+times the normal rate.
+"""
 
 
 class SendRate:
-    """Of one host."""
+    """The heartbeat timer of one host."""
 
     def __init__(self) -> None:
         self.sent_ms: int | None = None
-        """When the last heartbeat was sent in this life."""
+        """When the last heartbeat was sent in this incarnation."""
         self.next_ms: int | None = None
-        """When the next one is due; None: not before something happens."""
+        """When the next heartbeat is due, or None if none is scheduled."""
         self._leaves_left = 0
         self._last_content: tuple[object, ...] | None = None
 
     def start(self, now_ms: int) -> None:
-        """The host begins to take part."""
+        """Start sending heartbeats."""
         self._leaves_left = 0
         self.next_ms = now_ms
 
     def leave(self, now_ms: int) -> None:
-        """It ends, and says so a few times."""
+        """Schedule the final heartbeats that announce that the host is leaving."""
         self._leaves_left = LEAVE_REPEATS
         self.next_ms = now_ms
 
     @property
     def all_leaves_sent(self) -> bool:
-        """Whether every farewell is said."""
+        """Whether no leave announcement remains to be sent."""
         return self._leaves_left == 0
 
     def is_due(self, content: tuple[object, ...], now_ms: int, *, running: bool, period_ms: int) -> bool:
-        """Whether to speak now; ``content`` is what there is to say."""
+        """Return whether to send a heartbeat now. A changed ``content`` brings the next heartbeat forward."""
         if content != self._last_content and running:
             earliest = now_ms if self.sent_ms is None else max(now_ms, self.sent_ms + _gap_ms(period_ms))
             self.next_ms = earliest if self.next_ms is None else min(earliest, self.next_ms)
@@ -46,7 +47,7 @@ class SendRate:
         return True
 
     def sent(self, now_ms: int, *, running: bool, settled: bool, period_ms: int) -> None:
-        """It has spoken; it does so twice as often while hosts converge."""
+        """Record a sent heartbeat and schedule the next. The rate is doubled during convergence."""
         self.sent_ms = now_ms
         if running:
             self.next_ms = now_ms + (period_ms if settled else max(1, period_ms // 2))

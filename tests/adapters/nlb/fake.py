@@ -1,4 +1,4 @@
-"""A packet filter without a kernel: the same decisions, and frames that a test hands in."""
+"""A fake packet filter that makes the real decisions without a kernel, for frames that a test passes in."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from clussvc.nlb.packets.rule_counters import DEFAULT_TITLE, Packets
 
 
 class FakeFilter:
-    """The port ``PacketFilter`` for tests. ``interfaces``: those that exist."""
+    """Fake of the port ``PacketFilter``. ``interfaces`` are the interfaces that exist."""
 
     def __init__(self, interfaces: set[str]) -> None:
         self.interfaces = interfaces
@@ -94,7 +94,7 @@ class FakeFilter:
         return self._core.what_if(frame, self.now_ms)
 
     def receive(self, frame: bytes) -> bool:
-        """A frame arrives: whether it gets through."""
+        """Receive a frame, and return whether it passes."""
         assert self._core is not None
         decision = self._core.decide(frame, self.now_ms)
         reason = decision.reason

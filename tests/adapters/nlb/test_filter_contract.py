@@ -19,7 +19,7 @@ from tests.packets.frames import ACK, FIN, RST, Packet
 from tests.packets.tables import table
 
 Subject = tuple[PacketFilter, Callable[[bytes], bool], str]
-"""The filter, a way in for frames, and an interface that exists."""
+"""The filter, a function that passes a frame to it, and an existing interface."""
 
 
 @pytest.fixture(params=["kernel", "fake"])
@@ -33,8 +33,7 @@ def subject(request: pytest.FixtureRequest) -> Iterator[Subject]:
     yield real, lambda frame: real.test_run(frame)[0], wire.inside
 
 
-def test_it_is_attached_between_attach_and_detach(subject: Subject) -> None:
-    """Also when it is told twice to detach, and again afterwards."""
+def test_attach_and_detach_can_be_repeated(subject: Subject) -> None:
     subject_filter, _, interface = subject
     subject_filter.load(table())
     assert not subject_filter.attached()
@@ -57,8 +56,7 @@ def test_an_unknown_interface_changes_nothing(subject: Subject) -> None:
     assert subject_filter.attached()
 
 
-def test_a_table_that_cannot_be_changes_nothing(subject: Subject) -> None:
-    """All that is wrong is said at once, and the former table goes on deciding."""
+def test_invalid_table_is_refused_and_the_previous_one_stays(subject: Subject) -> None:
     subject_filter, receive, _ = subject
     subject_filter.load(table(hosts=1))
     bad = table(default=all_to(33, 60), seed=b"short", vips=(ip_address("192.0.2.10"),) * 2)
@@ -88,8 +86,7 @@ def test_frames_are_counted_by_reason(subject: Subject) -> None:
     assert set(counters) == set(Reason)
 
 
-def test_the_deadman_ends_what_is_accepted(subject: Subject) -> None:
-    """From that moment on nothing for the cluster, until it is moved; what is for others passes."""
+def test_deadman_drops_cluster_traffic_until_it_is_renewed(subject: Subject) -> None:
     subject_filter, receive, _ = subject
     subject_filter.load(table(hosts=1))
     now_ms = time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000
@@ -98,7 +95,7 @@ def test_the_deadman_ends_what_is_accepted(subject: Subject) -> None:
     subject_filter.keep_until(now_ms - 1_000)
     deadline_s = time.monotonic() + 10
     while receive(Packet().frame()):
-        assert time.monotonic() < deadline_s  # The tick in which it was set has to end.
+        assert time.monotonic() < deadline_s  # The current kernel tick has to end first.
     assert receive(Packet(target="192.0.2.77").frame())
     assert subject_filter.counters()[Reason.STOPPED] == 1
     subject_filter.keep_until(None)
@@ -106,7 +103,7 @@ def test_the_deadman_ends_what_is_accepted(subject: Subject) -> None:
 
 
 def test_buckets_with_connections_are_occupied(subject: Subject) -> None:
-    """From the first packet on, until a reset, wherever the bucket is by then."""
+    """A bucket is occupied from the first packet until a reset, even if it has moved to another host."""
     subject_filter, receive, _ = subject
     subject_filter.load(table("All 80 TCP Multiple None", hosts=1))
     assert not subject_filter.occupied()
@@ -115,7 +112,7 @@ def test_buckets_with_connections_are_occupied(subject: Subject) -> None:
     for port in (1000, 2000):
         assert receive(Packet(source_port=port).frame())
         buckets[port] = subject_filter.explain(**asked, client_port=port).bucket  # type: ignore[arg-type]
-    receive(Packet(target_port=25).frame())  # Of the default rule.
+    receive(Packet(target_port=25).frame())  # This falls under the default rule.
     moved = table("All 80 TCP Multiple None", hosts=1, rule_buckets=(RuleBuckets(owners=(2,) * 60),))
     subject_filter.load(moved)
     occupied = subject_filter.occupied()
@@ -129,7 +126,7 @@ def test_buckets_with_connections_are_occupied(subject: Subject) -> None:
     assert 0 not in subject_filter.occupied()
 
 
-def test_explaining_notes_nothing(subject: Subject) -> None:
+def test_explain_records_nothing(subject: Subject) -> None:
     subject_filter, receive, _ = subject
     subject_filter.load(table(hosts=1))
     asked = {
@@ -170,7 +167,7 @@ def test_nothing_works_on_a_closed_filter(subject: Subject) -> None:
 
 
 def test_packets_are_counted_by_rule(subject: Subject) -> None:
-    """Accepted and dropped, TCP and UDP apart, also what the deadman drops; what needs no rule is in none."""
+    """TCP and UDP are counted separately, and deadman drops are included. Frames that need no rule are not counted."""
     subject_filter, receive, _ = subject
     subject_filter.load(table("All 80 TCP Multiple Single", "All 53 UDP Single", filter_icmp=True))
     taken = 0
@@ -194,9 +191,8 @@ def test_packets_are_counted_by_rule(subject: Subject) -> None:
     assert subject_filter.packets()["Default"].dropped >= 1
 
 
-def test_rules_that_come_and_go_leave_the_counts_of_others(subject: Subject) -> None:
-    """One that comes before them, one that goes, all of them while the host is stopped; other owners, another mode.
-    Other ports make another rule."""
+def test_rule_counts_survive_table_changes(subject: Subject) -> None:
+    """Counts survive added and removed rules, a stop, and new owners or modes. Different ports make a new rule."""
     subject_filter, receive, _ = subject
     packet = Packet(target_port=443)
     subject_filter.load(table("All 80 TCP Multiple Single", "All 443 TCP Multiple Single", hosts=1))

@@ -1,4 +1,4 @@
-"""Heartbeat frames on real adapters: network namespaces on one bridge."""
+"""The heartbeat socket on real interfaces, in network namespaces on one bridge."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def ip(*words: str) -> None:
 
 @contextlib.contextmanager
 def inside(namespace: str) -> Iterator[None]:
-    """This thread is in that network namespace for a while."""
+    """Enter the network namespace for the duration of the block."""
     libc = ctypes.CDLL(None, use_errno=True)
     with open(f"/proc/self/task/{threading.get_native_id()}/ns/net") as home, open(f"/run/netns/{namespace}") as there:
         assert libc.setns(there.fileno(), CLONE_NEWNET) == 0
@@ -49,7 +49,7 @@ def inside(namespace: str) -> Iterator[None]:
 
 @pytest.fixture
 def spaces() -> Iterator[list[str]]:
-    """Two namespaces, each with an adapter ``eth0`` on one bridge, which has a namespace too."""
+    """Yield a namespace with a bridge, and two namespaces whose ``eth0`` is connected to it."""
     names = [f"clu-seg{number}-{os.getpid()}" for number in range(3)]
     made = []
     try:
@@ -68,8 +68,8 @@ def spaces() -> Iterator[list[str]]:
             ip("netns", "delete", name)
 
 
-def test_the_socket_hears_heartbeats_only(spaces: list[str]) -> None:
-    """What others send with our EtherType but no signature, too long, or by this machine itself, never arrives."""
+def test_socket_receives_only_heartbeats(spaces: list[str]) -> None:
+    """The socket filter drops frames without a known signature, and the machine's own frames."""
     with inside(spaces[1]), HeartbeatSocket("eth0") as wire:
         pass
     with inside(spaces[1]):
@@ -96,8 +96,7 @@ def test_the_socket_hears_heartbeats_only(spaces: list[str]) -> None:
         ]
 
 
-def test_what_an_adapter_cannot_do(spaces: list[str]) -> None:
-    """Is said with the way out, before anything is sent."""
+def test_unsuitable_interface_is_refused_with_a_remedy(spaces: list[str]) -> None:
     with inside(spaces[1]):
         with pytest.raises(ClusterError, match="there is no such adapter; 'ip link' lists them"):
             HeartbeatSocket("eth7")

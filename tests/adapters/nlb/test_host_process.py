@@ -1,4 +1,4 @@
-"""The host process by itself, with a neighbour on a cable: what it is told, what it refuses, what it leaves behind."""
+"""The NLB host process with a neighbour on a virtual cable: facts, refusals, traffic and cleanup."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from clussvc.model.ids import HostId, ResourceId
 from clussvc.nlb.config.parameters import ClusterParameters, InterfaceAddress
 from clussvc.nlb.host.control_socket import HostConnection
 from clussvc.nlb.mac import OperationMode
-from clussvc.nlb.nic import interface as card
+from clussvc.nlb.nic import interface as nic
 from clussvc.nlb.nic import sysctl
 from clussvc.nlb.protocol.heartbeat import MembershipHeartbeat, encode, frame
 from tests.adapters.nlb.cable import THERE_MAC, Cable, SnoopingCable, TapCable
@@ -68,12 +68,12 @@ def prepare(
     igmp_version: int = 2,
     interface: str = "eth0",
 ) -> None:
-    """Set what the resource type sets before it starts the process."""
+    """Apply the kernel settings that the resource type applies before it starts the process."""
     address = InterfaceAddress(address=IPv4Address("192.0.2.10"), prefix=24)
     cluster = ClusterParameters(address=address, mode=OperationMode(mode), igmp_version=igmp_version)
 
     def hold() -> None:
-        link = card.find_link(interface, address.address)
+        link = nic.find_link(interface, address.address)
         sysctl.acquire_settings(folder, interface, sysctl.settings_for(link, links(), cluster))
 
     cable.here.call(hold)
@@ -92,7 +92,7 @@ class Process:
             env={**os.environ, "CLUSSVC_RUN": str(folder / "monitor")},
             stdout=self.log,
             stderr=self.log,
-            start_new_session=True,  # As under a monitor; else the services of other tests keep it from running.
+            start_new_session=True,  # As under a monitor. Otherwise other tests' services starve it of CPU.
         )
         wait_until(self.listens, "the process does not listen")
 
@@ -132,8 +132,8 @@ def process(cable: Cable, tmp_path: Path) -> Iterator[Process]:
     made.end()
 
 
-def test_it_takes_nothing_before_it_is_told(process: Process) -> None:
-    """And says for what it waits; questions that need a host are refused."""
+def test_host_takes_no_traffic_before_it_has_facts(process: Process) -> None:
+    """It reports what it is waiting for, and refuses requests that need a host."""
     health = process.ask(ask="health")
 
     assert not health["ready"]
@@ -150,8 +150,7 @@ REFUSED = (
 )
 
 
-def test_facts_that_make_no_host_are_refused(process: Process) -> None:
-    """With the reason, which stays until better ones come; then it becomes a host after all."""
+def test_invalid_facts_are_refused_until_valid_ones_arrive(process: Process) -> None:
     for told, says in REFUSED:
         assert says in process.tell(told)["refused"]
         assert says in process.ask(ask="health")["waits_for"]
@@ -159,8 +158,7 @@ def test_facts_that_make_no_host_are_refused(process: Process) -> None:
     wait_until(lambda: process.ask(ask="health")["ready"], "the host is not ready")
 
 
-def test_lines_that_are_no_questions_are_refused(process: Process, tmp_path: Path) -> None:
-    """Nonsense, other forms, unknown words; the process goes on."""
+def test_malformed_requests_are_refused(process: Process, tmp_path: Path) -> None:
     for line in (b"nonsense\n", b"[]\n", b'{"ask": "everything"}\n', b"\xff\xfe\n", b'{"ask": ["facts"]}\n'):
         connection = HostConnection(tmp_path, RESOURCE)
         connection._socket.sendall(line)
@@ -169,8 +167,8 @@ def test_lines_that_are_no_questions_are_refused(process: Process, tmp_path: Pat
     assert process.tell(facts()) == {"ok": True}
 
 
-def test_a_host_alone_and_what_it_refuses(process: Process) -> None:
-    """It converges as default host, answers questions, counts what is forged or malformed, and keeps its mode."""
+def test_single_host_converges_and_refuses_bad_input(process: Process) -> None:
+    """It becomes the default host, answers queries, counts forged and malformed frames, and keeps its mode."""
     process.tell(facts())
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
 
@@ -198,7 +196,7 @@ def test_a_host_alone_and_what_it_refuses(process: Process) -> None:
     assert "next brought online" in process.tell(facts(OperationMode="multicast"))["refused"]
     health = process.ask(ask="health")
     assert "next brought online" in health["parameters_trouble"]
-    # It goes on as it is, which is no failure.
+    # The host continues unchanged, which is not a failure.
     assert (True, "") == (health["ready"], health["trouble"])
     assert process.tell(facts()) == {"ok": True}
     notes = process.ask(ask="notes", after=0)["notes"]
@@ -206,8 +204,8 @@ def test_a_host_alone_and_what_it_refuses(process: Process) -> None:
     assert [] == process.ask(ask="notes", after=notes[-1]["number"])["notes"]
 
 
-def test_addresses_and_rules_come_and_go_while_it_runs(process: Process) -> None:
-    """A rule and its address may go in one change, also while hosts still decide by the former rules."""
+def test_addresses_and_rules_can_change_while_running(process: Process) -> None:
+    """A rule and its address may be removed in one change, even while hosts still filter by the previous rules."""
     more = [f"192.0.2.{number}/24" for number in range(100, 163)]
     process.tell(facts(VirtualIPAddresses=more, PortRules=["192.0.2.162 80 TCP Multiple", "All 80 TCP Multiple"]))
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
@@ -224,9 +222,8 @@ def test_addresses_and_rules_come_and_go_while_it_runs(process: Process) -> None
     assert process.popen.poll() is None
 
 
-def test_a_host_that_hears_nobody_waits_for_a_client(process: Process) -> None:
-    """The cluster's log says that another host shares, and it is not heard: this one may be deaf, and takes nothing.
-    The first frame of a client shows that it is not."""
+def test_possibly_isolated_host_waits_for_client_traffic(process: Process) -> None:
+    """Another host is online but sends no heartbeats. This host takes no traffic until a client frame arrives."""
     process.tell(facts() | {"sharing": ["NODE1", "NODE2"]})
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "stopped", "it founds a cluster")
     assert "nor host 2, online by the cluster's log" in process.ask(ask="status")["hosts"][0]["because"]
@@ -236,15 +233,14 @@ def test_a_host_that_hears_nobody_waits_for_a_client(process: Process) -> None:
     for each in (client, server):
         each.close()
 
-    # Somebody who was stopped by an administrator is not missed.
+    # A host that an administrator has stopped is not expected.
     process.tell(facts(HostStates=["NODE1 stop"]) | {"sharing": ["NODE1", "NODE2"]})
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "stopped", "it does not stop")
     process.tell(facts(HostStates=["NODE2 stop"]) | {"sharing": ["NODE1", "NODE2"]})
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it waits for a stopped host")
 
 
-def test_wishes_are_followed(process: Process) -> None:
-    """Stop, suspend, start, and rules; each by the facts alone."""
+def test_desired_states_in_the_facts_are_applied(process: Process) -> None:
     process.tell(facts())
     for wish, state in (("stop", "stopped"), ("start", "default"), ("suspend", "suspended"), ("start", "default")):
         process.tell(facts(HostStates=[f"NODE1 {wish}"]))
@@ -258,7 +254,7 @@ def test_wishes_are_followed(process: Process) -> None:
 
 
 def test_a_rule_follows_the_probe_of_its_server(process: Process) -> None:
-    """No client before the server answers; a server that dies, or answers with an error, has none either."""
+    """The rule is drained until the server answers, and again when the server dies or returns an error."""
     probed = facts(PortRules=["All 80 TCP Multiple None probe=http:/health interval=100 fall=2"])
 
     def rule() -> dict[str, Any]:
@@ -285,7 +281,7 @@ def test_a_rule_follows_the_probe_of_its_server(process: Process) -> None:
         health.unlink()
         wait_until(lambda: rule()["state"] == "draining", "an error is taken for an answer")
         assert "the status is 404" in rule()["because"]
-        # A rule that is served goes on being served while its new probe is asked for the first time.
+        # A served rule stays served while its new probe runs for the first time.
         health.touch()
         wait_until(lambda: rule()["state"] == "enabled", "the server is not found again")
         process.tell(facts(PortRules=["All 80 TCP Multiple None probe=tcp interval=100"]))
@@ -305,8 +301,8 @@ def test_a_rule_follows_the_probe_of_its_server(process: Process) -> None:
     assert "enabled" == rule()["state"]
 
 
-def test_a_host_that_goes_offline_drains_if_that_is_wished(process: Process) -> None:
-    """Nothing that is told meanwhile starts it again."""
+def test_host_drains_before_going_offline_if_drain_seconds_is_set(process: Process) -> None:
+    """Facts that arrive meanwhile do not start it again."""
     process.tell(facts())
     wait_until(lambda: process.ask(ask="health")["ready"], "the host is not ready")
     assert process.ask(ask="drain") == {"limit_s": 0}
@@ -318,8 +314,8 @@ def test_a_host_that_goes_offline_drains_if_that_is_wished(process: Process) -> 
     assert process.ask(ask="status")["hosts"][0]["state"] == "stopped"
 
 
-def test_an_open_connection_is_waited_for(process: Process) -> None:
-    """One that was opened a moment before too: a neighbour's, through the filter to a server on the virtual address."""
+def test_drain_waits_for_an_open_connection(process: Process) -> None:
+    """The neighbour opens a real connection through the filter just before the drain starts."""
     process.tell(facts(DrainSeconds=30, TCPConnectionTimeout=1))
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
     server = process.cable.here.call(socket.create_server, ("192.0.2.10", 80))
@@ -342,10 +338,9 @@ def test_an_open_connection_is_waited_for(process: Process) -> None:
 
 @pytest.mark.skipif(not Path("/dev/net/tun").exists(), reason="adapters of which a test is the cable need /dev/net/tun")
 @pytest.mark.parametrize("mode", ["unicast", "multicast"])
-def test_the_filter_in_the_driver(mode: str, tmp_path: Path) -> None:
-    """Native mode, by real connections, on an adapter whose driver runs the filter on the frame as it arrives."""
+def test_native_mode_serves_real_connections(mode: str, tmp_path: Path) -> None:
     with TapCable() as cable:
-        # The kernel must not answer for the virtual address with the adapter's own link address.
+        # The kernel must not answer for the virtual address with the interface's own MAC address.
         prepare(cable, tmp_path, mode)
         process = Process(cable, tmp_path)
         try:
@@ -371,8 +366,8 @@ def test_the_filter_in_the_driver(mode: str, tmp_path: Path) -> None:
 
 @pytest.mark.skipif(shutil.which("tshark") is None, reason="tshark is missing; see script/setup-system --tests")
 @pytest.mark.parametrize(("version", "asked_in", "kind"), [(1, 2, "0x12"), (2, 2, "0x16"), (3, 3, "0x22")])
-def test_it_joins_its_group_in_every_version(version: int, asked_in: int, kind: str, tmp_path: Path) -> None:
-    """The switch learns it, and an analyser sees reports of that version: the first, and answers to queries."""
+def test_host_joins_its_group_in_every_igmp_version(version: int, asked_in: int, kind: str, tmp_path: Path) -> None:
+    """The switch learns the membership, and tshark sees a report of that version."""
     with SnoopingCable(asked_in) as cable:
         prepare(cable, tmp_path, "igmp", igmp_version=version)
         process = Process(cable, tmp_path)
@@ -394,11 +389,10 @@ def test_it_joins_its_group_in_every_version(version: int, asked_in: int, kind: 
             process.end()
 
 
-def test_a_switch_that_listens_lets_questions_for_ipv6_addresses_through(tmp_path: Path) -> None:
-    """The host has joined the group to which neighbours send them, beside that of its own address."""
+def test_snooping_switch_forwards_solicitations_for_virtual_addresses(tmp_path: Path) -> None:
     with SnoopingCable() as cable:
         wait_until(lambda: ["port"] == cable.members("ff02::1:ff00:1"), "the switch does not listen")
-        # Until its first question is answered, a switch sends to everybody.
+        # The switch floods until its first query has been answered.
         wait_until(lambda: not cable.lets_through("ff02::1:ff00:99"), "the switch sends to all")
         process = Process(cable, tmp_path)
         try:
@@ -409,8 +403,7 @@ def test_a_switch_that_listens_lets_questions_for_ipv6_addresses_through(tmp_pat
             process.end()
 
 
-def test_a_card_that_comes_later_does_not_answer_for_the_cluster(tmp_path: Path) -> None:
-    """A neighbour who asks gets one answer, that of the host process, wherever the question arrives."""
+def test_interface_added_later_does_not_answer_for_the_cluster(tmp_path: Path) -> None:
     with SnoopingCable() as cable:
         prepare(cable, tmp_path)
         process = Process(cable, tmp_path)
@@ -422,8 +415,8 @@ def test_a_card_that_comes_later_does_not_answer_for_the_cluster(tmp_path: Path)
             process.end()
 
 
-def test_clusters_on_interfaces_that_lie_upon_each_other_come_online_in_any_order(tmp_path: Path) -> None:
-    """The kernel attaches no program below another one, so the host above steps aside for a moment; both serve."""
+def test_clusters_on_stacked_interfaces_come_online_in_any_order(tmp_path: Path) -> None:
+    """The kernel attaches no program below another, so the upper host detaches briefly. Both then serve."""
     with Cable() as cable:
         cable.ip("link", "add", "above", "link", "eth0", "type", "macvlan", "mode", "bridge")
         cable.ip("address", "add", "192.0.2.21/24", "dev", "above")
@@ -448,8 +441,8 @@ def test_clusters_on_interfaces_that_lie_upon_each_other_come_online_in_any_orde
             lower.end()
 
 
-def test_a_host_that_was_asked_aside_comes_back_by_itself(tmp_path: Path) -> None:
-    """Whoever asked stands still, or does not lie below it at all."""
+def test_host_that_stepped_aside_reattaches_after_a_timeout(tmp_path: Path) -> None:
+    """A request for an interface that is not below the host's own is refused."""
     with Cable() as cable:
         cable.ip("link", "add", "above", "link", "eth0", "type", "macvlan", "mode", "bridge")
         cable.ip("link", "set", "above", "up")
@@ -468,24 +461,24 @@ def test_a_host_that_was_asked_aside_comes_back_by_itself(tmp_path: Path) -> Non
             process.end()
 
 
-def test_an_interface_that_would_hear_no_client_is_refused(cable: Cable) -> None:
-    """Those that share another one's card hand unicast frames on by their link address, which is not the cluster's."""
+def test_macvlan_interface_is_refused_in_unicast_mode(cable: Cable) -> None:
+    """Except in passthru mode, it receives only unicast frames for its own MAC address."""
     for name, mode in (("shared", "bridge"), ("whole", "passthru")):
         cable.ip("link", "add", name, "link", "eth0", "type", "macvlan", "mode", mode)
         cable.ip("link", "set", name, "up")
         address = IPv4Address("192.0.2.10")
-        assert name == cable.here.call(card.find_link, name, address, OperationMode.MULTICAST).name
+        assert name == cable.here.call(nic.find_link, name, address, OperationMode.MULTICAST).name
         if name == "whole":
-            assert name == cable.here.call(card.find_link, name, address, OperationMode.UNICAST).name
+            assert name == cable.here.call(nic.find_link, name, address, OperationMode.UNICAST).name
         else:
             with pytest.raises(ClusterError, match="OperationMode=multicast") as refused:
-                cable.here.call(card.find_link, name, address, OperationMode.UNICAST)
+                cable.here.call(nic.find_link, name, address, OperationMode.UNICAST)
             assert "link-unfit" == refused.value.code
         cable.ip("link", "delete", name)
 
 
-def test_native_mode_is_refused_where_no_client_would_be_served(process: Process) -> None:
-    """A virtual Ethernet pair takes the filter and then loses what it accepts; generic mode serves there."""
+def test_native_mode_is_refused_on_veth(process: Process) -> None:
+    """A veth pair accepts the filter but then loses the accepted frames. Generic mode works."""
     refused = process.tell(facts(FilterMode="native"))["refused"]
 
     assert "eth0 is a virtual Ethernet pair" in refused
@@ -497,7 +490,7 @@ def test_native_mode_is_refused_where_no_client_would_be_served(process: Process
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
 def test_nothing_is_left_behind(process: Process, number: signal.Signals) -> None:
-    """Filter and memberships end with the process, the virtual address at once or when it runs out."""
+    """The filter and memberships end with the process. The virtual address is removed at once, or expires."""
     process.tell(facts())
     wait_until(lambda: process.ask(ask="health")["ready"], "the host is not ready")
     assert "xdp" in process.cable.ip("link", "show", "eth0")

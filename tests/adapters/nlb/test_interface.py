@@ -1,4 +1,4 @@
-"""The adapter of a host, on a real kernel: addresses that expire, the hardware filter, groups, neighbours."""
+"""Interface setup of an NLB host on a real kernel: expiring addresses, MAC filter, multicast groups and ARP replies."""
 
 from __future__ import annotations
 
@@ -39,8 +39,8 @@ def cable() -> Iterator[Cable]:
         yield made
 
 
-def test_virtual_addresses_stay_only_while_they_are_held(cable: Cable) -> None:
-    """They are on the loopback interface, may be held again, and go by being dropped or by themselves."""
+def test_virtual_addresses_expire_unless_renewed(cable: Cable) -> None:
+    """They are on the loopback interface. Renewing and removing them can be repeated."""
     vips = (VIP, VIP6)
     cable.here.call(interface.renew_addresses, vips)
     cable.here.call(interface.renew_addresses, vips)
@@ -54,8 +54,8 @@ def test_virtual_addresses_stay_only_while_they_are_held(cable: Cable) -> None:
     wait_until(lambda: str(VIP6) not in cable.ip("address", "show", "dev", "lo"), "nobody holds it, and it stays")
 
 
-def test_the_adapter_is_found_by_name_and_by_address(cable: Cable) -> None:
-    """And what cannot be one is refused with its reason."""
+def test_interface_is_found_by_name_or_address(cable: Cable) -> None:
+    """A missing, unsuitable or down interface is refused with its error code."""
     assert "eth0" == cable.here.call(interface.find_link, "", VIP).name
     assert HERE_MAC == cable.here.call(interface.find_link, "eth0", VIP6).hardware.hex(":")
     for name, address, code in (("eth9", VIP, "no-interface"), ("", IPv4Address("203.0.113.1"), "no-interface"),
@@ -70,7 +70,6 @@ def test_the_adapter_is_found_by_name_and_by_address(cable: Cable) -> None:
 
 
 def test_memberships_live_as_long_as_their_sockets(cable: Cable) -> None:
-    """The link address of the cluster is in the filter of the adapter, and the group is joined; then neither is."""
     link = cable.here.call(interface.find_link, "eth0", VIP)
     memberships = cable.here.call(interface.MacMemberships, link, bytes.fromhex("01005e7f020b"), (VIP6,))
     group = cable.here.call(interface.IgmpMembership, link, GROUP)
@@ -85,8 +84,8 @@ def test_memberships_live_as_long_as_their_sockets(cable: Cable) -> None:
     assert str(GROUP) not in cable.ip("maddress", "show", "dev", "eth0")
 
 
-def test_neighbours_learn_the_address_of_the_cluster(cable: Cable, tmp_path: Path) -> None:
-    """By ARP and by neighbour discovery, while the kernel itself keeps silent about addresses of the loopback."""
+def test_neighbours_learn_the_cluster_mac(cable: Cable, tmp_path: Path) -> None:
+    """The responder answers ARP and neighbour discovery, while the kernel does not answer for the virtual addresses."""
     link = cable.here.call(interface.find_link, "eth0", VIP)
     cluster = ClusterParameters(address=InterfaceAddress(address=VIP, prefix=24))
     cable.here.call(sysctl.acquire_settings, tmp_path, "farm", sysctl.settings_for(link, (), cluster))
@@ -102,7 +101,7 @@ def test_neighbours_learn_the_address_of_the_cluster(cable: Cable, tmp_path: Pat
     thread = threading.Thread(target=serve)
     thread.start()
     try:
-        # What it says of other addresses is left to the kernel.
+        # The kernel still answers for other addresses.
         own = IPv4Address("192.0.2.1")
         for asked, hardware in ((VIP, mac_text(MAC, ":")), (VIP6, mac_text(MAC, ":")), (own, HERE_MAC)):
             family = socket.AF_INET if asked.version == 4 else socket.AF_INET6

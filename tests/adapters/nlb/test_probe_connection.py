@@ -1,4 +1,4 @@
-"""What a host asks its own server, over real sockets on the loopback interface; no right is needed for that."""
+"""Health probe connections over real loopback sockets. No privileges are needed."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def selector() -> Iterator[selectors.BaseSelector]:
 
 
 def answer(selector: selectors.BaseSelector, port: int, path: str, address: Address = HERE) -> str:
-    """Ask, and go on until it has ended."""
+    """Run a probe until it ends, and return its failure or an empty string."""
     ended: list[str] = []
     ProbeConnection(selector, ended.append).start(address, port, path)
     give_up_s = time.monotonic() + LIMIT_S
@@ -97,8 +97,9 @@ def answer(selector: selectors.BaseSelector, port: int, path: str, address: Addr
         (b"", "it hung up before it answered"),
     ],
 )
-def test_answers_over_http(selector: selectors.BaseSelector, says: bytes, expected: str) -> None:
-    """A status of 200..399 is an answer; everything else is told for what it is."""
+def test_http_probe_accepts_only_status_200_to_399(
+    selector: selectors.BaseSelector, says: bytes, expected: str
+) -> None:
     server = Server(says)
     try:
         assert expected == answer(selector, server.port, "/health?of=all")
@@ -107,8 +108,7 @@ def test_answers_over_http(selector: selectors.BaseSelector, says: bytes, expect
         server.end()
 
 
-def test_a_connection_is_enough_without_a_path(selector: selectors.BaseSelector) -> None:
-    """Over IPv6 too; a port on which nobody listens is refused."""
+def test_tcp_probe_needs_only_a_connection(selector: selectors.BaseSelector) -> None:
     addresses: tuple[Address, ...] = (HERE, IPv6Address("::1"))
     for address in addresses:
         server = Server(b"", address)
@@ -118,13 +118,12 @@ def test_a_connection_is_enough_without_a_path(selector: selectors.BaseSelector)
         assert "the connection is refused" == answer(selector, server.port, "/", address)
 
 
-def test_another_machine_is_never_asked(selector: selectors.BaseSelector) -> None:
-    """A virtual address that this machine does not have may be another host's, whose answer would be the wrong one."""
+def test_probe_never_reaches_another_machine(selector: selectors.BaseSelector) -> None:
+    """If this machine does not have the virtual address, another host might answer in its place."""
     assert "cannot be used" in answer(selector, 80, "", ip_address("192.0.2.10"))
 
 
-def test_a_server_that_hangs_is_given_up(selector: selectors.BaseSelector) -> None:
-    """Its kernel accepts the connection, so TCP finds nothing wrong; HTTP waits for the limit and no longer."""
+def test_hung_server_passes_tcp_and_times_out_http(selector: selectors.BaseSelector) -> None:
     server = Server(None)
     changes: list[HealthChange] = []
     probes = ProbeRunner(selector, changes.append)

@@ -1,4 +1,4 @@
-"""Settings of the kernel for the adapters of a host: what they bring about, and that they come back."""
+"""Kernel settings for the interfaces of an NLB host: their effect, and their restoration."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ import pytest
 from clussvc.linux.net.rtnetlink import links
 from clussvc.nlb.config.parameters import ClusterParameters, InterfaceAddress
 from clussvc.nlb.mac import OperationMode
-from clussvc.nlb.nic import interface as card
+from clussvc.nlb.nic import interface as nic
 from clussvc.nlb.nic import sysctl
 from clussvc.resources.types.network.network_load_balancing import NetworkLoadBalancing
 from tests.adapters.nlb.cable import SnoopingCable
@@ -30,31 +30,31 @@ VIP = "192.0.2.10"
 
 
 class Host:
-    """A machine with two cards on one segment that has the virtual address."""
+    """A machine that has the virtual address and two interfaces on one segment."""
 
     def __init__(self, cable: SnoopingCable, folder: Path) -> None:
         self.cable, self.folder = cable, folder
         cable.add_card("eth1")
-        cable.here.call(card.renew_addresses, [IPv4Address(VIP)])
+        cable.here.call(nic.renew_addresses, [IPv4Address(VIP)])
 
     def hold(self, holder: str = "farm", interface: str = "eth0", mode: str = "unicast") -> None:
-        """As the type does when it goes online."""
+        """Acquire the settings, as the resource type does when it goes online."""
         cluster = ClusterParameters(
             address=InterfaceAddress(address=IPv4Address(VIP), prefix=24), mode=OperationMode(mode)
         )
 
         def change() -> None:
-            link = card.find_link(interface, IPv4Address(VIP))
+            link = nic.find_link(interface, IPv4Address(VIP))
             sysctl.acquire_settings(self.folder, holder, sysctl.settings_for(link, links(), cluster))
 
         self.cable.here.call(change)
 
     def let_go(self, holder: str = "farm") -> None:
-        """As the type does when it goes offline, and who cleans up after it."""
+        """Release the settings, as the resource type does when it goes offline or is cleaned up."""
         self.cable.here.call(sysctl.release_settings, self.folder, holder)
 
     def sysctl(self, interface: str, value: str = "", name: str = "ipv4.conf.{}.arp_ignore") -> str:
-        """What it is, after it was set."""
+        """Return a setting's value, after setting it if ``value`` is given."""
         words = [f"net.{name.format(interface)}" + (f"={value}" if value else "")]
         done = self.cable.here.call(
             subprocess.run, ["sysctl", "-n", *words], check=True, capture_output=True, text=True
@@ -68,20 +68,20 @@ def host(tmp_path: Path) -> Iterator[Host]:
         yield Host(cable, tmp_path)
 
 
-def test_no_card_answers_for_a_virtual_address(host: Host) -> None:
-    """Linux answers on every card for all addresses of the machine; one on the same segment leads past the filter."""
+def test_no_interface_answers_arp_for_a_virtual_address(host: Host) -> None:
+    """By default Linux answers on every interface, which would let clients bypass the filter."""
     assert len(host.cable.who_answers(VIP)) == 2
     host.hold()
     assert set() == host.cable.who_answers(VIP)
-    # What has nothing to do with load balancing is as it was: the second card answers for the first.
+    # Other addresses are unaffected: the second interface still answers for the first.
     assert host.cable.who_answers("192.0.2.1")
     host.let_go()
     assert ("0", "0") == (host.sysctl("eth0"), host.sysctl("eth1"))
     assert not (host.folder / sysctl.LEDGER_FILE).exists()
 
 
-def test_the_last_one_that_needs_a_setting_puts_it_back(host: Host) -> None:
-    """Two clusters of one machine, on different cards; letting go twice does no harm."""
+def test_last_holder_restores_a_setting(host: Host) -> None:
+    """Two clusters use different interfaces of one machine. Releasing twice is harmless."""
     host.hold("farm", "eth0")
     host.hold("side", "eth1")
     host.let_go("farm")
@@ -91,8 +91,8 @@ def test_the_last_one_that_needs_a_setting_puts_it_back(host: Host) -> None:
     assert ("0", "0") == (host.sysctl("eth0"), host.sysctl("eth1"))
 
 
-def test_what_an_administrator_has_set_stays(host: Host) -> None:
-    """Before, if it serves as well; and meanwhile."""
+def test_administrators_settings_are_kept(host: Host) -> None:
+    """This covers a sufficient value set beforehand, and a value changed meanwhile."""
     host.sysctl("eth1", "2")
     host.hold()
     assert host.sysctl("eth1") == "2"
@@ -101,8 +101,8 @@ def test_what_an_administrator_has_set_stays(host: Host) -> None:
     assert ("8", "2") == (host.sysctl("eth0"), host.sysctl("eth1"))
 
 
-def test_a_card_that_is_gone_is_forgotten(host: Host) -> None:
-    """So that a machine whose interfaces come and go does not write an ever longer book."""
+def test_removed_interface_is_dropped_from_the_ledger(host: Host) -> None:
+    """Otherwise the ledger would grow without bound on a machine whose interfaces come and go."""
     host.hold()
     host.cable.ip("link", "delete", "eth1")
     host.hold()
@@ -111,7 +111,7 @@ def test_a_card_that_is_gone_is_forgotten(host: Host) -> None:
 
 
 def test_a_crash_is_cleaned_up(host: Host) -> None:
-    """By what the resource had written down: in this release, and in one that knew no book."""
+    """Cleanup uses the resource's undo record, from this release or from one that had no ledger."""
     host.hold()
     record = {"holder": "farm", "folder": str(host.folder), "vips": [VIP]}
     host.cable.here.call(NetworkLoadBalancing.clean, record)
@@ -124,16 +124,16 @@ def test_a_crash_is_cleaned_up(host: Host) -> None:
 
 
 @pytest.mark.parametrize("said", ["", "{", '{"boot": "another", "settings": {"x": 1}}'])
-def test_a_book_that_says_nothing_is_begun_anew(host: Host, said: str) -> None:
-    """That of another boot too: the settings are gone with it."""
+def test_damaged_or_stale_ledger_is_ignored(host: Host, said: str) -> None:
+    """The settings in a ledger from another boot are gone."""
     (host.folder / sysctl.LEDGER_FILE).write_text(said)
     host.hold()
     host.let_go()
     assert host.sysctl("eth0") == "0"
 
 
-def test_frames_for_a_multicast_link_address_do_not_come_in_by_another_card(host: Host) -> None:
-    """Every card of the segment hears them, and only that of the cluster has the filter."""
+def test_multicast_frames_do_not_enter_through_another_interface(host: Host) -> None:
+    """Every interface on the segment receives them, and only the cluster's has the filter."""
     name = "ipv4.conf.{}.drop_unicast_in_l2_multicast"
     host.hold(mode="multicast")
     assert ("1", "1") == (host.sysctl("eth0", name=name), host.sysctl("eth1", name=name))

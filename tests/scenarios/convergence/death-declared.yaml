@@ -1,4 +1,5 @@
-why: When the cluster declares a node down, the others take its clients at once; nobody waits for a silence.
+why: >
+  When the cluster declares a node down, the other hosts take over its clients without waiting for the detection time.
 given:
   hosts: [1, 2, 3]
   rules: [All 80 TCP Multiple Single Equal, All 25 TCP Single]

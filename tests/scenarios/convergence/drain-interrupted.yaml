@@ -1,4 +1,4 @@
-why: Start ends a draining; the host has its share again.
+why: The command start interrupts a drainstop, and the host gets its share back.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal]

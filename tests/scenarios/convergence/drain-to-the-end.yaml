@@ -1,4 +1,4 @@
-why: A host that drains stops when its last connection has ended.
+why: A draining host stops when its last connection has closed.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal]

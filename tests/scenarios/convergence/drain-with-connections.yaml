@@ -1,4 +1,4 @@
-why: A host that drains keeps its connections and takes no new ones; their buckets are dirty for the new owner.
+why: A draining host keeps its connections and accepts no new ones. Their buckets are dirty on the new owner.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal]

@@ -1,4 +1,4 @@
-why: A joiner with a lower host id becomes the default host, and takes the rules with a single host.
+why: A joining host with a lower host id becomes the default host, and takes over the Single rules.
 given:
   hosts: [2, 3]
   rules: [All 80 TCP Multiple Single Equal, All 25 TCP Single]

@@ -1,4 +1,4 @@
-why: A host that joins gets its share in a few milliseconds, and nothing moves between the others.
+why: A joining host gets its share within a few milliseconds, and no bucket moves between the other hosts.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal, All 25 TCP Single]

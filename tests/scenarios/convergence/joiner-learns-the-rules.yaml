@@ -1,4 +1,4 @@
-why: A host that was not admitted comes in as soon as its rules are right.
+why: A host that was not admitted joins as soon as its rules match.
 given:
   hosts: [1]
   rules: [All 80 TCP Multiple Single Equal]

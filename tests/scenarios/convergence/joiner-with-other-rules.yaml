@@ -1,4 +1,4 @@
-why: A host with other rules is not admitted; the others go on, and can even lose one of theirs.
+why: A host with different rules is not admitted. The others continue, and still handle the loss of a member.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal, All 25 TCP Single]

@@ -1,4 +1,4 @@
-why: When no host has a weight, nobody takes anything, which is what was asked for.
+why: If every weight is 0, no host takes traffic.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal]

@@ -1,4 +1,6 @@
-why: When two sides meet again, each bucket is yielded at once by the side whose claim counts less, and one map follows.
+why: >
+  When a partition heals, the side with the weaker claim yields each bucket immediately, and the hosts converge on one
+  map.
 given:
   hosts: [1, 2, 3]
   rules: [All 80 TCP Multiple Single Equal]

@@ -1,4 +1,4 @@
-why: With the cluster's quorum, the smaller side takes nothing.
+why: In a partition, the side without cluster quorum takes no traffic.
 given:
   hosts: [1, 2, 3]
   rules: [All 80 TCP Multiple Single Equal]

@@ -1,4 +1,4 @@
-why: If the segment itself is cut and nobody loses quorum, both sides take everything, as in the original.
+why: If the segment is partitioned and no node loses quorum, both sides take all traffic, as in Microsoft NLB.
 given:
   hosts: [1, 2, 3]
   rules: [All 80 TCP Multiple Single Equal]

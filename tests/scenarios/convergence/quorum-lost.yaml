@@ -1,4 +1,4 @@
-why: A host whose node loses its quorum takes nothing from that moment on.
+why: A host whose node loses quorum immediately stops taking traffic.
 given:
   hosts: [1, 2, 3]
   rules: [All 80 TCP Multiple Single Equal]

@@ -1,4 +1,4 @@
-why: With quorum again, a host joins like a new one.
+why: When quorum returns, a host joins like a new one.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal]

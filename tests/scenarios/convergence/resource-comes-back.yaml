@@ -1,4 +1,4 @@
-why: When the resource is online again, the host has its share again.
+why: When a rule's resource is online again, the host gets its share back.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal resource=WEB]

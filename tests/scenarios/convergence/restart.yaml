@@ -1,4 +1,4 @@
-why: A host that was stopped and is started joins like a new one.
+why: A stopped host that is started again joins like a new one.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal]

@@ -1,4 +1,4 @@
-why: A host on which the resource of a rule is not online is drained for that rule, and only for that.
+why: If a rule's resource is not online on a host, only that rule is drained there.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal resource=WEB, All 25 TCP Single]

@@ -1,4 +1,4 @@
-why: A rule that is disabled on all hosts is taken by nobody.
+why: No host serves a rule that is disabled on all hosts.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal, All 25 TCP Single]

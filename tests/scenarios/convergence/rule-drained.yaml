@@ -1,4 +1,4 @@
-why: A rule that is drained on a host gets no new clients there; other rules are not touched.
+why: A rule that is drained on a host gets no new clients there. Other rules are not affected.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal, All 443 TCP Multiple Single Equal]

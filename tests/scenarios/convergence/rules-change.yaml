@@ -1,4 +1,5 @@
-why: New rules reach hosts one after the other; until the last has them, all go on with the former ones, without a complaint.
+why: >
+  New rules reach the hosts one by one. Until the last host has them, all keep the previous rules and report no error.
 given:
   hosts: [1, 2, 3]
   rules: [All 80 TCP Multiple Single Equal]

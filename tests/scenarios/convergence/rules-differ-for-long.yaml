@@ -1,4 +1,4 @@
-why: If a host never gets the new rules, all go on with the former ones, and both sides are named.
+why: If a host never gets the new rules, all keep the previous ones, and the hosts that differ are reported.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal]

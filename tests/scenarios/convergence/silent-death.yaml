@@ -1,4 +1,4 @@
-why: A host that dies without a word is given up after the detection time; only its own clients wait for that.
+why: A host that dies silently is removed after the detection time. Only its own clients are affected.
 given:
   hosts: [1, 2, 3]
   rules: [All 80 TCP Multiple Single Equal]

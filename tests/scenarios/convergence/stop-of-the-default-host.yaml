@@ -1,4 +1,4 @@
-why: The next host becomes the default host at once.
+why: When the default host stops, the next host becomes the default host immediately.
 given:
   hosts: [1, 2, 3]
   rules: [All 80 TCP Multiple Single Equal, All 25 TCP Single]

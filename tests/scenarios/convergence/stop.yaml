@@ -1,4 +1,4 @@
-why: A host that is stopped says so, and nobody waits for its silence.
+why: A stopping host announces that it leaves, so the others do not wait for the detection time.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal]

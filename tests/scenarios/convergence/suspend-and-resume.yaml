@@ -1,4 +1,4 @@
-why: A suspended host takes nothing and obeys resume alone, which does not start it.
+why: A suspended host takes no traffic and accepts only the command resume, which does not start it.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal]

@@ -1,4 +1,4 @@
-why: A second machine with the same host id never converges; the first one goes on, and everybody names both.
+why: A second machine with the same host id never converges. The first continues, and every host reports both.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal]

@@ -1,4 +1,4 @@
-why: With weight 0 a host takes nothing new.
+why: A host with weight 0 accepts no new connections.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal]

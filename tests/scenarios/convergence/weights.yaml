@@ -1,4 +1,4 @@
-why: A host's weight is its share; a change moves no more buckets than it must.
+why: A host's share follows its weight, and a change moves as few buckets as possible.
 given:
   hosts: [1, 2, 3]
   rules: [All 80 TCP Multiple Single Equal]

@@ -1,4 +1,4 @@
-why: After a power failure of all nodes everything returns to where it was.
+why: After a power failure of all nodes, every group returns to its last owner.
 given:
   nodes: {NODE1: up, NODE2: up}
   groups:

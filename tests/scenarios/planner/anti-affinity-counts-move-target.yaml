@@ -1,4 +1,4 @@
-why: A group on its way counts where it goes, not where it comes from.
+why: For anti-affinity, a moving group counts on its target rather than on its owner.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

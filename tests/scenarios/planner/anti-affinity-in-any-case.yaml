@@ -1,4 +1,4 @@
-why: Classes that differ in the case of their letters, or in a blank that was typed beside them, are one.
+why: Class names that differ only in case or surrounding spaces are the same class.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: Databases that repel each other share one spare node, which is taken before any node that hosts another one.
+why: Databases with anti-affinity share one spare node, which is chosen before any node that hosts another database.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up, SPARE: up}
   groups:

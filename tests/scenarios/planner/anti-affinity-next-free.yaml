@@ -1,4 +1,4 @@
-why: The next preferred owner that hosts no repelling group is taken.
+why: The next preferred owner without an anti-affinity conflict is chosen.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: A resource failure keeps groups apart as well.
+why: Anti-affinity also applies to a failover after a resource failure.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: One common class is enough.
+why: One common class is enough for a conflict.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: Two repelling groups of one dead node go to different nodes.
+why: Two conflicting groups of one failed node go to different nodes.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

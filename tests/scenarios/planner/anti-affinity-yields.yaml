@@ -1,4 +1,4 @@
-why: If every candidate hosts a repelling group, the first of them is taken nevertheless.
+why: If every candidate has an anti-affinity conflict, the first one is chosen anyway.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

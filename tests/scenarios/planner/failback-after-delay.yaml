@@ -1,4 +1,4 @@
-why: Ten seconds are enough by default.
+why: The default failback delay is ten seconds.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:

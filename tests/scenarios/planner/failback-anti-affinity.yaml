@@ -1,4 +1,4 @@
-why: Failback does not put groups together that repel each other.
+why: Failback does not create an anti-affinity conflict.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: A group without an owner is not kept waiting for a node to be well.
+why: The failback delay does not apply to a group without an owner.
 given:
   nodes: {NODE1: up, NODE2: down, NODE3: down}
   groups:

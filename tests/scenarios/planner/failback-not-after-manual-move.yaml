@@ -1,4 +1,4 @@
-why: A group that an administrator put somewhere stays there.
+why: A group that an administrator has moved does not fail back.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: The target of a failback is evicted after the group was released; it returns to the node that had it.
+why: If the failback target is evicted after the release, the group returns to its last owner.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:

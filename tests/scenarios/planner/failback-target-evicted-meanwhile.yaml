@@ -1,4 +1,4 @@
-why: A failback whose target is evicted meanwhile ends where it began; the wish has lost its target and is forgotten.
+why: If the failback target is evicted during the move, the target is discarded and the group returns to its last owner.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:

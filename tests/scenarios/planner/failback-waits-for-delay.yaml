@@ -1,4 +1,4 @@
-why: A node that has just come back has not shown yet that it stays.
+why: Failback waits until a node that has just rejoined has been up for the failback delay.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: The window comes first; when it opens again the node has long been well.
+why: The failback window takes precedence. When it opens again, the failback delay has long expired.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:

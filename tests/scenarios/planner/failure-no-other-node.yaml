@@ -1,4 +1,4 @@
-why: A resource failure without another candidate leaves the group where it is, and it is not halted.
+why: If no other node can take a failed group, it stays on its owner and is not halted.
 given:
   nodes: {NODE1: up, NODE2: paused, NODE3: down}
   groups:

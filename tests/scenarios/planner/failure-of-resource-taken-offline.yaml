@@ -1,4 +1,4 @@
-why: Taking only the failed resource offline ends the wish as well.
+why: Taking only the failed resource offline also ends the failover request.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

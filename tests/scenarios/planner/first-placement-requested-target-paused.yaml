@@ -1,4 +1,4 @@
-why: A group created on a paused node goes elsewhere, and the reason says so.
+why: A group created on a paused node goes to another node, and the reason explains why.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: paused}
 event: [SQL is created on NODE3]

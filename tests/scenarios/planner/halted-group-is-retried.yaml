@@ -1,4 +1,4 @@
-why: A group that an earlier release keeps offline gets another try when a failover would be in its place again.
+why: A group that an earlier release has halted is retried once a failover would be allowed again.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

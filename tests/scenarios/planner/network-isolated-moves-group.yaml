@@ -1,4 +1,5 @@
-why: A node that nobody reaches there, while the others reach each other, has lost the network though its link is up.
+why: >
+  A network counts as failed on a node that no other node reaches while they reach each other, even if its link is up.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

@@ -1,4 +1,4 @@
-why: Better a node without the network than none.
+why: A node whose network has failed is better than no owner.
 given:
   nodes: {NODE1: up, NODE2: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

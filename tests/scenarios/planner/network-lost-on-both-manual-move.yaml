@@ -1,4 +1,4 @@
-why: Where the network works nowhere an administrator's wish counts as always.
+why: If the network has failed on every node, a manual move works as usual.
 given:
   nodes: {NODE1: up, NODE2: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

@@ -1,4 +1,4 @@
-why: With no other node it returns to where its clients reach it.
+why: If the target's network fails and there is no other node, the group returns to its last owner.
 given:
   nodes: {NODE1: up, NODE2: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

@@ -1,4 +1,4 @@
-why: A group that is to go where its network has failed meanwhile goes elsewhere.
+why: If the target's network fails during a move, the group goes to another node.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

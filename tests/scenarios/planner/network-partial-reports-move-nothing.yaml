@@ -1,4 +1,4 @@
-why: While a network comes back as a whole the node that has not told so yet keeps its groups.
+why: While a whole network recovers, a node that has not reported the recovery yet keeps its groups.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

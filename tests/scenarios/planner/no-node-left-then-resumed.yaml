@@ -1,4 +1,4 @@
-why: As soon as a node can take it, it does.
+why: A blocked group is assigned as soon as a node can take it.
 given:
   nodes: {NODE1: up, NODE2: paused, NODE3: down}
   groups:

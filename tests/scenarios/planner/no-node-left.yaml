@@ -1,4 +1,4 @@
-why: A group that nobody can take stays without an owner, with every reason.
+why: A group that no node can take stays without an owner, and all reasons are given.
 given:
   nodes: {NODE1: up, NODE2: paused, NODE3: down}
   groups:

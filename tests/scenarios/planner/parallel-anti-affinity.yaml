@@ -1,4 +1,4 @@
-why: Anti-affinity holds for instances too. The spare that hosts a group of the same class is taken last.
+why: Anti-affinity also applies to instances. A spare that hosts a group of the same class is chosen last.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up, NODE4: up}
   groups:

@@ -1,4 +1,4 @@
-why: N active and one spare. The instance of a node that died goes to the spare node, the others stay where they are.
+why: With N active nodes and one spare, the instance of a failed node goes to the spare, and the others stay.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

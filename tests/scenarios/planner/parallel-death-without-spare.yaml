@@ -1,4 +1,4 @@
-why: Without a spare node the instance of a dead node waits; a node never gets a second instance of the group.
+why: Without a spare node, the instance of a failed node waits. A node never gets a second instance of a group.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: paused}
   groups:

@@ -1,4 +1,6 @@
-why: Without a limit a parallel group runs on every possible owner that is up; an instance waits for the node that is down.
+why: >
+  Without a limit, a parallel group runs on every possible owner that is up. One instance waits for the node that is
+  down.
 given:
   nodes: {NODE1: up, NODE2: down, NODE3: up, NODE4: up}
   groups:

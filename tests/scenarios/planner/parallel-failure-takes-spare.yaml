@@ -1,4 +1,4 @@
-why: An instance that failed for good goes to the spare node, and nothing else moves.
+why: An instance whose restarts are exhausted goes to the spare node, and nothing else moves.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: An instance that failed for good stays where it is when every other node has an instance already.
+why: An instance whose restarts are exhausted stays on its node if every other node already has an instance.
 given:
   nodes: {NODE1: up, NODE2: up}
   groups:

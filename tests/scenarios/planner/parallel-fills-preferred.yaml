@@ -1,4 +1,5 @@
-why: A parallel group is filled in the order of its preferred owners, one instance on a node, and a node is left as spare.
+why: >
+  A parallel group is placed on its preferred owners in order, one instance per node, and the remaining node is a spare.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: An administrator moves one instance to the spare node; the best possible node is never one with an instance.
+why: An administrator moves one instance to the spare node. The best possible node is never one that has an instance.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: The instance on a node that has lost its clients' network goes to the spare; the other one stays.
+why: The instance on a node whose client network has failed goes to the spare. The other instance stays.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

@@ -1,4 +1,4 @@
-why: A node that returns takes the instance that has no node; no other one is called there.
+why: A node that rejoins takes the unowned instance, and no other instance fails back to it.
 given:
   nodes: {NODE1: up, NODE2: up}
   groups:

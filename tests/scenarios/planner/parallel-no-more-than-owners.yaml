@@ -1,4 +1,4 @@
-why: MaxInstances beyond the number of possible owners changes nothing; there are no instances that could never run.
+why: A MaxInstances above the number of possible owners creates no additional instances.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: A node that is being stopped hands its instance to the spare.
+why: A node that is stopping hands its instance over to the spare.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: An instance leaves a node that is no possible owner any more, for the spare.
+why: An instance moves to the spare when its node is no longer a possible owner.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: After all nodes were down, an instance whose old node is back goes there, before one that looks for any node.
+why: After all nodes were down, an instance that can return to its last owner is placed before the others.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: An instance on its way to a spare node that has died meanwhile comes back; it is not put on a node with another one.
+why: If the spare fails while an instance is moving to it, the instance returns instead of joining another instance.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: Failovers are counted for each instance. One that wanders stays; another one may still fail over.
+why: Failovers are counted per instance. One that has reached the threshold stays, and another may still fail over.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up, NODE4: up}
   groups:

@@ -1,4 +1,4 @@
-why: Two dead nodes and one spare. One instance goes there, the other waits.
+why: With two failed nodes and one spare, one instance goes to the spare and the other waits.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up, NODE4: up}
   groups:

@@ -1,4 +1,4 @@
-why: A candidate must be a possible owner of every resource; one that is not is passed over.
+why: A candidate must be a possible owner of every resource. Other nodes are skipped.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: If no possible owner is up, the group waits and says for whom.
+why: If no possible owner is up, the group waits, and the reason names the nodes.
 given:
   nodes: {NODE1: up, NODE2: down, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: Two resources whose possible owners have nothing else in common keep the group where it is.
+why: If its resources have no other possible owner in common, a group stays on its node.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

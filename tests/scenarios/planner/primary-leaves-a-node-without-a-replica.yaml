@@ -1,4 +1,4 @@
-why: A Leadership that is to come online on a node without a copy moves at once instead of waiting there until it fails.
+why: A Leadership that should come online on a node without a replica moves immediately instead of waiting to fail.
 level: 1
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}

@@ -1,4 +1,6 @@
-why: A preferred owner whose copy is not a candidate gets the group neither by a failover nor by a failback. A score of 0 is enough.
+why: >
+  A preferred owner whose replica is not a candidate gets the group by neither failover nor failback. A score of 0 is
+  enough.
 level: 1
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}

@@ -1,4 +1,4 @@
-why: A pause does not keep a node from getting back what it had.
+why: A paused node gets back the groups that it last owned.
 given:
   nodes: {NODE1: up, NODE2: down}
   groups:

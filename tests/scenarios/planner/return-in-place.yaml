@@ -1,4 +1,4 @@
-why: A node that was admitted anew before anybody took its groups gets them back.
+why: A node that rejoins before its groups were reassigned gets them back.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

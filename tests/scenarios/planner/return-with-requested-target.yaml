@@ -1,4 +1,4 @@
-why: A move that was decided before the owner was admitted anew is still carried out.
+why: A move that was decided before the owner rejoined is still carried out.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: A node that stopped as the last one gets its groups back when it starts again.
+why: The last node to stop gets its groups back when it starts again.
 given:
   nodes: {NODE1: up, NODE2: down}
   groups:

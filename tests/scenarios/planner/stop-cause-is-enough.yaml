@@ -1,4 +1,4 @@
-why: A node's word that it has stopped releases what it still held, and counts no failover.
+why: A node's report that it has stopped releases its remaining groups, and does not count as a failover.
 given:
   nodes: {NODE1: up, NODE2: up}
   groups:

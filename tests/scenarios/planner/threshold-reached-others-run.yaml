@@ -1,4 +1,4 @@
-why: Beyond the threshold nothing that runs is torn away for what fails everywhere; what it stands on does not count.
+why: Beyond the threshold, a failover must not interrupt running resources, other than the failed resource's providers.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: A group that has used up its failovers stays, and its owner tries it again.
+why: A group that has reached the threshold stays, and its owner retries it.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

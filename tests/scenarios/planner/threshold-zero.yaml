@@ -1,4 +1,4 @@
-why: A threshold of 0 never fails over for a resource.
+why: With a threshold of 0, a resource failure never causes a failover.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

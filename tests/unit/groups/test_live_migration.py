@@ -1,4 +1,4 @@
-"""Who may get ready for a resource that travels, and for how long."""
+"""Live migration: which node may prepare to receive a resource, and for how long."""
 
 from dataclasses import replace
 
@@ -31,7 +31,7 @@ def told(node, *configs):
     return [(each.epoch, bool(each.address)) for each in found.values()]
 
 
-def test_both_ends_of_a_planned_move_and_nobody_else():
+def test_only_source_and_target_of_a_planned_move_take_part():
     assert [told(node, after(move=to(N2))) for node in (N1, N2, N3)] == [[(6, False)], [(6, True)], []]
     assert told(N2, after(move=to(N2, MoveCause.RESOURCE_FAILURE))) == []
 
@@ -48,7 +48,7 @@ def test_both_ends_of_a_planned_move_and_nobody_else():
     ],
     ids=["released", "assigned", "assigned to another", "another owner between", "sent elsewhere", "deleted"],
 )
-def test_what_has_come_counts_for_the_very_next_epoch_alone(then, kept):
+def test_incoming_migration_is_valid_only_for_the_next_epoch(then, kept):
     assert told(N2, after(move=to(N2)), then) == ([(6, True)] if kept else [])
 
 

@@ -1,4 +1,4 @@
-"""Is this operation finished? One row for each way in which an object can stand."""
+"""Progress of operations, for each state that an object can be in."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def test_groups(sql, its, operation, stage, why):
 
 
 def test_a_parallel_group_is_done_when_every_instance_is():
-    """One that no node can take waits, and is not waited for."""
+    """An instance that no node can take is not waited for."""
     pattern = group("WEB", group_type="Parallel")
     one = group("WEB#1", 1, instance_of=pattern.id, instance=1)
     two = group("WEB#2", 2, instance_of=pattern.id, instance=2)
@@ -109,8 +109,7 @@ def test_resources(state, moving, online, offline):
     assert of_resource(config, VIEW, one, Operation.RESOURCE_OFFLINE).stage is offline
 
 
-def test_the_owner_knows_why_a_resource_failed():
-    """Also when the log has no detail."""
+def test_progress_uses_the_owners_last_failure_if_no_detail_is_stored():
     one = app("Failed")
     seen = LocalResourceView(restarts_in_period=1, last_failure="no licence")
     config = cluster(group("SQL", 1), one)
@@ -145,14 +144,13 @@ def test_a_node_that_stops_waits_for_its_groups():
     assert of_node(config, "NODE1", stopping, Operation.NODE_STOP).waits_for == "its groups to leave it: SQL"
 
 
-def test_a_quorum_has_changed_when_nobody_acts_by_the_former_one():
+def test_quorum_change_is_done_when_no_node_uses_the_old_quorum():
     assert of_quorum(cluster(), VIEW).stage is DONE
     unsettled = of_quorum(cluster(node(1), node(2, unsettled=True)), VIEW)
     assert (unsettled.stage, unsettled.waits_for) == (PENDING, "NODE2 to act by the present quorum alone")
 
 
-def test_several_are_done_together():
-    """One that goes on keeps all going on, whatever has failed meanwhile."""
+def test_combined_stage_is_pending_while_any_operation_is_pending():
     sql, web = group("SQL", 1), group("WEB", 1)
     site = resource("SITE", "WEB", state=ResourceState.ONLINE_PENDING)
     config = cluster(sql, web, app("Failed"), site)

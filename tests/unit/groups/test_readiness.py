@@ -1,4 +1,4 @@
-"""Nodes that say that they could not run something, and whether any one node may fail."""
+"""Placement on nodes that failed a readiness check, and the single point of failure analysis."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ HEALTHY = cluster(group("SQL", 1, 1, 3, 2), group("WEB", 2), resource("APP", "SQ
 
 
 def doubting(config, *nodes):
-    """These nodes have no program for APP."""
+    """Return the configuration in which these nodes are not ready for APP."""
     changed = {each: replace(config.nodes[each], unready={APP: "there is no program sqld."}) for each in nodes}
     return replace(config, nodes={**config.nodes, **changed})
 
@@ -23,7 +23,7 @@ def owner_after(config, dead):
     return {change.group: change.after for change in answer.changes}, answer
 
 
-def test_who_is_not_ready_is_the_last_choice():
+def test_unready_node_is_the_last_choice():
     assert owner_after(HEALTHY, N1)[0] == {"SQL": "NODE3"}
     assert owner_after(doubting(HEALTHY, N3), N1)[0] == {"SQL": "NODE2"}
 
@@ -34,13 +34,13 @@ def test_who_is_not_ready_is_the_last_choice():
     assert any("NODE3 can take it as the last resort: NODE3 is not ready for APP" in words for words in said), said
 
 
-def test_any_node_may_fail():
+def test_healthy_cluster_tolerates_a_node_failure():
     assert tolerates_node_failure(HEALTHY, now_ms=NOW_MS).safe
     assert tolerates_node_failure(doubting(HEALTHY, N2), now_ms=NOW_MS).safe, "NODE3 is ready"
 
 
-def test_what_speaks_against_it():
-    """No majority, no possible owner, and nobody who is ready, each named for the node that must not fail."""
+def test_problems_name_the_node_whose_failure_is_not_tolerated():
+    """The three problems are no majority, no possible owner, and no ready node."""
     two = cluster(node(1), node(2), node(3, up=False), group("SQL", 1), resource("APP", "SQL"))
     said = tolerates_node_failure(two, now_ms=NOW_MS)
     assert not said.safe and [line[:13] for line in said.because] == ["Without NODE1", "Without NODE2"]
@@ -53,13 +53,13 @@ def test_what_speaks_against_it():
     assert len(said.because) == 1 and "NODE3 is not ready for APP" in said.because[0], said
 
 
-def test_what_is_to_be_offline_is_no_reason():
+def test_offline_group_is_not_a_single_point_of_failure():
     idle = cluster(group("SQL", 1), resource("APP", "SQL", possible_owners=(N1,), persistent_state=False))
     assert tolerates_node_failure(idle, now_ms=NOW_MS).safe
 
 
-def test_an_answer_is_kept_while_nothing_changes(monkeypatch):
-    """And in a large cluster, where it takes long, for a while although something did."""
+def test_result_is_cached_while_the_configuration_is_unchanged(monkeypatch):
+    """If the analysis is slow, its result is also kept for a while after a change."""
     asked, now_s, takes_s = [], 0.0, 0.0
 
     def losses(config, *, now_ms):

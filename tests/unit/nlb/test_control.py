@@ -1,4 +1,4 @@
-"""Commands to hosts: each state with each command, as the published table of results has them."""
+"""NLB control commands: every command in every state, with the status codes of Microsoft NLB."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ RULES = (MAIL, WEB)
     ],
 )
 def test_commands_to_hosts(before: HostWish, command: str, after: HostWish, status: ControlStatus) -> None:
-    """Resume does not start; suspended hosts refuse everything else."""
+    """Resume does not start a host. A suspended host refuses all other commands."""
     assert (Wishes(host=after), status) == command_host(Wishes(host=before), command)
 
 
@@ -65,7 +65,7 @@ def test_commands_to_hosts(before: HostWish, command: str, after: HostWish, stat
     ],
 )
 def test_commands_to_rules(host: HostWish, scope: str, status: ControlStatus) -> None:
-    """What cannot be done changes nothing."""
+    """A refused command changes nothing."""
     wanted = parse_scope(scope)
     assert wanted is not None
     after, found = command_rules(Wishes(host=host), "drain", RULES, wanted)
@@ -74,8 +74,7 @@ def test_commands_to_rules(host: HostWish, scope: str, status: ControlStatus) ->
     assert ({WEB.title: RuleWish.DRAINING} if status is OK else {}) == after.rules
 
 
-def test_a_rule_is_commanded_as_a_whole_and_once() -> None:
-    """The second time it is so already; enabling leaves nothing behind."""
+def test_rule_commands_are_idempotent_and_enable_removes_the_entry() -> None:
     once, _ = command_rules(Wishes(), "disable", RULES, RuleScope())
     again = command_rules(once, "disable", RULES, RuleScope())
     enabled, status = command_rules(once, "enable", RULES, RuleScope(port=25))
@@ -85,8 +84,7 @@ def test_a_rule_is_commanded_as_a_whole_and_once() -> None:
     assert {WEB.title: RuleWish.DISABLED} == enabled.rules
 
 
-def test_texts_that_mean_nothing_are_named() -> None:
-    """And change nothing of what the others mean."""
+def test_invalid_host_states_are_reported_and_valid_ones_kept() -> None:
     wishes, problems = parse_wishes(['NODE1 drain "All 80-80 Both"', "NODE1 explode", "NODE2", '"'])
 
     assert {"NODE1": Wishes(rules={WEB.title: RuleWish.DRAINING})} == wishes
@@ -104,8 +102,7 @@ hosts = st.builds(
 
 
 @given(st.dictionaries(st.sampled_from(["NODE1", "NODE 2", "Knoten'3"]), hosts))
-def test_texts_and_wishes_are_the_same(wishes: dict[str, Wishes]) -> None:
-    """What was written is read again."""
+def test_host_states_round_trip(wishes: dict[str, Wishes]) -> None:
     read, problems = parse_wishes(wishes_texts(wishes))
 
     assert () == problems
@@ -113,8 +110,9 @@ def test_texts_and_wishes_are_the_same(wishes: dict[str, Wishes]) -> None:
 
 
 @given(hosts, st.lists(st.sampled_from(HOST_COMMANDS), max_size=6))
-def test_a_refused_command_changes_nothing(wishes: Wishes, commands: list[str]) -> None:
-    """And one that is repeated finds its work done."""
+def test_refused_command_changes_nothing_and_repeated_command_reports_already(
+    wishes: Wishes, commands: list[str]
+) -> None:
     for command in commands:
         after, status = command_host(wishes, command)
         assert status.good or after == wishes

@@ -1,4 +1,4 @@
-"""A resource that needs a disk, and one of two addresses."""
+"""Alternative ("or") dependencies, with a resource that needs a disk and either of two addresses."""
 
 import random
 
@@ -19,24 +19,24 @@ def bench():
     return made
 
 
-def test_it_begins_without_one_that_fails(bench):
+def test_resource_starts_without_a_failed_alternative(bench):
     assert bench.fails("b") == ["terminate b", "online app"]
 
 
-def test_it_runs_on_until_the_last_one_is_lost(bench):
+def test_resource_runs_until_the_last_alternative_fails(bench):
     assert bench.online("b", "app", "top") == ["online app", "online top"]
     assert bench.fails("a") + bench.offline("a") == ["terminate a", "online a"]
     assert bench.fails("b") + bench.offline("top", "app") == ["terminate top", "terminate app", "terminate b"]
     assert bench.online("a") == ["online app"]
 
 
-def test_what_has_no_alternative_is_needed(bench):
+def test_provider_without_an_alternative_is_required(bench):
     bench.online("b", "app", "top")
     assert bench.fails("disk") == ["terminate top"]
 
 
 @pytest.mark.parametrize("seed", range(100))
-def test_nothing_is_taken_from_under_it_and_the_group_always_gets_away(bench, seed):
+def test_running_resource_always_has_a_provider_and_the_group_is_released(bench, seed):
     chance, under_way = random.Random(seed), {"b": "online"}
     for turn in range(100):
         bench.now_ms += 20_000
@@ -58,7 +58,7 @@ def test_nothing_is_taken_from_under_it_and_the_group_always_gets_away(bench, se
     assert bench.released()
 
 
-def test_expressions():
+def test_dependency_expressions_round_trip():
     sets = parse_expression("[Disk [Q:]]]AND([a or b] or [c])")
     assert sets == [("Disk [Q:]", "a or b"), ("Disk [Q:]", "c")] == parse_expression(format_expression(sets))
     assert parse_expression(" ") == []
@@ -67,6 +67,6 @@ def test_expressions():
 @pytest.mark.parametrize(
     "text", ["A", "[A] or", "[A] [B]", "([A]", "[", "(" * 5000, "([A] or [B]) and " * 99 + "[C]"], ids=len
 )
-def test_what_is_none(text):
+def test_invalid_dependency_expression_is_refused(text):
     with pytest.raises(ClusterError, match="write them like"):
         parse_expression(text)

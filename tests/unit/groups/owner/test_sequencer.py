@@ -1,6 +1,6 @@
-"""The owner's sequencer: one group on its owner, driven by hand.
+"""The sequencer of one group, driven step by step.
 
-``Bench`` gives the machine a configuration and reports, and notes its commands as short texts such as ``online app``.
+``Bench`` feeds the sequencer a configuration and reports, and returns its commands as texts such as ``online app``.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ EPOCH = 7
 
 
 class Bench:
-    """A machine, the group as it stands in the log, and what the machine asked for."""
+    """A sequencer, its group's configuration, and the result of its last step."""
 
     def __init__(self, *resources: Resource) -> None:
         self.now_ms = 1_000
@@ -36,7 +36,7 @@ class Bench:
         self.last = Step()
 
     def step(self) -> list[str]:
-        """One step; the commands in order."""
+        """Run one step, and return its commands in order."""
         step = self.machine.step(
             self.group, list(self.resources.values()), self.now_ms, ready=lambda one: one not in self.not_ready
         )
@@ -54,7 +54,7 @@ class Bench:
         return told
 
     def report(self, name: str, state: ResourceState, *, terminated: bool = False, epoch: int = EPOCH) -> list[str]:
-        """The monitor reports; then one step."""
+        """Deliver a monitor's report, and run one step."""
         report = ResourceReported(
             resource=ResourceId(name), epoch=epoch, state=state, detail="it broke", terminated=terminated
         )
@@ -77,15 +77,15 @@ class Bench:
         self.group = replace(self.group, move=Move(to=N2, cause=cause, because="a test"))
 
     def released(self) -> bool:
-        """Whether the last step said that the group may be given away."""
+        """Return whether the last step released the group."""
         return self.last.released
 
     def told(self, name: str) -> ResourceState:
-        """The state that everybody is told."""
+        """Return the state that is reported to the cluster."""
         return self.machine.locals[ResourceId(name)].reported_state[0]
 
     def answered(self, name: str) -> None:
-        """The coordinator has heard of the wish for failover."""
+        """Simulate that the coordinator has received the failover request."""
         self.machine.locals[ResourceId(name)].wants_failover = ""
 
     def state(self, name: str) -> ResourceState:
@@ -108,7 +108,7 @@ def one(name: str, *needs: str, **fields: object) -> Resource:
 
 
 def chain() -> Bench:
-    """app needs name, name needs ip; all online."""
+    """Return a bench on which app depends on name, name depends on ip, and all are online."""
     bench = Bench(one("ip"), one("name", "ip"), one("app", "name"))
     assert ["online ip"] == bench.step()
     assert ["online name", "online app"] == bench.online("ip", "name")
@@ -119,8 +119,7 @@ def chain() -> Bench:
 # --- order ----------------------------------------------------------------------------------------------------------
 
 
-def test_providers_come_first() -> None:
-    """Each resource waits until everything that it needs is online."""
+def test_providers_start_first() -> None:
     bench = Bench(one("app", "disk", "ip"), one("disk"), one("ip"))
 
     assert ["online disk", "online ip"] == bench.step()
@@ -128,8 +127,7 @@ def test_providers_come_first() -> None:
     assert ["online app"] == bench.online("ip")
 
 
-def test_branches_proceed_in_parallel() -> None:
-    """What does not depend on each other does not wait for each other."""
+def test_independent_branches_start_in_parallel() -> None:
     bench = Bench(one("ip"), one("disk"), one("site", "ip"), one("sql", "disk"))
 
     assert ["online ip", "online disk"] == bench.step()
@@ -138,7 +136,6 @@ def test_branches_proceed_in_parallel() -> None:
 
 
 def test_dependents_stop_first() -> None:
-    """Offline walks in the opposite direction, gracefully."""
     bench = chain()
     for name in ("ip", "name", "app"):
         bench.change(name, persistent_state=False)
@@ -149,8 +146,7 @@ def test_dependents_stop_first() -> None:
     assert [] == bench.offline("ip")
 
 
-def test_nothing_is_said_twice() -> None:
-    """A step that finds nothing new commands nothing."""
+def test_commands_are_not_repeated() -> None:
     bench = Bench(one("ip"))
 
     assert ["online ip"] == bench.step()
@@ -158,14 +154,13 @@ def test_nothing_is_said_twice() -> None:
 
 
 def test_unwanted_resources_stay_offline() -> None:
-    """A group may be partly online; what needs an unwanted provider stays offline too."""
+    """A group may be partly online. Dependents of an unwanted provider stay offline too."""
     bench = Bench(one("ip", persistent_state=False), one("app", "ip"), one("other"))
 
     assert ["online other"] == bench.step()
 
 
-def test_a_monitor_that_is_not_ready_is_waited_for() -> None:
-    """Commands wait; others proceed."""
+def test_unready_monitor_delays_only_its_own_resources() -> None:
     bench = Bench(one("ip"), one("disk"))
     bench.not_ready = {"ip"}
 
@@ -174,8 +169,7 @@ def test_a_monitor_that_is_not_ready_is_waited_for() -> None:
     assert ["online ip"] == bench.step()
 
 
-def test_a_wish_to_go_offline_overtakes_coming_online() -> None:
-    """What is still coming online is terminated, not awaited."""
+def test_offline_request_terminates_a_starting_resource() -> None:
     bench = Bench(one("ip"))
     bench.step()
     bench.change("ip", persistent_state=False)
@@ -185,8 +179,7 @@ def test_a_wish_to_go_offline_overtakes_coming_online() -> None:
     assert [] == bench.offline("ip")
 
 
-def test_a_wish_to_come_online_waits_for_the_end_of_offline() -> None:
-    """A resource that is going offline is not interrupted."""
+def test_online_request_waits_for_a_stopping_resource() -> None:
     bench = Bench(one("ip"))
     bench.step()
     bench.online("ip")
@@ -199,7 +192,6 @@ def test_a_wish_to_come_online_waits_for_the_end_of_offline() -> None:
 
 
 def test_reports_of_an_older_epoch_are_ignored() -> None:
-    """They are about a former ownership."""
     bench = Bench(one("ip"))
     bench.step()
 
@@ -211,7 +203,7 @@ def test_reports_of_an_older_epoch_are_ignored() -> None:
 
 
 def test_a_failed_resource_is_terminated_and_restarted() -> None:
-    """Only when the remains are gone."""
+    """The restart waits until the termination has finished."""
     bench = Bench(one("ip"))
     bench.step()
     bench.online("ip")
@@ -220,8 +212,7 @@ def test_a_failed_resource_is_terminated_and_restarted() -> None:
     assert ["online ip"] == bench.offline("ip")
 
 
-def test_failure_of_a_provider_takes_all_its_dependents_down_first() -> None:
-    """Also those that depend on it through others; then everything comes back in order."""
+def test_provider_failure_stops_all_dependents_first_and_restarts_in_order() -> None:
     bench = chain()
 
     assert ["terminate app"] == bench.fails("ip")
@@ -232,8 +223,7 @@ def test_failure_of_a_provider_takes_all_its_dependents_down_first() -> None:
     assert ["online app"] == bench.online("name")
 
 
-def test_a_provider_that_is_gone_already_waits_for_its_dependents() -> None:
-    """Its monitor died: dependents elsewhere are stopped before it starts again."""
+def test_provider_whose_monitor_died_restarts_only_after_its_dependents_stop() -> None:
     bench = chain()
     bench.machine.monitor_died(bench.resources["ip"], "its monitor died", bench.now_ms)
 
@@ -243,8 +233,7 @@ def test_a_provider_that_is_gone_already_waits_for_its_dependents() -> None:
     assert ["online ip"] == bench.offline("name")
 
 
-def test_failure_in_one_branch_leaves_the_other_alone() -> None:
-    """Only what depends on the failed resource goes down."""
+def test_failure_in_one_branch_does_not_affect_another() -> None:
     bench = Bench(one("ip"), one("disk"), one("site", "ip"))
     bench.step()
     bench.online("ip", "disk", "site")
@@ -253,8 +242,7 @@ def test_failure_in_one_branch_leaves_the_other_alone() -> None:
     assert ResourceState.ONLINE is bench.state("disk")
 
 
-def test_a_failure_while_coming_online_counts() -> None:
-    """And the restarts are limited."""
+def test_start_failure_counts_towards_the_restart_threshold() -> None:
     bench = Bench(one("ip", restart_threshold=1))
     bench.step()
 
@@ -266,8 +254,7 @@ def test_a_failure_while_coming_online_counts() -> None:
     assert [ResourceId("ip")] == [wish.resource for wish in bench.last.failover_requests]
 
 
-def test_restarts_of_long_ago_are_forgotten() -> None:
-    """The period slides."""
+def test_restarts_outside_the_restart_period_do_not_count() -> None:
     bench = Bench(one("ip", restart_threshold=1, restart_period_ms=60_000))
     bench.step()
     for _ in range(3):
@@ -277,8 +264,7 @@ def test_restarts_of_long_ago_are_forgotten() -> None:
         assert ["online ip"] == bench.offline("ip")
 
 
-def test_without_failover_it_stays_failed_and_its_dependents_are_taken_down() -> None:
-    """RestartAction 1 leaves the group alone."""
+def test_restart_action_1_leaves_the_resource_failed_and_stops_its_dependents() -> None:
     bench = Bench(one("ip", restart_threshold=0, restart_action=1), one("app", "ip"), one("other"))
     bench.step()
     bench.online("ip", "other", "app")
@@ -290,8 +276,7 @@ def test_without_failover_it_stays_failed_and_its_dependents_are_taken_down() ->
     assert ResourceState.ONLINE is bench.state("other")
 
 
-def test_a_failed_resource_comes_back_by_command() -> None:
-    """An administrator's online is a fresh start with all restarts."""
+def test_online_command_restarts_a_failed_resource() -> None:
     bench = Bench(one("ip", restart_threshold=0))
     bench.step()
     bench.fails("ip")
@@ -303,7 +288,7 @@ def test_a_failed_resource_comes_back_by_command() -> None:
 
 
 def test_a_failed_resource_can_be_taken_offline() -> None:
-    """Its failure is settled then: no failover, no retry; who waits for the group to be offline is not kept waiting."""
+    """Taking it offline clears the failure, so no failover or retry keeps the group from becoming offline."""
     bench = Bench(one("ip", restart_threshold=0, retry_period_on_failure_ms=60_000))
     bench.step()
     assert ["terminate ip"] == bench.fails("ip")
@@ -317,8 +302,7 @@ def test_a_failed_resource_can_be_taken_offline() -> None:
     assert bench.last.next_ms is None
 
 
-def test_a_resource_that_stayed_failed_can_be_taken_offline() -> None:
-    """Also long after it was terminated."""
+def test_terminated_failed_resource_can_be_taken_offline() -> None:
     bench = Bench(one("ip", restart_threshold=0, restart_action=1))
     bench.step()
     bench.fails("ip")
@@ -330,8 +314,7 @@ def test_a_resource_that_stayed_failed_can_be_taken_offline() -> None:
     assert ResourceState.OFFLINE is bench.state("ip")
 
 
-def test_a_failed_resource_is_tried_again_after_the_retry_period() -> None:
-    """The machine says when; nothing happens before."""
+def test_failed_resource_is_retried_after_the_retry_period() -> None:
     bench = Bench(one("ip", restart_threshold=0, restart_action=1, retry_period_on_failure_ms=60_000))
     bench.step()
     bench.online("ip")
@@ -346,8 +329,7 @@ def test_a_failed_resource_is_tried_again_after_the_retry_period() -> None:
     assert bench.last.next_ms is None
 
 
-def test_restarts_wait_longer_and_longer() -> None:
-    """The first one comes at once; the machine says when the next ones are due, and nothing happens before."""
+def test_restart_delay_backs_off_exponentially() -> None:
     bench = Bench(one("ip", restart_threshold=9), one("app", "ip"))
     bench.step()
     begin_ms = bench.now_ms
@@ -365,8 +347,8 @@ def test_restarts_wait_longer_and_longer() -> None:
     assert 210 == bench.now_ms - begin_ms
 
 
-def test_a_run_that_ends_in_order_ends_the_failures_in_a_row() -> None:
-    """A server that was killed now and then, and moved in between, does not come back to a pause of half a minute."""
+def test_clean_stop_resets_the_restart_backoff() -> None:
+    """A server that was killed occasionally, and moved in between, does not wait half a minute for its next restart."""
     bench = Bench(one("ip", restart_threshold=9))
     bench.step()
     streak = bench.machine.locals[ResourceId("ip")].streak
@@ -382,8 +364,7 @@ def test_a_run_that_ends_in_order_ends_the_failures_in_a_row() -> None:
     assert ["online ip"] == bench.offline("ip")
 
 
-def test_nobody_waits_for_a_pause_who_does_not_want_it() -> None:
-    """Offline is offline at once; an administrator's online is a fresh start."""
+def test_offline_and_online_commands_cancel_the_restart_delay() -> None:
     bench = Bench(one("ip"))
     bench.step()
     for _ in range(2):
@@ -399,8 +380,8 @@ def test_nobody_waits_for_a_pause_who_does_not_want_it() -> None:
     assert ["online ip"] == bench.step()
 
 
-def test_what_was_given_up_here_is_tried_again_by_itself() -> None:
-    """Nobody has taken the group, and RetryPeriodOnFailure is not set."""
+def test_exhausted_resource_is_retried_automatically() -> None:
+    """The group has not failed over, and RetryPeriodOnFailure is not set."""
     bench = Bench(one("ip", restart_threshold=0))
     bench.step()
     for pause_ms in (15_000, 30_000, 60_000):
@@ -414,8 +395,8 @@ def test_what_was_given_up_here_is_tried_again_by_itself() -> None:
         assert ["online ip"] == bench.step()
 
 
-def test_a_group_that_may_be_about_to_move_is_not_tried_here() -> None:
-    """The coordinator has not answered the wish yet; what is online by then would be torn away again."""
+def test_no_retry_while_a_failover_request_is_pending() -> None:
+    """A resource that started now would be stopped again by the failover."""
     bench = Bench(one("ip", restart_threshold=0))
     bench.step()
     bench.fails("ip")
@@ -431,8 +412,8 @@ def test_a_group_that_may_be_about_to_move_is_not_tried_here() -> None:
     assert ["online ip"] == bench.step()
 
 
-def test_a_mended_property_ends_the_wait() -> None:
-    """Of the resource itself or of what it needs; states that change are no reason."""
+def test_changed_property_ends_the_retry_delay() -> None:
+    """A change to the resource or to one of its providers counts. A change of state does not."""
     bench = Bench(one("ip"), one("app", "ip", restart_threshold=0, restart_action=1))
     bench.step()
     bench.online("ip")
@@ -445,8 +426,7 @@ def test_a_mended_property_ends_the_wait() -> None:
     assert ["online app"] == bench.step()
 
 
-def test_the_node_remembers_what_failed_on_it_under_earlier_epochs() -> None:
-    """A group that comes back to a node on which it kept failing is restarted there after longer pauses."""
+def test_restart_backoff_carries_over_from_earlier_epochs() -> None:
     streaks = {ResourceId("ip"): RestartBackoff(failures=4, last_ms=900)}
     bench = Bench(one("ip"))
     bench.machine = Sequencer(group=SQL, epoch=EPOCH, streaks=streaks)
@@ -457,8 +437,7 @@ def test_the_node_remembers_what_failed_on_it_under_earlier_epochs() -> None:
     assert bench.now_ms + 640 == bench.last.next_ms
 
 
-def test_made_to_fail_by_an_administrator() -> None:
-    """The command counts as a failure of an online resource, once."""
+def test_fail_command_counts_as_one_failure() -> None:
     bench = Bench(one("ip"))
     bench.step()
     bench.online("ip")
@@ -469,19 +448,17 @@ def test_made_to_fail_by_an_administrator() -> None:
     assert [] == bench.online("ip")
 
 
-def test_tickets_given_before_this_ownership_are_old() -> None:
-    """A machine that begins takes the numbers as they are."""
+def test_tickets_from_before_this_epoch_are_ignored() -> None:
     bench = Bench(one("ip", fail_ticket=4, online_ticket=9))
     bench.step()
 
     assert [] == bench.online("ip")
 
 
-# --- leaving --------------------------------------------------------------------------------------------------------
+# --- releasing --------------------------------------------------------------------------------------------------------
 
 
-def test_a_move_stops_everything_and_releases() -> None:
-    """In order, and not before the last resource is stopped."""
+def test_move_stops_all_resources_in_order_and_then_releases() -> None:
     bench = chain()
     bench.move()
 
@@ -494,8 +471,8 @@ def test_a_move_stops_everything_and_releases() -> None:
     assert StateChangeReason.MOVE is bench.reasons["app"]
 
 
-def test_a_released_machine_never_starts_anything() -> None:
-    """Even if the move vanished from the configuration."""
+def test_released_sequencer_never_starts_anything() -> None:
+    """This holds even if the move disappears from the configuration."""
     bench = Bench(one("ip"))
     bench.move()
     assert [] == bench.step()
@@ -506,8 +483,7 @@ def test_a_released_machine_never_starts_anything() -> None:
     assert bench.released()
 
 
-def test_a_failed_resource_does_not_hold_up_a_move() -> None:
-    """It is terminated; once that is done, FAILED counts as stopped."""
+def test_failed_resource_counts_as_stopped_once_terminated() -> None:
     bench = Bench(one("ip", restart_threshold=0))
     bench.step()
     bench.online("ip")
@@ -521,9 +497,8 @@ def test_a_failed_resource_does_not_hold_up_a_move() -> None:
     assert StateChangeReason.FAILOVER is bench.reasons["ip"]
 
 
-def test_nothing_is_started_on_what_a_dead_monitor_ran() -> None:
-    """Whether it still runs is not known before its next monitor has cleaned up, and then it counts as failed. What
-    stands on it already is left alone until then."""
+def test_no_dependent_starts_on_a_resource_whose_monitor_died() -> None:
+    """The provider's state is unknown until the next monitor has cleaned up. Running dependents are left alone."""
     bench = Bench(one("ip"), one("disk", "ip"), one("app", "disk"), one("old", "ip"))
     bench.step()
     bench.online("ip")
@@ -535,8 +510,7 @@ def test_nothing_is_started_on_what_a_dead_monitor_ran() -> None:
     assert bench.step() == ["online app"]
 
 
-def test_an_unready_monitor_holds_up_the_release_of_what_runs() -> None:
-    """Nobody may say that nothing runs while something does."""
+def test_unready_monitor_delays_the_release_of_a_running_resource() -> None:
     bench = Bench(one("ip"))
     bench.step()
     bench.online("ip")
@@ -548,7 +522,6 @@ def test_an_unready_monitor_holds_up_the_release_of_what_runs() -> None:
 
 
 def test_an_empty_group_is_released_at_once() -> None:
-    """There is nothing to stop."""
     bench = Bench()
     bench.move()
 
@@ -556,8 +529,7 @@ def test_an_empty_group_is_released_at_once() -> None:
     assert bench.released()
 
 
-def test_a_halted_group_goes_offline_and_stays() -> None:
-    """It is not released: it keeps its owner."""
+def test_halted_group_goes_offline_but_keeps_its_owner() -> None:
     bench = Bench(one("ip"))
     bench.step()
     bench.online("ip")
@@ -569,7 +541,7 @@ def test_a_halted_group_goes_offline_and_stays() -> None:
 
 
 def test_a_resource_deleted_while_it_runs_is_terminated() -> None:
-    """And forgotten when it is gone; until then the group is not released."""
+    """The group is not released until the deleted resource has stopped."""
     bench = Bench(one("ip"))
     bench.step()
     bench.online("ip")
@@ -583,7 +555,7 @@ def test_a_resource_deleted_while_it_runs_is_terminated() -> None:
     assert {} == bench.machine.locals
 
 
-# --- a law ----------------------------------------------------------------------------------------------------------
+# --- property test ----------------------------------------------------------------------------------------------------
 
 NAMES = ("a", "b", "c", "d", "e")
 
@@ -593,9 +565,8 @@ NAMES = ("a", "b", "c", "d", "e")
     needs=st.lists(st.sets(st.integers(0, 4)), min_size=5, max_size=5),
     events=st.lists(st.tuples(st.integers(0, 4), st.sampled_from(["answer", "fail", "gone", "want", "unwant"]))),
 )
-def test_online_only_above_online(needs: list[set[int]], events: list[tuple[int, str]]) -> None:
-    """Whatever happens: nothing is started above a provider that is not online, nor stopped below one that runs; and
-    when the failures end, everything comes online."""
+def test_dependency_order_holds_for_any_events(needs: list[set[int]], events: list[tuple[int, str]]) -> None:
+    """Resources start only on online providers and stop only after their dependents. Finally, all come online."""
     resources = [
         one(name, *(NAMES[n] for n in needs[place] if n < place), restart_threshold=1_000)
         for place, name in enumerate(NAMES)
@@ -610,7 +581,7 @@ def test_online_only_above_online(needs: list[set[int]], events: list[tuple[int,
 
 
 def settle(bench: Bench) -> None:
-    """The monitor answers everything it is told, and all resources are wanted: they come online."""
+    """Complete every command until all resources are online."""
     for _ in range(50):
         checked(bench)
         for name in NAMES:
@@ -622,7 +593,7 @@ def settle(bench: Bench) -> None:
 
 
 def happen(bench: Bench, name: str, event: str) -> None:
-    """One event in the life of a resource; the monitor answers what it was told."""
+    """Apply one random event to a resource."""
     local = bench.machine.locals.get(ResourceId(name))
     if event in ("want", "unwant"):
         bench.change(name, persistent_state=event == "want")
@@ -644,7 +615,7 @@ def answer(bench: Bench, name: str, state: ResourceState, *, terminated: bool = 
 
 
 def checked(bench: Bench) -> None:
-    """One step, with the law about its commands."""
+    """Run one step, and check that its commands respect the dependencies."""
     for told in bench.step():
         verb, name = told.split()
         if verb == "online":
@@ -654,10 +625,10 @@ def checked(bench: Bench) -> None:
                 assert bench.machine.locals[each.id].stopped, (told, each.name)
 
 
-# --- what cannot be terminated --------------------------------------------------------------------------------------
+# --- stop failures ----------------------------------------------------------------------------------------------------
 
 
-def test_what_could_not_be_terminated_is_terminated_again_and_holds_its_group() -> None:
+def test_stop_failure_is_retried_and_blocks_the_release() -> None:
     bench = chain()
     bench.move()
     assert ["offline app"] == bench.step()
@@ -673,7 +644,7 @@ def test_what_could_not_be_terminated_is_terminated_again_and_holds_its_group() 
     assert ["offline name"] == bench.offline("app")
 
 
-def test_a_failed_resource_that_cannot_be_terminated_starts_again_once_it_is_gone() -> None:
+def test_failed_resource_restarts_once_a_retried_termination_succeeds() -> None:
     bench = chain()
     assert ["terminate app"] == bench.fails("app")
     assert [] == bench.fails("app")
@@ -683,7 +654,7 @@ def test_a_failed_resource_that_cannot_be_terminated_starts_again_once_it_is_gon
     assert ["online app"] == bench.offline("app")
 
 
-def test_what_was_deleted_is_terminated_again_as_well() -> None:
+def test_stop_failure_of_a_deleted_resource_is_retried() -> None:
     bench = chain()
     del bench.resources["app"]
     assert ["terminate app"] == bench.step()
@@ -692,7 +663,7 @@ def test_what_was_deleted_is_terminated_again_as_well() -> None:
     assert ["terminate app"] == bench.step()
 
 
-# --- why ------------------------------------------------------------------------------------------------------------
+# --- state change reasons ---------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -705,8 +676,7 @@ def test_what_was_deleted_is_terminated_again_as_well() -> None:
         (MoveCause.FAILBACK, "Move", "Move"),
     ],
 )
-def test_both_nodes_of_a_move_know_why(cause: MoveCause, leaves: str, comes: str) -> None:
-    """The one that stops the resources, and the one that starts them."""
+def test_source_and_target_of_a_move_get_the_reason(cause: MoveCause, leaves: str, comes: str) -> None:
     bench = Bench(one("ip"))
     bench.group = replace(bench.group, released_cause=cause)
     bench.step()
@@ -717,8 +687,7 @@ def test_both_nodes_of_a_move_know_why(cause: MoveCause, leaves: str, comes: str
     assert leaves == bench.reasons["ip"].value
 
 
-def test_a_restart_is_told_apart_from_what_follows_it() -> None:
-    """The one that failed is restarted; what stands on it changes for its sake."""
+def test_failed_resource_gets_reason_restart_and_dependents_get_dependency() -> None:
     bench = chain()
     bench.change("name", restart_threshold=9)
 
@@ -732,8 +701,8 @@ def test_a_restart_is_told_apart_from_what_follows_it() -> None:
     assert StateChangeReason.DEPENDENCY is bench.reasons["app"]
 
 
-def test_what_an_administrator_asks_for_is_known_as_that() -> None:
-    """Offline, online, and a resource that was made after the group had come; what depends on it only follows."""
+def test_commands_and_new_resources_get_reason_administrator() -> None:
+    """Dependents of the commanded resource get the reason Dependency."""
     bench = chain()
     bench.change("name", persistent_state=False)
     assert ["offline app"] == bench.step()
@@ -749,12 +718,11 @@ def test_what_an_administrator_asks_for_is_known_as_that() -> None:
     assert StateChangeReason.ADMINISTRATOR is bench.reasons["new"]
 
 
-def test_reasons_that_are_new_have_no_number_of_the_original() -> None:
-    """Those of the original keep theirs; the others are what it does not tell apart."""
+def test_mscs_reasons_keep_their_numbers_and_new_ones_are_zero() -> None:
     assert [0, 1, 2, 3, 4, 5, 0, 0, 0] == [reason.number for reason in StateChangeReason]
 
 
-def test_what_is_mended_during_its_last_attempt_is_tried_again_soon() -> None:
+def test_resource_reconfigured_during_its_last_attempt_is_retried_soon() -> None:
     bench = Bench(one("app", restart_threshold=1, restart_action=1))
     assert bench.step() + bench.fails("app") + bench.offline("app") == ["online app", "terminate app", "online app"]
     bench.change("app", private={"CommandLine": "mended"})

@@ -42,7 +42,7 @@ def test_a_resource_added_to_a_running_group_fails_alone(mark, needs):
     assert bench.state("server") is ResourceState.ONLINE
 
 
-def test_it_also_fails_alone_on_the_next_owner():
+def test_unproven_resource_also_fails_alone_on_the_next_owner():
     bench = Bench(one("server"), one("new", unproven=5, restart_threshold=0))
     bench.step()
     bench.fails("new")
@@ -99,7 +99,7 @@ def test_the_proof_is_reported_once():
 
 
 @pytest.mark.parametrize("level", [1, 2])
-def test_the_log_marks_what_administrators_create_or_change_from_level_2_on(level):
+def test_apply_marks_created_and_changed_resources_from_level_2(level):
     world = three_nodes()
     world.config = replace(world.config, level=level)
     world.do(resource("new", SQL), SetResourceProperties(resource=APP, private={"CommandLine": "a"}, because="itself"))

@@ -1,4 +1,4 @@
-"""A node is emptied and gets back what it had, by the functions that also plan."""
+"""Draining a node and returning its groups, using the real planner and ``apply``."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ CLUSTER = replace(
 
 
 def made(config, *updates):
-    """After these updates, and what owners and the planner make of them."""
+    """Return the configuration after these updates and all releases and plans that follow from them."""
     waiting = list(updates)
     limit = next(NUMBERS) + 200
     while waiting:
@@ -53,7 +53,7 @@ def owners(config):
     return {each.name: config.node_name(each.owned) for each in config.groups.values() if each.name != "Cluster Group"}
 
 
-def test_it_is_emptied_and_gets_back_what_it_had():
+def test_drain_moves_groups_and_resume_returns_them():
     before = owners(CLUSTER)
     wanted = drain(CLUSTER, CLUSTER.nodes[N1])
     assert [each for each, _ in wanted.stay] == ["BOUND"]
@@ -67,14 +67,14 @@ def test_it_is_emptied_and_gets_back_what_it_had():
     assert not after.nodes[N1].paused and after.nodes[N1].drained == ()
 
 
-def test_what_somebody_has_moved_since_stays_there():
+def test_group_moved_manually_after_a_drain_is_not_returned():
     emptied = made(CLUSTER, drain(CLUSTER, CLUSTER.nodes[N1]).update)
     by_hand = made(emptied, MoveGroup(group=SQL, to=N2, cause=MoveCause.ADMIN, because="an administrator asked for it"))
     after = made(by_hand, resume(by_hand, by_hand.nodes[N1]))
     assert (owners(after)["SQL"], owners(after)["WEB"]) == ("NODE2", "NODE1")
 
 
-def test_before_the_level_that_keeps_the_memory_it_is_emptied_all_the_same():
+def test_drain_at_level_0_moves_groups_without_recording_them():
     old = replace(CLUSTER, level=0)
     emptied = made(old, drain(old, old.nodes[N1]).update)
     assert owners(emptied)["SQL"] == "NODE3" and emptied.nodes[N1].drained == ()

@@ -1,4 +1,4 @@
-"""What failback waits for: that a node stays up."""
+"""The failback delay and its backoff, and the tracking of node uptime."""
 
 from __future__ import annotations
 
@@ -29,13 +29,13 @@ HOUR_MS = 3_600_000
         (10, NodeUptime(up_ms=0, newcomer=True), 0),
     ],
 )
-def test_the_wait(delay_s: int, trial: NodeUptime, left: int) -> None:
-    """Four times as long after each further loss, up to an hour; never for who is new."""
+def test_delay_quadruples_with_each_failure_up_to_an_hour(delay_s: int, trial: NodeUptime, left: int) -> None:
+    """A node that is up for the first time has no delay."""
     assert left == failback_wait_ms(trial, delay_s)
 
 
 class Follower:
-    """Reads what becomes of NODE1."""
+    """Feeds changes of NODE1 to an uptime tracker."""
 
     def __init__(self) -> None:
         self.now_ms = 1_000
@@ -44,7 +44,7 @@ class Follower:
         self.after(0)
 
     def after(self, ms: int, **fields: object) -> None:
-        """So much later the log says this of the node."""
+        """Advance the clock, and change these fields of the node."""
         self.now_ms += ms
         self.node = replace(self.node, **fields)  # type: ignore[arg-type]
         self.probation.update(self.config, self.now_ms)
@@ -58,8 +58,8 @@ class Follower:
         return self.probation.uptimes(self.config, self.now_ms).get(N1)
 
 
-def test_losses_in_a_row_are_counted() -> None:
-    """Also one that is seen only by the next incarnation; while the node is down there is nothing to say."""
+def test_consecutive_failures_are_counted() -> None:
+    """A failure that shows only as a new incarnation counts too. A node that is down has no uptime."""
     follower = Follower()
     follower.after(500, up=False)
     assert follower.trial is None
@@ -70,8 +70,7 @@ def test_losses_in_a_row_are_counted() -> None:
     assert NodeUptime(up_ms=200, losses=2) == follower.trial
 
 
-def test_a_node_that_was_well_begins_anew() -> None:
-    """After an hour, whatever was before."""
+def test_failure_count_resets_after_an_hour_of_uptime() -> None:
     follower = Follower()
     follower.after(1, incarnation=4)
     follower.after(1, incarnation=5)
@@ -80,8 +79,7 @@ def test_a_node_that_was_well_begins_anew() -> None:
     assert NodeUptime(up_ms=0, losses=1) == follower.trial
 
 
-def test_a_stop_in_order_is_no_loss() -> None:
-    """The node waits as after any start, but no longer."""
+def test_clean_stop_is_not_a_failure() -> None:
     follower = Follower()
     follower.after(1, stopping=True)
     follower.after(1, stopping=False, up=False)
@@ -90,8 +88,7 @@ def test_a_stop_in_order_is_no_loss() -> None:
     assert NodeUptime(up_ms=0, losses=0) == follower.trial
 
 
-def test_who_was_never_up_before_is_new() -> None:
-    """The first incarnation, as when a cluster is formed."""
+def test_first_incarnation_is_a_newcomer() -> None:
     probation = UptimeTracker()
     probation.update(cluster(node(1, up=False, joining=True, incarnation=0)), 5)
     formed = cluster(node(1, incarnation=1))
@@ -101,8 +98,8 @@ def test_who_was_never_up_before_is_new() -> None:
 
 
 @pytest.mark.parametrize("up", [True, False])
-def test_an_admission_that_is_only_expected(*, up: bool) -> None:
-    """Groups are planned together with it, and must not take the node for one that has been up for long."""
+def test_uncommitted_admission_counts_as_newly_up(*, up: bool) -> None:
+    """Groups are planned in the same batch as the admission, and must not see the previous incarnation's uptime."""
     follower = Follower()
     follower.after(500, up=up)
     expected = cluster(replace(follower.node, up=True, incarnation=4))

@@ -1,4 +1,4 @@
-"""Counting failovers, and the arithmetic of failback windows."""
+"""Failover counting and backoff, failback windows, and the conditions for failback."""
 
 from __future__ import annotations
 
@@ -22,8 +22,7 @@ from tests.unit.groups.samples import N1, N2, NOW_MS, SQL, cluster, group, node,
     ("ago_ms", "counted"),
     [((), 0), ((0,), 1), ((6 * HOUR_MS - 1,), 1), ((6 * HOUR_MS,), 0), ((7 * HOUR_MS, HOUR_MS, 1), 2)],
 )
-def test_the_period_slides(ago_ms: tuple[int, ...], counted: int) -> None:
-    """A failover counts for one period, to the millisecond."""
+def test_failover_counts_for_exactly_one_period(ago_ms: tuple[int, ...], counted: int) -> None:
     sql = group("SQL", 1, failover_period_h=6, failovers=tuple(NOW_MS - each for each in ago_ms))
 
     assert counted == len(failovers_in_period(sql, NOW_MS))
@@ -40,8 +39,10 @@ def test_the_period_slides(ago_ms: tuple[int, ...], counted: int) -> None:
         ((100 * HOUR_MS, -HOUR_MS, -2 * HOUR_MS), 0, 3),
     ],
 )
-def test_clocks_that_disagree(ahead_ms: tuple[int, ...], later_ms: int, counted: int) -> None:
-    """What a clock that was ahead noted counts for one period at most, and never as later than what came after it."""
+def test_failover_time_from_a_fast_clock_counts_for_at_most_one_period(
+    ahead_ms: tuple[int, ...], later_ms: int, counted: int
+) -> None:
+    """A failover also never counts as later than one that was recorded after it."""
     sql = group("SQL", 1, failover_period_h=6, failovers=tuple(NOW_MS + each for each in ahead_ms))
 
     assert counted == len(failovers_in_period(sql, NOW_MS + later_ms))
@@ -63,8 +64,9 @@ def test_clocks_that_disagree(ahead_ms: tuple[int, ...], later_ms: int, counted:
         (0, 4, "0 of 0", None),
     ],
 )
-def test_the_threshold(threshold: int, used: int, said: str, due_ms: int | None) -> None:
-    """The first failover comes at once, the others keep a distance; those beyond the threshold keep a long one."""
+def test_failover_delay_grows_and_is_long_beyond_the_threshold(
+    threshold: int, used: int, said: str, due_ms: int | None
+) -> None:
     ruling = failover_allowance(group("SQL", 1, failover_threshold=threshold, failovers=(NOW_MS,) * used), NOW_MS)
 
     assert f"{said} failovers used in the last 6 h" == ruling.because
@@ -72,23 +74,20 @@ def test_the_threshold(threshold: int, used: int, said: str, due_ms: int | None)
     assert due_ms is None or NOW_MS + due_ms == ruling.due_ms
 
 
-def test_nobody_waits_after_a_quiet_hour() -> None:
-    """A distance is kept from the last failover, not from now."""
+def test_failover_delay_is_measured_from_the_last_failover() -> None:
     assert failover_allowance(group("SQL", 1, failovers=(NOW_MS - HOUR_MS,) * 9), NOW_MS).allows(NOW_MS)
     assert failover_allowance(group("SQL", 1, failovers=(NOW_MS - HOUR_MS,) * 10), NOW_MS).allows(NOW_MS)
 
 
 @pytest.mark.parametrize(("offset_min", "hour"), [(0, 12), (60, 13), (-60, 11), (330, 17), (-765, 23), (12 * 60, 0)])
-def test_local_hour(offset_min: int, hour: int) -> None:
-    """Noon in Greenwich is another hour elsewhere, perhaps of another day."""
+def test_local_hour_applies_the_utc_offset(offset_min: int, hour: int) -> None:
     assert hour == local_hour(Config(cluster=cluster().cluster, name="C", utc_offset_min=offset_min), NOW_MS)
 
 
 @pytest.mark.parametrize("offset_min", [0, 60, 330, -765])
 @pytest.mark.parametrize("start_h", [0, 11, 12, 13, 23])
 @pytest.mark.parametrize("late_ms", [0, 1, 59 * MINUTE_MS])
-def test_next_opening(offset_min: int, start_h: int, late_ms: int) -> None:
-    """It lies in the future, within a day, and the window has just opened then."""
+def test_next_window_opening_is_within_the_next_day(offset_min: int, start_h: int, late_ms: int) -> None:
     config = Config(cluster=cluster().cluster, name="C", utc_offset_min=offset_min)
     sql = group("SQL", 2, failback_window_start_h=start_h, failback_window_end_h=(start_h + 2) % 24)
     now_ms = NOW_MS + late_ms
@@ -101,7 +100,7 @@ def test_next_opening(offset_min: int, start_h: int, late_ms: int) -> None:
 
 
 def home(config: Config) -> str | None:
-    """Where the group would fail back to."""
+    """Return the name of the node that the group would fail back to."""
     found = failback(
         config,
         config.groups[SQL],
@@ -112,8 +111,7 @@ def home(config: Config) -> str | None:
     return config.node_name(found.node) if found is not None else None
 
 
-def test_it_goes_home() -> None:
-    """All conditions are met; each of the next tests takes one away."""
+def test_group_fails_back_when_all_conditions_are_met() -> None:
     assert home(cluster(group("SQL", 2, 1, 2, auto_failback=True, homecoming=True))) == "NODE1"
 
 
@@ -131,21 +129,18 @@ def test_it_goes_home() -> None:
     ],
     ids=lambda fields: next(iter(fields)),
 )
-def test_it_stays(fields: dict[str, object]) -> None:
-    """One condition is missing."""
+def test_no_failback_if_one_condition_is_missing(fields: dict[str, object]) -> None:
     sql = {"preferred_owners": (N1, N2), "auto_failback": True, "homecoming": True, **fields}
 
     assert home(cluster(group("SQL", 2, **sql))) is None
 
 
 @pytest.mark.parametrize("fields", [{"up": False}, {"paused": True}, {"stopping": True}])
-def test_it_stays_while_the_better_node_takes_nothing(fields: dict[str, bool]) -> None:
-    """The better node must be a candidate."""
+def test_no_failback_to_a_node_that_is_down_paused_or_stopping(fields: dict[str, bool]) -> None:
     assert home(cluster(node(1, **fields), node(2), group("SQL", 2, 1, auto_failback=True, homecoming=True))) is None
 
 
-def test_it_stays_if_the_better_node_may_not_own_it() -> None:
-    """A preferred owner need not be a possible one."""
+def test_no_failback_to_a_preferred_owner_that_is_not_a_possible_owner() -> None:
     sql = group("SQL", 2, 1, auto_failback=True, homecoming=True)
 
     assert home(cluster(sql, resource("APP", "SQL", 2, 3))) is None

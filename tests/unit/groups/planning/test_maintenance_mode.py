@@ -1,4 +1,4 @@
-"""What the planner leaves undone during a hold."""
+"""Planner behaviour in maintenance mode."""
 
 from dataclasses import replace
 
@@ -17,7 +17,7 @@ HELD = replace(CLUSTER, holds={"cluster": END_MS})
 
 
 @pytest.mark.parametrize("key", ["cluster", "node/1", f"group/{SQL}"])
-def test_a_group_waits_for_its_dead_owner_until_the_time_is_over(key):
+def test_group_waits_for_its_dead_owner_until_maintenance_expires(key):
     held = made(CLUSTER, SetMaintenanceMode(key=key, until_ms=END_MS))
     assert any("is held until" in each for each in tolerates_node_failure(held, now_ms=NOW_MS).because)
     dead = made(held, ConfirmNodeDown(node=N1))
@@ -27,13 +27,13 @@ def test_a_group_waits_for_its_dead_owner_until_the_time_is_over(key):
     assert made(dead, *plan(dead, now_ms=END_MS).updates).groups[SQL].owned == N3
 
 
-def test_a_command_still_moves_it():
+def test_manual_move_works_in_maintenance_mode():
     move = MoveGroup(group=SQL, to=N2, cause=MoveCause.ADMIN, because="asked")
     assert made(HELD, ConfirmNodeDown(node=N1), move).groups[SQL].owned == N2
     assert made(HELD, move).groups[SQL].owned == N2
 
 
-def test_it_neither_fails_over_nor_back():
+def test_no_failover_or_failback_in_maintenance_mode():
     wish = FailoverRequest(resource=CLUSTER.resource_named("APP").id, because="failed", at_ms=NOW_MS)
     for fields, instead in (
         ({"failover": wish}, [DenyFailover]),
@@ -46,6 +46,6 @@ def test_it_neither_fails_over_nor_back():
         assert (free, held) == ([MoveGroup], instead)
 
 
-def test_one_that_was_prolonged_does_not_end_at_its_former_time():
+def test_extended_maintenance_does_not_expire_at_its_old_time():
     late = plan(HELD, now_ms=END_MS).updates
     assert made(HELD, SetMaintenanceMode(key="cluster", until_ms=END_MS + 1), *late).holds == {"cluster": END_MS + 1}

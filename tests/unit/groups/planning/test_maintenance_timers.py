@@ -1,4 +1,4 @@
-"""A hold lasts for its duration, whatever the wall clocks show."""
+"""Maintenance mode lasts for its duration, regardless of the wall clocks."""
 
 from dataclasses import replace
 
@@ -16,7 +16,7 @@ YEARS_MS = 3 * 365 * 86_400_000
 
 
 def duration_ms(asked_off_ms=0, off_ms=lambda now_ms: 0, restart_ms=None):
-    """How long a hold of 10 minutes lasts, and its events. The offsets are those of two nodes' wall clocks."""
+    """Return the real duration and the events of a 10-minute maintenance period, given two nodes' clock offsets."""
     world, timers, now_ms, events = World(), MaintenanceTimers(), 0, []
     world.config = replace(CLUSTER, level=2)
     world.do(SetMaintenanceMode(key="cluster", until_ms=NOW_MS + asked_off_ms + 10 * MINUTE_MS, left_ms=10 * MINUTE_MS))
@@ -38,7 +38,7 @@ def duration_ms(asked_off_ms=0, off_ms=lambda now_ms: 0, restart_ms=None):
 
 
 @pytest.mark.parametrize("asked_off_ms", [0, YEARS_MS, -20 * MINUTE_MS])
-def test_the_clock_of_the_node_that_was_asked_does_not_matter(asked_off_ms):
+def test_clock_of_the_requesting_node_does_not_matter(asked_off_ms):
     assert duration_ms(asked_off_ms) == (10 * MINUTE_MS, ["its time is over"])
 
 

@@ -1,4 +1,4 @@
-"""Load-balancing hosts in the rest of the cluster: the stop order, node drains, and rules that follow a resource."""
+"""NLB hosts within the cluster: stop order, node drains, and port rules that are bound to a resource."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def hosts(config: Config) -> set[int]:
 
 
 @pytest.mark.parametrize("level", [0, 2])
-def test_a_drained_node_gives_up_its_host_until_it_is_resumed_but_the_last_host_stays(level: int) -> None:
+def test_drained_node_releases_its_host_until_resumed_except_the_last_host(level: int) -> None:
     config = farm(level)
     for node in (N3, N2):
         config = made(config, drain(config, config.nodes[node]).update)

@@ -1,4 +1,4 @@
-"""Laws of the planner for parallel groups, over random histories: whatever happens, instances spread as they should."""
+"""Property tests of the planner for parallel groups, over random event histories."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ numbers = st.integers(1, NODES)
 
 
 def farm(limit: int, *, failback: bool) -> Log:
-    """WEB on at most ``limit`` of four nodes, and a group that has its own fate beside it."""
+    """Return a cluster with WEB on at most ``limit`` of four nodes, and one independent group."""
     config = cluster(
         *(node(number) for number in range(1, NODES + 1)),
         group("WEB", None, 2, 1, group_type="parallel", max_instances=limit, auto_failback=failback),
@@ -31,7 +31,7 @@ def farm(limit: int, *, failback: bool) -> Log:
 
 
 def act(log: Log, event: str, first: int, second: int) -> None:
-    """One event; what concerns a group concerns an instance here, if it is there."""
+    """Apply one event. Group events apply to an instance, if it exists."""
     instance = log.config.groups.get(GroupId(f"WEB#{second}"))
     if event == "the limit changes":
         assert log.do(SetGroupProperties(group=WEB, common={"MaxInstances": first % NODES}, instances=True))
@@ -57,10 +57,10 @@ def places(config: Config) -> dict[str, NodeId]:
     st.booleans(),
     st.lists(st.tuples(st.sampled_from(HAPPENING), numbers, numbers), max_size=25),
 )
-def test_after_any_history_no_instance_waits_beside_a_free_node(
+def test_no_instance_waits_while_a_node_is_free(
     limit: int, failback: bool, history: list[tuple[str, int, int]]
 ) -> None:
-    """Whatever the planner decides is accepted; a node never has two; and at rest nobody waits who need not."""
+    """Also, ``apply`` accepts every decision, and no node ever has two instances."""
     log = farm(limit, failback=failback)
     for event, first, second in history:
         for update in plan(log.config, now_ms=NOW_MS).updates:
@@ -82,8 +82,8 @@ def test_after_any_history_no_instance_waits_beside_a_free_node(
 
 @settings(max_examples=50, deadline=None)
 @given(st.integers(0, NODES), st.lists(st.tuples(numbers, st.booleans()), min_size=1, max_size=12))
-def test_a_death_or_a_return_moves_no_other_instance(limit: int, history: list[tuple[int, bool]]) -> None:
-    """Without failback, an instance whose node lives stays where it is."""
+def test_node_failure_or_return_moves_no_other_instance(limit: int, history: list[tuple[int, bool]]) -> None:
+    """Failback is off."""
     log = farm(limit, failback=False)
     settle(log)
     for number, dies in history:

@@ -1,4 +1,4 @@
-"""Choosing a node, in the words of Microsoft KB 299631; the planner's scenarios hold the many cases."""
+"""Placement rules of Microsoft KB 299631. The planner scenarios cover many more cases."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def choose(config: Config, name: GroupId, cause: MoveCause, *exclude: NodeId) ->
 
 
 def test_node_list() -> None:
-    """Preferred owners in order, then the others by number; a preferred owner that was evicted is skipped."""
+    """Preferred owners come first, then the other nodes by number. An evicted preferred owner is skipped."""
     nodes = [node(number) for number in (1, 2, 3, 4)]
     config = cluster(*nodes, group("SQL", 1, 4, 9, 2))
 
@@ -43,18 +43,15 @@ def test_node_list() -> None:
         ({"paused": True, "up": False}, "NODE2 is down"),
     ],
 )
-def test_rejection_of_a_node(fields: dict[str, bool], why: str | None) -> None:
-    """The first reason that applies."""
+def test_rejection_names_the_first_reason_that_applies(fields: dict[str, bool], why: str | None) -> None:
     assert why == rejection(cluster(node(1), node(2, **fields)), [], N2)
 
 
-def test_rejection_of_a_stranger() -> None:
-    """A node that was evicted has no name any more."""
+def test_evicted_node_is_rejected_by_number() -> None:
     assert rejection(cluster(), [], NodeId(9)) == "node 9 is no member of the cluster"
 
 
-def test_rejection_by_possible_owners() -> None:
-    """Every resource counts, and the first that forbids the node is named."""
+def test_rejection_names_the_first_resource_that_excludes_the_node() -> None:
     resources = [resource("DISK", "SQL"), resource("APP", "SQL", 1, 3), resource("IP", "SQL", 1)]
 
     assert rejection(cluster(), resources, N1) is None
@@ -62,8 +59,7 @@ def test_rejection_by_possible_owners() -> None:
     assert rejection(cluster(), resources, N3) == "NODE3 is no possible owner of IP"
 
 
-def test_a_pause_may_be_overlooked() -> None:
-    """For the node that had the group last."""
+def test_paused_node_can_be_allowed() -> None:
     config = cluster(node(1), node(2, paused=True))
 
     assert rejection(config, [], N2, allow_paused=True) is None
@@ -82,16 +78,15 @@ def test_a_pause_may_be_overlooked() -> None:
         (3, MoveCause.OWNERS_CHANGED, N1),
     ],
 )
-def test_from_the_owner_or_from_the_top(owner: int, cause: MoveCause, chosen: NodeId) -> None:
-    """The node list is 1 3 2 4; failures walk on from the owner, best possible begins at the top."""
+def test_search_starts_after_the_owner_or_at_the_top(owner: int, cause: MoveCause, chosen: NodeId) -> None:
+    """The node list is 1 3 2 4. Failures continue after the owner, and "best possible" starts at the top."""
     nodes = [node(number) for number in (1, 2, 3, 4)]
     config = cluster(*nodes, group("SQL", owner, 1, 3, 2))
 
     assert chosen == choose(config, SQL, cause, NodeId(owner)).node
 
 
-def test_an_evicted_owner_has_no_place_in_the_list() -> None:
-    """Then the walk begins at the top."""
+def test_search_starts_at_the_top_if_the_owner_was_evicted() -> None:
     config = cluster(group("SQL", 9, 3, 2))
 
     choice = choose(config, SQL, MoveCause.NODE_DOWN)
@@ -100,8 +95,7 @@ def test_an_evicted_owner_has_no_place_in_the_list() -> None:
     assert choice.because == "NODE3 is the first preferred owner that can take it"
 
 
-def test_chance_is_spread_and_repeatable() -> None:
-    """Without preferred owners the groups of a dead node go to all others, to the same ones every time."""
+def test_choice_without_preferred_owners_is_spread_and_repeatable() -> None:
     names = [f"G{number}" for number in range(200)]
     config = cluster(node(1, up=False), node(2), node(3), node(4), *(group(name, 1) for name in names))
     first = [choose(config, GroupId(name), MoveCause.NODE_DOWN).node for name in names]
@@ -113,15 +107,13 @@ def test_chance_is_spread_and_repeatable() -> None:
     assert min(counts.values()) > 40
 
 
-def test_a_group_does_not_repel_itself() -> None:
-    """Its own place is no reason against a node."""
+def test_group_has_no_anti_affinity_with_itself() -> None:
     config = cluster(group("SQL", 2, anti_affinity=("db",)))
 
     assert Hosting.of(config).anti_affinity_conflict(config.groups[SQL], N2) is None
 
 
-def test_hosting_follows_the_plan() -> None:
-    """A group counts where it was put last, by its move rather than by its owner."""
+def test_hosting_uses_the_latest_target_of_a_group() -> None:
     moving = Move(to=N3, cause=MoveCause.ADMIN, because="a test")
     config = cluster(group("SQL", 1, anti_affinity=("db",)), group("WEB", 2, anti_affinity=("db",), move=moving))
     hosting, sql, web = Hosting.of(config), config.groups[SQL], config.groups[WEB]
@@ -134,14 +126,12 @@ def test_hosting_follows_the_plan() -> None:
 
 
 def test_excluded_nodes_are_not_explained() -> None:
-    """Whoever excluded them knows why."""
     config = cluster(node(1), group("SQL", 1))
 
     assert choose(config, SQL, MoveCause.ADMIN, N1).because == "there is no other node"
 
 
-def test_all_reasons_when_nobody_can() -> None:
-    """The choice carries them in words and as data."""
+def test_choice_without_a_candidate_lists_all_reasons() -> None:
     config = cluster(node(1, up=False), node(2, paused=True), group("SQL", 1))
 
     choice = choose(config, SQL, MoveCause.NODE_DOWN)

@@ -1,4 +1,4 @@
-"""Laws of the planner, on random clusters after random events."""
+"""Property tests of the planner, on random clusters and after random events."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ ON_NETWORK: dict[str, Any] = {
     "type": "IP Address",
     "private": {"Address": "10.0.0.99", "SubnetMask": "255.255.255.0", "Network": "Cluster Network 1"},
 }
-"""What makes a resource one that needs its clients on the nodes' network."""
+"""Resource fields for an address on the nodes' client network."""
 numbers = st.integers(1, NODES)
 
 
@@ -60,7 +60,7 @@ def nodes(draw: st.DrawFn, number: int) -> Node:
 
 @st.composite
 def groups(draw: st.DrawFn, number: int) -> Group:
-    """A group that an owner has or had, perhaps on its way, perhaps asking for failover."""
+    """Draw a group that may be owned, released, moving or requesting a failover."""
     causes = st.sampled_from(list(MoveCause))
     owner = draw(st.none() | numbers)
     preferred = draw(st.lists(numbers, unique=True, max_size=NODES))
@@ -89,7 +89,7 @@ def groups(draw: st.DrawFn, number: int) -> Group:
 
 @st.composite
 def clusters(draw: st.DrawFn) -> Config:
-    """Nobody owns a group on a node that is down: the log would have released it."""
+    """Draw a cluster. Groups of nodes that are down are released, as ``apply`` would have done."""
     all_nodes = [draw(nodes(number)) for number in range(1, NODES + 1)]
     all_groups = [draw(groups(number)) for number in range(1, GROUPS + 1)]
     up = {each.id for each in all_nodes if each.up}
@@ -132,8 +132,8 @@ def group_of(config: Config, update: PlannedUpdate) -> GroupId:
 
 @settings(max_examples=50, deadline=None)
 @given(clusters())
-def test_laws_of_one_plan(config: Config) -> None:
-    """Deterministic, at most one decision for a group, all of them accepted, and nothing is left after it."""
+def test_plan_is_deterministic_valid_and_complete(config: Config) -> None:
+    """Each group gets at most one decision, ``apply`` accepts all of them, and planning again yields nothing new."""
     planned = plan(config, now_ms=NOW_MS)
     log = Log(config)
 
@@ -144,7 +144,7 @@ def test_laws_of_one_plan(config: Config) -> None:
         assert log.do(update), update
         assert isinstance(update, OnlineResource) or update.because
         assert not isinstance(update, DenyFailover) or not update.halt, "nothing is kept offline"
-    # A group that was told to stay, or was halted, may go elsewhere afterwards: one decision at a time.
+    # A group that was denied a failover, or was halted, may still move in the next plan.
     stays = {update.group for update in planned.updates if isinstance(update, DenyFailover)}
     stays |= {group.id for group in config.groups.values() if group.halted}
     left = plan(log.config, now_ms=NOW_MS).updates
@@ -155,7 +155,7 @@ def test_laws_of_one_plan(config: Config) -> None:
 @settings(max_examples=50, deadline=None)
 @given(clusters())
 def test_only_candidates_receive_groups(config: Config) -> None:
-    """Up, not stopping, possible owner; a paused node only what it had last."""
+    """The target is up, not stopping, and a possible owner. A paused node gets back only its own groups."""
     for update in plan(config, now_ms=NOW_MS).updates:
         if isinstance(update, DenyFailover | OnlineResource):
             continue
@@ -167,8 +167,7 @@ def test_only_candidates_receive_groups(config: Config) -> None:
 
 @settings(max_examples=50, deadline=None)
 @given(clusters())
-def test_a_group_waits_only_if_nobody_can_take_it(config: Config) -> None:
-    """Every released group is assigned or blocked, and blocked only when no candidate exists."""
+def test_group_is_blocked_only_if_no_node_can_take_it(config: Config) -> None:
     planned = plan(config, now_ms=NOW_MS)
     assigned = {update.group for update in planned.updates if isinstance(update, AssignGroup)}
     blocked = {each.group for each in planned.blocked}
@@ -181,8 +180,7 @@ def test_a_group_waits_only_if_nobody_can_take_it(config: Config) -> None:
 
 @settings(max_examples=50, deadline=None)
 @given(clusters())
-def test_repelling_groups_meet_only_when_they_must(config: Config) -> None:
-    """A target that was chosen freely hosts a repelling group only if every other candidate does."""
+def test_anti_affinity_is_violated_only_if_every_candidate_conflicts(config: Config) -> None:
     hosting, planned = Hosting.of(config), plan(config, now_ms=NOW_MS)
     for update in planned.updates:
         if isinstance(update, DenyFailover | OnlineResource):
@@ -191,7 +189,7 @@ def test_repelling_groups_meet_only_when_they_must(config: Config) -> None:
         moved = config.groups[update.group]
         for blocked in planned.blocked:
             if blocked.group < moved.id or not moved.released:
-                # It has had its turn, and is known not to get where it was sent.
+                # This group was planned earlier, and is known not to reach its requested target.
                 hosting.remove(config.groups[blocked.group])
         freely = moved.move is None and update.to != moved.owner
         if freely and hosting.anti_affinity_conflict(moved, update.to) is not None:
@@ -207,9 +205,8 @@ def test_repelling_groups_meet_only_when_they_must(config: Config) -> None:
 
 @settings(max_examples=50, deadline=None)
 @given(clusters())
-def test_a_group_leaves_its_network_only_for_a_better_place(config: Config) -> None:
-    """It moves for a network only if that failed on its owner and works on the target; and it is not assigned to a node
-    without the network that it needs while another one could take it."""
+def test_group_moves_only_from_a_failed_network_to_a_working_one(config: Config) -> None:
+    """Also, no group is assigned to a node whose network has failed while another node could take it."""
     for update in plan(config, now_ms=NOW_MS).updates:
         if isinstance(update, DenyFailover | OnlineResource):
             continue
@@ -241,8 +238,8 @@ EVENTS = [
 
 @settings(max_examples=50, deadline=None)
 @given(st.lists(st.tuples(st.sampled_from(EVENTS), numbers, numbers), max_size=25))
-def test_after_any_history_the_groups_come_to_rest(history: list[tuple[str, int, int]]) -> None:
-    """And while any node is up and takes groups, every group has an owner in the end."""
+def test_groups_settle_after_any_history(history: list[tuple[str, int, int]]) -> None:
+    """If any node accepts groups, every group has an owner in the end."""
     fresh = [group(f"G{number}", None, number, number % NODES + 1, auto_failback=True) for number in range(1, 5)]
     members = [node(number) for number in range(1, NODES + 1)]
     log = Log(
@@ -264,7 +261,7 @@ def test_after_any_history_the_groups_come_to_rest(history: list[tuple[str, int,
 
 
 def happen(log: Log, event: str, first: int, second: int) -> None:
-    """One event; some are impossible at that moment, and the log refuses them."""
+    """Apply one event. ``apply`` refuses those that are impossible at that moment."""
     member, moved = log.config.nodes[NodeId(first)], log.config.groups[GroupId(f"G{second}")]
     match event:
         case "loses the network" | "regains the network":
@@ -295,7 +292,7 @@ def happen(log: Log, event: str, first: int, second: int) -> None:
 
 
 def release(log: Log) -> bool:
-    """The owners of groups on their way let go."""
+    """Release all moving groups, and return whether there were any."""
     moving = [each for each in log.config.groups.values() if each.owned is not None and each.move is not None]
     for each in moving:
         assert each.owned is not None
@@ -304,7 +301,7 @@ def release(log: Log) -> bool:
 
 
 def settle(log: Log) -> None:
-    """Owners and planner take turns."""
+    """Alternate planner and owners until nothing changes."""
     for _ in range(10):
         updates = plan(log.config, now_ms=NOW_MS).updates
         for update in updates:

@@ -1,4 +1,4 @@
-"""Who does what ``cluster /update`` says arrives, with one node at a time."""
+"""Following the steps that ``cluster /update`` prints completes a rolling upgrade, one node at a time."""
 
 from dataclasses import replace
 
@@ -9,7 +9,7 @@ from tests.unit.groups.planning.test_drain import CLUSTER, made
 from tests.unit.groups.samples import NOW_MS
 
 
-def test_following_the_steps():
+def test_following_the_steps_upgrades_every_node():
     config, restarted = CLUSTER, []
     said = {each.name: {"runs": "0.9", "installed": "0.9"} for each in config.nodes.values()}
     said["NODE2"]["installed"] = "0.10"

@@ -1,4 +1,4 @@
-"""A group that its owner does not begin is taken back after a while, if another node can take it."""
+"""Start timeout: a group that its owner does not start is moved, if another node can take it."""
 
 from __future__ import annotations
 
@@ -14,21 +14,21 @@ from tests.unit.groups.samples import N2, N3, NOW_MS, SQL, cluster, group, node,
 
 
 def waiting(**of_group: object) -> Config:
-    """Given to node 1, which has begun nothing of it."""
+    """Return a cluster in which node 1 owns a group and has started none of its resources."""
     disk = resource("DISK", "SQL", state=ResourceState.OFFLINE)
     app = resource("APP", "SQL", state=ResourceState.OFFLINE, depends_on=(ResourceId("DISK"),))
     return cluster(node(1), node(2), node(3), group("SQL", 1, 1, 2, 3, **of_group), disk, app)
 
 
 def overdue(config: Config) -> bool:
-    """Whether it is taken back when it has been so for long, and not before."""
+    """Return whether the group is overdue after the timeout, and check that it is not overdue earlier."""
     beginnings = StartTimeouts()
     early = [beginnings.overdue(config, now_ms) for now_ms in range(0, START_TIMEOUT_MS, POLL_MS)]
     assert not any(early)
     return SQL in beginnings.overdue(config, START_TIMEOUT_MS + POLL_MS)
 
 
-def test_a_group_of_which_nothing_was_begun_is_overdue_after_a_while() -> None:
+def test_unstarted_group_is_overdue_after_the_timeout() -> None:
     assert overdue(waiting())
 
 
@@ -43,18 +43,18 @@ def test_a_group_of_which_nothing_was_begun_is_overdue_after_a_while() -> None:
             for changed in (
                 resource("DISK", "SQL", state=ResourceState.ONLINE_PENDING),
                 resource("DISK", "SQL", state=ResourceState.FAILED),
-                # The rest stands on it, and nobody wants it online.
+                # The other resource depends on this one, which is not wanted online.
                 resource("DISK", "SQL", state=ResourceState.OFFLINE, persistent_state=False),
             )
         ),
     ],
     ids=["halted", "moving", "empty", "starting", "failed", "unwanted"],
 )
-def test_what_is_begun_or_need_not_be_is_left_alone(config: Config) -> None:
+def test_group_that_has_started_or_need_not_start_is_not_overdue(config: Config) -> None:
     assert not overdue(config)
 
 
-def test_the_wait_begins_anew_with_each_owner() -> None:
+def test_timeout_restarts_with_each_owner() -> None:
     beginnings, config = StartTimeouts(), waiting()
     beginnings.overdue(config, 0)
     moved = replace(config, groups={SQL: replace(config.groups[SQL], owner=N2, epoch=2)})
@@ -62,7 +62,7 @@ def test_the_wait_begins_anew_with_each_owner() -> None:
     assert beginnings.overdue(moved, START_TIMEOUT_MS + POLL_MS) == ()
 
 
-def test_it_goes_to_the_next_node_that_can_act_and_that_counts() -> None:
+def test_overdue_group_moves_to_the_next_healthy_node_as_a_failover() -> None:
     config = waiting()
     (move,) = move_unstarted(config, [SQL], unfit={N2: "NODE2 cannot act"}, wall_ms=NOW_MS)
 

@@ -1,4 +1,4 @@
-"""A node that is up but cannot act is passed over, whatever the reason for which a group looks for a place."""
+"""The planner skips a node that is up but unhealthy, whatever the reason for a move."""
 
 from __future__ import annotations
 
@@ -29,28 +29,28 @@ def targets(found: Plan) -> list[NodeId | None]:
     return [update.to for update in found.updates if isinstance(update, (AssignGroup, MoveGroup))]
 
 
-def test_a_released_group_goes_to_the_next_node_that_can_act() -> None:
+def test_released_group_goes_to_the_next_healthy_node() -> None:
     assert targets(planned(released())) == [N2]
     found = planned(released(), N2)
     assert targets(found) == [N3]
     assert DEAF in found.updates[0].because
 
 
-def test_a_wish_for_a_node_that_cannot_act_is_not_followed() -> None:
+def test_move_to_an_unhealthy_node_is_redirected() -> None:
     wish = Move(to=N2, cause=MoveCause.ADMIN, because="an administrator moved it")
 
     assert targets(planned(released(move=wish))) == [N2]
     assert targets(planned(released(move=wish), N2)) == [N3]
 
 
-def test_a_group_waits_while_nobody_can_act() -> None:
+def test_group_is_blocked_while_no_node_is_healthy() -> None:
     found = planned(released(), N2, N3)
 
     assert not found.updates
     assert dict(found.blocked[0].rejected)[N2] == DEAF
 
 
-def test_failback_waits_until_the_better_node_can_act() -> None:
+def test_failback_waits_until_the_preferred_node_is_healthy() -> None:
     home = group("SQL", 1, 2, 1, auto_failback=True, homecoming=True)
     config = cluster(node(1), node(2), home, resource("APP", "SQL"))
 

@@ -1,4 +1,4 @@
-"""Explanations agree with the decisions and name what matters."""
+"""Explanations of group placement match the planner's decisions."""
 
 from __future__ import annotations
 
@@ -21,8 +21,7 @@ def explained(config: Config) -> Explanation:
     return explain_group(config, SQL, now_ms=NOW_MS)
 
 
-def test_a_group_at_rest() -> None:
-    """Owner, reason, all nodes in the order of the node list, what comes next, and the policies."""
+def test_owned_group_shows_owner_candidates_next_owner_and_policies() -> None:
     config = cluster(
         node(1),
         node(2),
@@ -54,8 +53,7 @@ def test_a_group_at_rest() -> None:
     )
 
 
-def test_a_group_that_waits() -> None:
-    """Nobody owns it; the reasons are those of the planner."""
+def test_blocked_group_shows_the_planners_reason() -> None:
     config = cluster(
         node(1, up=False), group("SQL", 1, released=True, released_because="NODE1 went down: it is silent")
     )
@@ -67,8 +65,7 @@ def test_a_group_that_waits() -> None:
     assert answer.next == "It waits: no node can take it: NODE1 is down."
 
 
-def test_a_group_about_to_be_assigned() -> None:
-    """The next decision is foretold."""
+def test_unowned_group_shows_its_next_owner() -> None:
     answer = explained(cluster(group("SQL", None, 2)))
 
     assert answer.owner == "Nobody owns SQL."
@@ -77,8 +74,7 @@ def test_a_group_about_to_be_assigned() -> None:
     )
 
 
-def test_a_group_on_its_way() -> None:
-    """Where to, and why."""
+def test_moving_group_shows_target_and_reason() -> None:
     moving = Move(to=N3, cause=MoveCause.ADMIN, because="ada moved it")
 
     assert explained(cluster(group("SQL", 1, move=moving))).owner == (
@@ -86,15 +82,13 @@ def test_a_group_on_its_way() -> None:
     )
 
 
-def test_a_group_that_cannot_leave() -> None:
-    """A failure would leave it where it is."""
+def test_group_without_another_node_stays_after_a_failure() -> None:
     assert explained(cluster(node(1), group("SQL", 1))).next == (
         "If a resource fails for good, the group stays: there is no other node."
     )
 
 
-def test_failovers_used_up() -> None:
-    """What would happen and what is allowed are one and the same, and so is what does happen."""
+def test_reached_failover_threshold_matches_the_simulation() -> None:
     config = cluster(group("SQL", 1, failover_threshold=1, failovers=(NOW_MS,)), resource("APP", "SQL"))
     answer = explained(config)
     used = "1 of 1 failovers used in the last 6 h; the next one is possible from 12:05 on"
@@ -104,30 +98,27 @@ def test_failovers_used_up() -> None:
     assert not simulate(config, ResourceFails(resource=APP), now_ms=NOW_MS).changes
 
 
-def test_a_failover_beyond_the_threshold() -> None:
-    """It is possible when the last one was long ago."""
+def test_failover_beyond_the_threshold_is_allowed_after_a_long_delay() -> None:
     answer = explained(cluster(group("SQL", 1, failover_threshold=1, failovers=(NOW_MS - 3_000_000,))))
 
     assert answer.next.startswith("If a resource fails for good and nothing else of the group runs, the group goes to ")
     assert answer.policies[0] == "Failover: 1 of 1 failovers used in the last 6 h."
 
 
-def test_no_failover_at_all() -> None:
-    """A threshold of 0."""
+def test_threshold_zero_allows_no_failover() -> None:
     answer = explained(cluster(group("SQL", 1, failover_threshold=0)))
 
     assert answer.policies[0] == "Failover: not now, 0 of 0 failovers used in the last 6 h (FailoverThreshold is 0)."
 
 
-def test_a_halted_group() -> None:
-    """As an earlier release has left it."""
+def test_halted_group_shows_its_retry_time() -> None:
+    """Only earlier releases halt a group."""
     answer = explained(cluster(group("SQL", 1, halted=True, failover_threshold=1, failovers=(NOW_MS,))))
 
     assert answer.policies[1] == "It failed over too often and is kept offline; it is tried again at 12:05."
 
 
-def test_a_failover_that_is_asked_for() -> None:
-    """The wish of the owner is shown."""
+def test_pending_failover_request_is_shown() -> None:
     wish = FailoverRequest(resource=APP, because="APP failed", at_ms=NOW_MS)
 
     assert "A failover is asked for: APP failed." in explained(cluster(group("SQL", 1, failover=wish))).policies
@@ -156,13 +147,11 @@ def test_a_failover_that_is_asked_for() -> None:
     ],
     ids=["no list", "delay", "at once", "window", "by hand"],
 )
-def test_failback_in_words(fields: dict[str, object], words: str) -> None:
-    """The policy as it is set."""
+def test_failback_policy_is_described(fields: dict[str, object], words: str) -> None:
     assert words in explained(cluster(group("SQL", 1, auto_failback=True, **fields))).policies
 
 
-def test_a_failback_that_waits_for_its_node() -> None:
-    """What is known of the node, and for how long."""
+def test_failback_delay_shows_uptime_failures_and_remaining_time() -> None:
     config = cluster(group("SQL", 1, 3, auto_failback=True, homecoming=True))
 
     assert explain_group(config, SQL, now_ms=NOW_MS, uptimes={N3: NodeUptime(up_ms=9_900, losses=2)}).policies[-1] == (
@@ -171,8 +160,7 @@ def test_a_failback_that_waits_for_its_node() -> None:
     )
 
 
-def test_a_failback_that_waits() -> None:
-    """The hour is named."""
+def test_closed_failback_window_shows_its_opening_hour() -> None:
     sql = group("SQL", 1, 3, auto_failback=True, homecoming=True, failback_window_start_h=22, failback_window_end_h=6)
 
     assert explained(cluster(sql)).policies[-1] == (
@@ -181,7 +169,7 @@ def test_a_failback_that_waits() -> None:
 
 
 def parallel(*owners: int | None, anti_affinity: tuple[str, ...] = ()) -> Config:
-    """WEB on at most as many nodes of four, with its instances on these; NODE4 is paused."""
+    """Return four nodes, of which NODE4 is paused, and the parallel group WEB with one instance per given owner."""
     config = cluster(
         *(node(number) for number in (1, 2, 3)),
         node(4, paused=True),
@@ -196,8 +184,7 @@ def parallel(*owners: int | None, anti_affinity: tuple[str, ...] = ()) -> Config
     return with_groups(config, placed)
 
 
-def test_a_parallel_group() -> None:
-    """Where its instances are, which nodes are spare, and how often each instance failed over."""
+def test_parallel_group_shows_instances_spare_nodes_and_failover_counts() -> None:
     answer = explain_group(parallel(1, 3), WEB, now_ms=NOW_MS)
 
     assert answer.owner == "WEB runs in 2 instances: WEB#1 on NODE1, WEB#2 on NODE3."
@@ -216,8 +203,8 @@ def test_a_parallel_group() -> None:
     )
 
 
-def test_one_instance() -> None:
-    """It is explained like any group; a node with another instance cannot take it, and is no stranger to keep from."""
+def test_instance_is_explained_like_a_group() -> None:
+    """A node with another instance cannot take it. That instance is not listed under anti-affinity."""
     config = parallel(1, 3, anti_affinity=("web",))
     answer = explain_group(config, config.instances_of(WEB)[0].id, now_ms=NOW_MS)
 
@@ -229,8 +216,7 @@ def test_one_instance() -> None:
     assert not any("Keeps apart" in each for each in answer.policies)
 
 
-def test_a_parallel_group_without_a_spare() -> None:
-    """It says what that means, and which instance waits."""
+def test_parallel_group_without_a_spare_node_shows_the_waiting_instance() -> None:
     answer = explain_group(parallel(1, 2, 3, None), WEB, now_ms=NOW_MS)
 
     assert answer.owner.endswith("WEB#3 on NODE3, WEB#4 nowhere.")
@@ -239,8 +225,7 @@ def test_a_parallel_group_without_a_spare() -> None:
     )
 
 
-def test_a_group_that_becomes_parallel_or_was() -> None:
-    """Whoever has it still lets it go first; and the other way round."""
+def test_group_changing_to_or_from_parallel_is_explained() -> None:
     owned = cluster(group("WEB", 2, group_type="parallel"), resource("SITE", "WEB"))
     assert explain_group(owned, WEB, now_ms=NOW_MS).owner == (
         "NODE2 still owns WEB, which has instances when it has let it go."

@@ -1,4 +1,4 @@
-"""The first page: the sentence, the order of the groups, and a word for every place."""
+"""The status overview: its summary, the order of the groups, and the cell for each node."""
 
 from __future__ import annotations
 
@@ -13,14 +13,13 @@ def places(config):
     return {line.group: line.places for line in overview(config, lines_max=9).lines}
 
 
-def test_a_word_for_every_place():
-    """Its state where it is; elsewhere whether it could come."""
+def test_cells_show_the_state_on_the_owner_and_availability_elsewhere():
     nodes = (node(1), node(2, unready={APP: "there is no program."}), node(3), node(4, paused=True), node(5, up=False))
     config = cluster(*nodes, group("SQL", 1), resource("APP", "SQL", 1, 2, 4, 5))
     assert places(config) == {"SQL": ("Online", "not ready", "not allowed", "-", "-")}
 
 
-def test_instances_stand_where_they_run():
+def test_instances_are_shown_on_their_nodes():
     whole = group("WEB", None, group_type="parallel")
     one = group("WEB#1", 1, instance_of=whole.id, instance=1)
     two = group("WEB#2", 2, instance_of=whole.id, instance=2)
@@ -33,7 +32,7 @@ def test_instances_stand_where_they_run():
     assert places(config) == {"WEB": ("Online", "Failed", "ready")}
 
 
-def test_trouble_comes_first():
+def test_groups_with_problems_come_first():
     failed = resource("APP", "SQL", state=ResourceState.FAILED, detail="port 80 is taken.")
     config = cluster(group("A", 1), group("SQL", 1), group("IDLE", 1), resource("SITE", "A"), failed)
     shown = overview(config, lines_max=2)

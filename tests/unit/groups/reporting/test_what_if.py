@@ -1,4 +1,4 @@
-"""What the cluster would do: the same decisions as in the planner's scenarios, told as a whole."""
+"""What-if simulations: the planner's decisions for a hypothetical event, reported as a whole."""
 
 from __future__ import annotations
 
@@ -30,15 +30,14 @@ HEALTHY = cluster(
 
 
 def ask(hypothesis: Hypothesis, config: Config = HEALTHY) -> WhatIf:
-    """The answer; asking changes nothing."""
+    """Run a simulation, and check that it leaves the configuration unchanged."""
     before = replace(config)
     answer = simulate(config, hypothesis, now_ms=NOW_MS)
     assert before == config
     return answer
 
 
-def test_a_death() -> None:
-    """Its groups go where the planner sends them; the others stay."""
+def test_node_failure_moves_only_its_groups() -> None:
     answer = ask(NodeDies(node=N1))
 
     assert answer.event == "Node NODE1 dies."
@@ -62,8 +61,7 @@ def test_with_a_quorum_disk_one_node_is_enough() -> None:
     assert [(each.group, each.after) for each in answer.changes] == [("SQL", "NODE2")]
 
 
-def test_a_death_too_many() -> None:
-    """Without a majority nobody decides anything and every group stops."""
+def test_quorum_loss_stops_every_group() -> None:
     config = cluster(node(1), node(2), node(3, up=False), group("SQL", 1), group("WEB", 2))
 
     answer = ask(NodeDies(node=N1), config)
@@ -73,14 +71,13 @@ def test_a_death_too_many() -> None:
 
 
 def test_nodes_without_a_vote_do_not_count() -> None:
-    """Three are up, but only one of two voters would be."""
+    """Two nodes would remain up, but only one of the two voters."""
     config = cluster(node(1), node(2), node(3, voter=False), group("SQL", 1))
 
     assert ask(NodeDies(node=N1), config).quorum.startswith("1 of 2 voters would be up, 2 are needed")
 
 
-def test_a_group_that_nobody_could_take() -> None:
-    """It is named with all reasons."""
+def test_blocked_group_is_reported_with_all_reasons() -> None:
     config = cluster(group("SQL", 1), resource("APP", "SQL", 1))
 
     answer = ask(NodeDies(node=N1), config)
@@ -92,8 +89,7 @@ def test_a_group_that_nobody_could_take() -> None:
     )
 
 
-def test_a_return_with_failback() -> None:
-    """The group goes home."""
+def test_node_return_causes_failback() -> None:
     config = cluster(node(1, up=False), node(2), node(3), group("SQL", 2, 1, auto_failback=True))
 
     answer = ask(NodeReturns(node=N1), config)
@@ -101,8 +97,7 @@ def test_a_return_with_failback() -> None:
     assert answer.changes == (OwnerChange(group="SQL", before="NODE2", after="NODE1"),)
 
 
-def test_a_return_outside_the_window() -> None:
-    """The group would go later."""
+def test_node_return_outside_the_failback_window_reports_a_later_failback() -> None:
     sql = group("SQL", 2, 1, auto_failback=True, failback_window_start_h=22, failback_window_end_h=6)
     config = cluster(node(1, up=False), node(2), node(3), sql)
 
@@ -112,8 +107,7 @@ def test_a_return_outside_the_window() -> None:
     assert answer.later == ("SQL: NODE1 can take it again and is preferred to NODE2, but failback waits until 22:00.",)
 
 
-def test_the_end_of_a_pause() -> None:
-    """A waiting group finds an owner."""
+def test_resume_places_a_blocked_group() -> None:
     config = cluster(node(1, paused=True), node(2), node(3), group("SQL", None), resource("APP", "SQL", 1))
 
     answer = ask(NodeResumed(node=N1), config)
@@ -121,8 +115,7 @@ def test_the_end_of_a_pause() -> None:
     assert answer.changes == (OwnerChange(group="SQL", before=None, after="NODE1"),)
 
 
-def test_a_pause() -> None:
-    """Nothing moves."""
+def test_pause_moves_nothing() -> None:
     answer = ask(NodePaused(node=N1))
 
     assert answer.steps == ("Node NODE1 is paused: it keeps its groups and takes no others.",)
@@ -131,15 +124,13 @@ def test_a_pause() -> None:
 
 
 @pytest.mark.parametrize(("to", "after"), [(N2, "NODE2"), (None, "NODE3")])
-def test_a_move(to: NodeId | None, after: str) -> None:
-    """By name, or to the best possible node."""
+def test_move_to_a_named_or_the_best_possible_node(to: NodeId | None, after: str) -> None:
     answer = ask(GroupMoved(group=SQL, to=to))
 
     assert answer.changes == (OwnerChange(group="SQL", before="NODE1", after=after),)
 
 
-def test_a_resource_that_fails_for_good() -> None:
-    """Restarts are used up, then the group fails over."""
+def test_exhausted_restarts_cause_a_failover() -> None:
     answer = ask(ResourceFails(resource=APP))
 
     assert answer.steps == (
@@ -148,8 +139,7 @@ def test_a_resource_that_fails_for_good() -> None:
     )
 
 
-def test_a_resource_that_does_not_affect_its_group() -> None:
-    """The group stays, and the step says why."""
+def test_resource_with_restart_action_1_leaves_its_group_in_place() -> None:
     answer = ask(ResourceFails(resource=SITE))
 
     assert answer.changes == ()
@@ -159,8 +149,7 @@ def test_a_resource_that_does_not_affect_its_group() -> None:
     )
 
 
-def test_one_failover_too_many() -> None:
-    """The denial is told with its reason."""
+def test_denied_failover_is_reported_with_its_reason() -> None:
     config = cluster(group("SQL", 1, failover_threshold=1, failovers=(NOW_MS,)), resource("APP", "SQL"))
 
     answer = ask(ResourceFails(resource=APP), config)
@@ -171,8 +160,7 @@ def test_one_failover_too_many() -> None:
     )
 
 
-def test_a_failover_that_has_to_wait() -> None:
-    """The answer goes on to what follows then."""
+def test_simulation_continues_after_a_delayed_failover() -> None:
     config = cluster(group("SQL", 1, failovers=(NOW_MS, NOW_MS, NOW_MS)), resource("APP", "SQL"))
 
     answer = ask(ResourceFails(resource=APP), config)
@@ -194,8 +182,7 @@ def test_a_failover_that_has_to_wait() -> None:
     ],
     ids=lambda each: type(each).__name__ if not isinstance(each, str) else "",
 )
-def test_what_cannot_happen(hypothesis: Hypothesis, obstacle: str) -> None:
-    """The only step says why; nothing follows."""
+def test_impossible_event_is_reported_as_the_only_step(hypothesis: Hypothesis, obstacle: str) -> None:
     config = cluster(
         node(1),
         node(2, paused=True),
@@ -213,8 +200,7 @@ def test_what_cannot_happen(hypothesis: Hypothesis, obstacle: str) -> None:
 
 
 @pytest.mark.parametrize("hypothesis", [NodeResumed(node=N1), GroupMoved(group=WEB, to=N3)])
-def test_what_the_cluster_would_refuse(hypothesis: Hypothesis) -> None:
-    """In the words of the refusal."""
+def test_refused_event_is_reported_with_the_refusal(hypothesis: Hypothesis) -> None:
     config = cluster(node(1), node(2), node(3, paused=True), group("WEB", 1))
 
     answer = ask(hypothesis, config)
@@ -224,7 +210,7 @@ def test_what_the_cluster_would_refuse(hypothesis: Hypothesis) -> None:
     assert answer.changes == ()
 
 
-def test_half_of_the_voters_goes_on_with_a_witness_that_is_open() -> None:
+def test_half_of_the_voters_hold_quorum_with_an_open_witness() -> None:
     config = replace(HEALTHY, nodes={number: HEALTHY.nodes[number] for number in (N1, N2)}, voters_version=3)
     witness = Witness(path="/mnt/witness", token="0" * 16, opened=3)
 

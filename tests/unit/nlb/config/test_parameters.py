@@ -1,4 +1,4 @@
-"""Parameters of clusters and hosts: properties and values mean each other, and every refusal names its way out."""
+"""Cluster and host parameters: parsing, round trips, and validation messages with their remedies."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ SCOPES = [scope for scope in map(parse_scope, ["80", "all:80", "192.0.2.10:80", 
 
 @st.composite
 def hosts(draw: st.DrawFn) -> HostParameters:
-    """Parameters of a host that are valid by themselves."""
+    """Draw valid parameters of one host."""
     weights = st.builds(RuleNumber, scope=st.sampled_from(SCOPES), number=st.integers(0, 100))
     handling = st.builds(RuleNumber, scope=st.sampled_from(SCOPES), number=st.integers(1, 32))
     dips = [InterfaceAddress(address=ip_address(word), prefix=24) for word in ("192.0.2.1", "2001:db8::9")]
@@ -52,14 +52,12 @@ def hosts(draw: st.DrawFn) -> HostParameters:
 
 
 @given(host=hosts())
-def test_the_text_of_a_host_means_the_host(host: HostParameters) -> None:
-    """And nothing is wrong with it."""
+def test_host_parameters_round_trip(host: HostParameters) -> None:
     assert host == parse_host(host.text())
     assert host.validate() == ()
 
 
-def test_properties_mean_parameters() -> None:
-    """Everything that can be set, there and back."""
+def test_every_property_is_parsed() -> None:
     values: dict[str, PropertyValue] = {
         "ClusterIPAddress": "192.0.2.10",
         "ClusterNetworkMask": "255.255.255.0",
@@ -93,8 +91,8 @@ def test_properties_mean_parameters() -> None:
     assert read == read_parameters(write_parameters(read))[0]
 
 
-def test_one_address_is_enough() -> None:
-    """Everything else has a default; the total of detection is at most a second."""
+def test_only_the_cluster_address_is_required() -> None:
+    """All other properties have defaults, which give a detection time of at most a second."""
     read, problems = read_parameters({"ClusterIPAddress": "192.0.2.10"})
 
     assert problems == ()
@@ -146,16 +144,14 @@ def test_one_address_is_enough() -> None:
         ("HostParameters", ("N1 'priority=1",), "a quotation mark is not closed"),
     ],
 )
-def test_what_is_refused(name: str, value: PropertyValue, words: str) -> None:
-    """One wrong value, and the sentence that says so; nothing is read from the rest."""
+def test_invalid_value_is_reported(name: str, value: PropertyValue, words: str) -> None:
     read, problems = read_parameters({"ClusterIPAddress": "192.0.2.10", name: value})
 
     assert read is None
     assert any(words in problem for problem in problems), problems
 
 
-def test_too_many() -> None:
-    """More addresses or hosts than there may be."""
+def test_too_many_addresses_or_hosts_are_refused() -> None:
     vips = tuple(f"192.0.2.{number}/24" for number in range(100, 164))
     _, problems = read_parameters({"ClusterIPAddress": "192.0.2.10", "VirtualIPAddresses": vips})
     assert "64 further virtual addresses; a cluster has at most 63" in problems[0]
@@ -166,8 +162,7 @@ def test_too_many() -> None:
     assert "There are 33 hosts; a load-balanced cluster has at most 32." in problems
 
 
-def test_hosts_and_rules_together() -> None:
-    """Handling priorities are unique in each rule, and a scope that means no rule is a mistake of typing."""
+def test_duplicate_handling_priority_and_unmatched_scope_are_refused() -> None:
     single = PortRule(start_port=25, end_port=25, mode=FilteringMode.SINGLE)
     scope = parse_scope("25")
     nowhere = parse_scope("26")
@@ -185,7 +180,7 @@ def test_hosts_and_rules_together() -> None:
 
 
 def test_a_team_needs_single_affinity() -> None:
-    """Ports change between its networks."""
+    """Ports change between the team's networks."""
     _, problems = read_parameters(
         {"ClusterIPAddress": "192.0.2.10", "TeamID": "T", "PortRules": ("All 80 TCP Multiple None",)}
     )
@@ -203,8 +198,7 @@ def test_a_node_without_parameters() -> None:
     assert "its number 33 is not in 1..32" in str(host_of(given_ones, "NODE33", 33))
 
 
-def test_the_code_tells_what_must_be_equal() -> None:
-    """Not the order of addresses, and not how often heartbeats are sent."""
+def test_cluster_code_covers_only_what_must_be_equal() -> None:
     two = InterfaceAddress(address=ip_address("192.0.2.11"), prefix=24)
     base = ClusterParameters(address=PRIMARY, vips=(two,))
     others = [

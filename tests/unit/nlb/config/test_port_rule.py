@@ -1,4 +1,4 @@
-"""Port rules: text and values, the order that all hosts keep, and every refusal with its way out."""
+"""Port rules: parsing, canonical order, and validation messages with their remedies."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ PORTS = st.integers(0, 65_535)
 
 @st.composite
 def rules(draw: st.DrawFn) -> PortRule:
-    """A valid rule."""
+    """Draw a valid rule."""
     start, end = sorted((draw(PORTS), draw(PORTS)))
     mode = draw(st.sampled_from(FilteringMode))
     multiple = mode is FilteringMode.MULTIPLE
@@ -50,15 +50,13 @@ def rules(draw: st.DrawFn) -> PortRule:
 
 
 @given(rule=rules())
-def test_the_text_of_a_rule_means_the_rule(rule: PortRule) -> None:
-    """And a valid rule has nothing wrong with it."""
+def test_rule_round_trips(rule: PortRule) -> None:
     assert rule == parse_rule(rule.text())
     assert rule.validate() == ()
 
 
 @given(some=st.lists(rules(), max_size=6), seed=st.randoms(use_true_random=False))
-def test_all_hosts_sort_alike(some: list[PortRule], seed: object) -> None:
-    """Valid sets of rules have one order, however they were entered."""
+def test_sort_order_does_not_depend_on_input_order(some: list[PortRule], seed: object) -> None:
     if validate_rules(some):
         return
     shuffled = list(some)
@@ -68,8 +66,8 @@ def test_all_hosts_sort_alike(some: list[PortRule], seed: object) -> None:
 
 
 @given(some=st.lists(rules(), max_size=5), port=PORTS, tcp=st.booleans())
-def test_rules_that_do_not_overlap_leave_no_choice(some: list[PortRule], port: int, tcp: bool) -> None:
-    """At most one rule of an address, and at most one for all, covers any packet."""
+def test_valid_rules_match_a_packet_unambiguously(some: list[PortRule], port: int, tcp: bool) -> None:
+    """At most one rule for the address, and at most one for all addresses, covers any packet."""
     if validate_rules(some):
         return
     protocol = Protocol.TCP if tcp else Protocol.UDP
@@ -96,8 +94,7 @@ def test_rules_that_do_not_overlap_leave_no_choice(some: list[PortRule], port: i
         ),
     ],
 )
-def test_people_may_write_less(text: str, canonical: str) -> None:
-    """Whatever the case and order of options, one text is stored and shown."""
+def test_short_forms_are_canonicalised(text: str, canonical: str) -> None:
     rule = parse_rule(text)
 
     assert isinstance(rule, PortRule)
@@ -123,8 +120,7 @@ def test_people_may_write_less(text: str, canonical: str) -> None:
         ("All 80 TCP Multiple resource='a", "a quotation mark is not closed"),
     ],
 )
-def test_text_that_is_no_rule(text: str, words: str) -> None:
-    """The sentence quotes the text and says what to write."""
+def test_syntax_error_quotes_the_rule_and_gives_a_remedy(text: str, words: str) -> None:
     problem = parse_rule(text)
 
     assert isinstance(problem, str)
@@ -149,16 +145,14 @@ def test_text_that_is_no_rule(text: str, words: str) -> None:
         (PortRule(resource="a\nb"), "must be printable"),
     ],
 )
-def test_a_rule_that_is_not_valid(rule: PortRule, words: str) -> None:
-    """Named by address, ports and protocol."""
+def test_invalid_rule_is_reported_by_title(rule: PortRule, words: str) -> None:
     (problem,) = validate_rules([rule])
 
     assert words in problem
     assert rule.title in problem
 
 
-def test_rules_that_do_not_go_together() -> None:
-    """All findings at once: overlaps, too many, and addresses that the cluster does not have."""
+def test_overlaps_too_many_rules_and_unknown_addresses_are_refused() -> None:
     web = PortRule(start_port=80, end_port=90, protocol=Protocol.TCP)
     both = PortRule(start_port=90, end_port=99)
     other = replace(web, vip=VIP)
@@ -177,8 +171,7 @@ def test_rules_that_do_not_go_together() -> None:
     assert validate_rules(many[:32]) == ()
 
 
-def test_reading_the_property() -> None:
-    """Rules come back sorted by port range, and problems of text and of validity together."""
+def test_rules_are_sorted_and_all_problems_are_returned() -> None:
     read, problems = parse_rules(["All 443 TCP Multiple", "", "192.0.2.10 80 TCP Single", "All 80 TCP Single"])
     assert [rule.title for rule in read] == ["192.0.2.10 80-80 TCP", "All 80-80 TCP", "All 443-443 TCP"]
     assert problems == ()
@@ -188,8 +181,8 @@ def test_reading_the_property() -> None:
     assert len(problems) == 2
 
 
-def test_the_code_tells_what_must_be_equal() -> None:
-    """Loads and resources are a host's own affair; all else is not. The number itself is a promise between versions."""
+def test_rule_code_covers_only_what_must_be_equal() -> None:
+    """Load and resource may differ per host. The code's value must not change between releases."""
     rule = DEFAULT_RULES[0]
 
     assert rule.code() == replace(rule, load=3, resource="SQL").code() == 2_681_358_354
@@ -215,8 +208,7 @@ def test_the_code_tells_what_must_be_equal() -> None:
         ("all:81", []),
     ],
 )
-def test_scopes(text: str, means: list[str]) -> None:
-    """A port names the rule that contains it."""
+def test_scope_matches_the_rules_that_contain_its_port(text: str, means: list[str]) -> None:
     kept, problems = parse_rules(["All 80 TCP Multiple", "192.0.2.10 80-99 TCP Single", "2001:db8::10 53 UDP Disabled"])
     scope = parse_scope(text)
 
@@ -227,11 +219,9 @@ def test_scopes(text: str, means: list[str]) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "web", "70000", "192.0.2.10:", "192.0.2.300:80", "80:80", "all:x", "[::1"])
-def test_what_is_no_scope(text: str) -> None:
-    """None, and nothing is guessed."""
+def test_invalid_scope_is_refused(text: str) -> None:
     assert parse_scope(text) is None
 
 
-def test_every_port_of_one_address() -> None:
-    """``vip:all`` and the address alone are the same."""
+def test_address_alone_means_every_port() -> None:
     assert parse_scope("192.0.2.10:all") == parse_scope("192.0.2.10") == RuleScope(vip=VIP)

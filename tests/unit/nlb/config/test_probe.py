@@ -1,4 +1,4 @@
-"""Health probes: what texts mean, and when a rule counts as served."""
+"""Health probes: parsing, validation, and when a rule counts as served."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ WEB = "All 80-80 TCP"
 
 
 def rule(options: str = "probe=tcp", columns: str = "All 80 TCP Multiple") -> PortRule:
-    """A rule as people write it."""
+    """Parse a rule with these options."""
     made = parse_rule(f"{columns} {options}")
     assert isinstance(made, PortRule), made
     return made
@@ -25,7 +25,7 @@ def rule(options: str = "probe=tcp", columns: str = "All 80 TCP Multiple") -> Po
 
 @st.composite
 def probes(draw: st.DrawFn) -> HealthProbe:
-    """A valid probe."""
+    """Draw a valid probe."""
     interval_ms = draw(st.integers(100, 60_000))
     kind = draw(st.sampled_from(ProbeKind))
     path = draw(st.text(st.characters(min_codepoint=33, max_codepoint=126), max_size=20))
@@ -41,8 +41,8 @@ def probes(draw: st.DrawFn) -> HealthProbe:
 
 
 @given(probe=probes())
-def test_the_text_of_a_probe_means_the_probe(probe: HealthProbe) -> None:
-    """Whatever stands in the path: quotation marks, equal signs; and a valid probe has nothing wrong with it."""
+def test_probe_round_trips(probe: HealthProbe) -> None:
+    """The path may contain quotation marks and equal signs."""
     made = PortRule(start_port=80, end_port=80, probe=probe)
 
     assert made == parse_rule(made.text())
@@ -59,8 +59,8 @@ def test_the_text_of_a_probe_means_the_probe(probe: HealthProbe) -> None:
         ("probe=http:/x interval=500 limit=200 fall=1 rise=4", "probe=http:/x interval=500 limit=200 fall=1 rise=4"),
     ],
 )
-def test_people_may_write_less(options: str, canonical: str) -> None:
-    """Defaults are not shown; without a limit a probe may take its whole interval."""
+def test_defaults_are_left_out_of_the_canonical_text(options: str, canonical: str) -> None:
+    """Without a limit, a probe may take its whole interval."""
     assert f"All 80-80 TCP Multiple Single Equal {canonical}" == rule(options).text()
 
 
@@ -82,8 +82,7 @@ def test_people_may_write_less(options: str, canonical: str) -> None:
         ("interval=100", "interval= says how to probe, and there is no probe="),
     ],
 )
-def test_text_that_is_no_probe(options: str, words: str) -> None:
-    """The sentence quotes the rule and says what to write."""
+def test_probe_syntax_error_gives_a_remedy(options: str, words: str) -> None:
     problem = parse_rule(f"All 80 TCP Multiple {options}")
 
     assert isinstance(problem, str)
@@ -105,8 +104,7 @@ def test_text_that_is_no_probe(options: str, words: str) -> None:
         ("probe=tcp", "All 53 UDP Multiple", "name a TCP port of the server"),
     ],
 )
-def test_a_probe_that_cannot_be(options: str, columns: str, words: str) -> None:
-    """The rule is named, and the way out."""
+def test_invalid_probe_is_reported_with_rule_and_remedy(options: str, columns: str, words: str) -> None:
     made = rule(options, columns)
     (problem,) = validate_rules([made])
 
@@ -114,24 +112,24 @@ def test_a_probe_that_cannot_be(options: str, columns: str, words: str) -> None:
     assert made.title in problem
 
 
-def test_where_the_server_is_looked_for() -> None:
-    """At the first port of the rule, or where the probe says; UDP and rules for all ports are probed elsewhere."""
+def test_probe_uses_its_own_port_or_the_rules_first() -> None:
+    """UDP rules and rules for all ports need an explicit port."""
     assert 80 == rule("probe=tcp", "All 80-90 TCP Multiple").probed_port
     assert 8080 == rule("probe=http:8080/", "All 80-90 TCP Multiple").probed_port
     assert () == validate_rules([rule("probe=tcp:53", "All 53 UDP Multiple")])
     assert () == validate_rules([rule("probe=tcp:80", "All 0-65535 Both Multiple")])
 
 
-def test_a_probe_is_a_matter_of_each_host() -> None:
-    """While a change of it spreads, hosts must not take each other for misconfigured."""
+def test_probe_is_not_part_of_the_rule_code() -> None:
+    """Hosts must not report each other as misconfigured while a change to a probe propagates."""
     assert rule("probe=tcp").code() == rule("probe=http:/ fall=1").code() == rule("").code()
 
 
-# --- judging --------------------------------------------------------------------------------------------------------
+# --- state machine ----------------------------------------------------------------------------------------------------
 
 
 def judged(*answers: bool, options: str = "probe=tcp", served: bool = False) -> str:
-    """Whether the rule was served after each of these answers: ``+`` or ``-`` for each."""
+    """Return ``+`` or ``-`` for whether the rule is served after each of these probe results."""
     health = ProbeHealth()
     if served:
         health.watch([rule("")], 0)
@@ -150,23 +148,22 @@ def judged(*answers: bool, options: str = "probe=tcp", served: bool = False) -> 
 @pytest.mark.parametrize(
     ("answers", "options", "served", "seen"),
     [
-        # Nothing is taken before the first success, and that is enough.
+        # The rule is not served before the first success, and one success is enough.
         ("+++", "probe=tcp", False, "+++"),
         ("--+-+---+", "probe=tcp", False, "--+++++--"),
-        # Three failures in a row, and two successes.
+        # It takes three consecutive failures, and then two consecutive successes.
         ("+--+---+-++", "probe=tcp", False, "++++++----+"),
         ("+-+-", "probe=tcp fall=1 rise=1", False, "+-+-"),
-        # A rule that was served without a probe goes on until the probe says otherwise.
+        # A rule that was served without a probe stays served until the probe fails.
         ("--+---", "probe=tcp", True, "+++++-"),
     ],
 )
-def test_failures_and_successes_count_in_a_row(answers: str, options: str, served: bool, seen: str) -> None:
-    """``fall`` of them, or ``rise``; a single one between them begins the count anew."""
+def test_fall_and_rise_count_consecutive_results(answers: str, options: str, served: bool, seen: str) -> None:
     assert seen == judged(*(answer == "+" for answer in answers), options=options, served=served)
 
 
-def test_one_probe_at_a_time_within_its_limit() -> None:
-    """The next one begins an interval after the last one began, even if that took all of its limit."""
+def test_one_probe_runs_at_a_time_and_times_out() -> None:
+    """The next probe starts one interval after the previous one started, even if that one timed out."""
     health = ProbeHealth()
     health.watch([rule("probe=tcp interval=500 limit=200 fall=1")], 1_000)
     assert 1_000 == health.deadline_ms
@@ -174,7 +171,7 @@ def test_one_probe_at_a_time_within_its_limit() -> None:
     assert () == health.begin(1_100)
     assert 1_200 == health.deadline_ms
     assert ((), ()) == health.expire(1_199)
-    # A failure that changes nothing: it was not served.
+    # This failure changes nothing, because the rule was not served.
     assert ((WEB,), ()) == health.expire(1_200)
     assert "no answer within 200 ms" == health.failure(WEB)
     assert health.finish(WEB, "") is None, "an answer that comes too late counts"
@@ -182,29 +179,29 @@ def test_one_probe_at_a_time_within_its_limit() -> None:
     assert 1 == len(health.begin(1_500))
     assert HealthChange(title=WEB, answering=True, why="") == health.finish(WEB, "")
     assert "" == health.failure(WEB)
-    # After a time in which nobody asked, one probe begins and not all that were missed.
+    # After a stall, one probe starts, not all that were missed.
     assert 1 == len(health.begin(9_000))
     assert ((WEB,), (HealthChange(title=WEB, answering=False, why="no answer within 200 ms"),)) == health.expire(9_200)
     assert 9_500 == health.deadline_ms
 
 
-def test_rules_that_come_and_go() -> None:
-    """What is known stays with a rule whose probe is the same; another probe begins anew, from where the rule was."""
+def test_state_is_kept_when_rules_change() -> None:
+    """An unchanged probe keeps its state. A changed probe restarts from the rule's current state."""
     health = ProbeHealth()
     health.watch([rule("probe=tcp")], 0)
     assert "no probe has ended yet" == health.failure(WEB)
     health.begin(0)
     health.finish(WEB, "")
 
-    # Another weight is the same probe.
+    # Changing the weight does not change the probe.
     assert () == health.watch([rule("probe=tcp", "All 80 TCP Multiple Single 30")], 10)
     assert {WEB} == health.answering
-    # A probe that is under way is given up when another one is wanted; the rule goes on being served.
+    # A probe in flight is cancelled when the probe changes. The rule stays served.
     health.begin(1_000)
     assert (WEB,) == health.watch([rule("probe=http:/")], 1_100)
     assert {WEB} == health.answering
     assert 1_100 == health.deadline_ms
-    # A rule that is new has to be answered first, and one without a probe is nobody's concern.
+    # A new rule needs a successful probe first. A rule without a probe is not tracked.
     health.watch([rule("probe=http:/"), rule("probe=tcp", "All 81 TCP Single"), rule("", "All 82 TCP Single")], 1_200)
     assert {WEB} == health.answering
     health.watch([], 1_300)

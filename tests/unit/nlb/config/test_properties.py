@@ -1,4 +1,4 @@
-"""What the private properties of the resource mean beside parameters: adapters, wishes; what is refused."""
+"""The NLB resource's private properties other than the parameters: interfaces, desired states and validation."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ def values(**more: PropertyValue) -> dict[str, PropertyValue]:
     return complete_private(INFO, given | more)
 
 
-def test_hosts_adapters_and_wishes() -> None:
-    """Hosts by number, names in any case; a host that nobody commanded is as its parameters say."""
+def test_hosts_interfaces_and_desired_states_are_parsed() -> None:
+    """Hosts are sorted by id, and names are case-insensitive. A host without a command has its initial state."""
     instance, problems = read_properties(
         values(
             Interface="eth0",
@@ -55,8 +55,8 @@ def test_hosts_adapters_and_wishes() -> None:
         ({"PortRules": ("All 80 TCP Multiple", "All 80 Both Single")}, "overlap"),
     ],
 )
-def test_what_is_wrong_is_named(more: dict[str, PropertyValue], says: str) -> None:
-    """By the table of types too, with which every change is checked; then there is no instance."""
+def test_invalid_properties_are_reported(more: dict[str, PropertyValue], says: str) -> None:
+    """The resource type's own check, which runs on every change, reports them too."""
     instance, problems = read_properties(values(**more))
 
     assert None is instance
@@ -65,8 +65,8 @@ def test_what_is_wrong_is_named(more: dict[str, PropertyValue], says: str) -> No
     assert says in " ".join(found)
 
 
-def test_addresses_are_found_in_what_is_incomplete() -> None:
-    """Two resources are compared before either is complete."""
+def test_addresses_are_found_in_incomplete_properties() -> None:
+    """Two resources must be comparable before either is complete."""
     given: dict[str, PropertyValue] = {
         "ClusterIPAddress": "192.0.2.10",
         "VirtualIPAddresses": ("192.0.2.11/24", "nonsense"),
@@ -77,8 +77,7 @@ def test_addresses_are_found_in_what_is_incomplete() -> None:
     assert "wall" == team_id({"TeamID": " Wall "})
 
 
-def test_a_digest_tells_versions_apart() -> None:
-    """Whatever the order of the properties."""
+def test_digest_depends_on_values_but_not_on_order() -> None:
     one = values(ClusterName="a")
     assert properties_digest(one) == properties_digest(dict(reversed(one.items())))
     assert properties_digest(one) != properties_digest(values(ClusterName="b"))

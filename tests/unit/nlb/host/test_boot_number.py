@@ -1,4 +1,4 @@
-"""A load-balancing host that was started anew is heard by the others, whatever became of the clock."""
+"""The boot number of a restarted NLB host increases, regardless of the clock."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from clussvc.nlb.host.boot_number import next_boot_number
 HOUR_NS = 3_600_000_000_000
 
 
-def test_lives_only_ever_grow(tmp_path: Path, monkeypatch) -> None:
-    """With a clock that is set back, with a file that is damaged, and each resource for itself."""
+def test_boot_number_increases(tmp_path: Path, monkeypatch) -> None:
+    """The test sets the clock back, damages the file, and uses a second resource."""
     now_ns = 1_800_000_000 * 1_000_000_000
     monkeypatch.setattr(time, "time_ns", lambda: now_ns)
     first = next_boot_number(tmp_path, "r1")

@@ -1,4 +1,4 @@
-"""What the service tells the load-balancing hosts of its node, over a real socket to a process that is played here."""
+"""The facts that the service pushes to its NLB hosts, over a real socket to a fake host process."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ SECRET = b"s" * 32
 
 
 class Host:
-    """A host process, as far as it listens."""
+    """A fake host process that records its requests."""
 
     def __init__(self, folder: Path, resource: ResourceId) -> None:
         self.heard: list[dict[str, Any]] = []
@@ -53,7 +53,7 @@ class Host:
             self._threads[-1].start()
 
     def _serve(self, connection: socket.socket) -> None:
-        # It may be ended in the middle of an answer.
+        # The connection may be closed in the middle of a reply.
         with contextlib.suppress(OSError), connection, connection.makefile("rwb") as lines:
             for line in lines:
                 said = json.loads(line)
@@ -64,9 +64,9 @@ class Host:
                 lines.flush()
 
     def end(self) -> None:
-        """Die."""
+        """Simulate that the process exits."""
         self._listening.shutdown(socket.SHUT_RDWR)
-        # Whoever has just been accepted is one of those who are ended below.
+        # Join first, so that a connection that was just accepted is closed below too.
         self._thread.join(20)
         self._listening.close()
         for connection in self._connections:
@@ -78,7 +78,7 @@ class Host:
 
 @pytest.fixture
 def access(tmp_path: Path) -> FakeAccess:
-    """A parallel group with a load-balanced cluster on all three nodes, online; and a server on NODE1."""
+    """Return a cluster with an NLB resource online on all three nodes, and a server on NODE1."""
     access = FakeAccess()
     changes: list[list[Any]] = [
         ["Group", "create", "WEB"],
@@ -129,7 +129,7 @@ def test_the_facts_have_the_period_of_the_profile(access: FakeAccess) -> None:
 
 
 def test_facts_are_those_of_this_node(access: FakeAccess) -> None:
-    """The properties of the pattern, the nodes that are up, and what is online here by its name without a number."""
+    """Facts hold the parallel group's properties, the nodes that are up, and local resources with their base names."""
     config = access.config()
     facts = facts_of(config, config.resources[here(access)], NodeId(1))
 
@@ -141,8 +141,8 @@ def test_facts_are_those_of_this_node(access: FakeAccess) -> None:
     assert ["NODE1", "NODE2", "NODE3"] == facts["sharing"]
 
 
-def test_a_host_knows_where_the_others_are_online(access: FakeAccess) -> None:
-    """A host whose process has ended does not share, though its node is up."""
+def test_facts_list_the_nodes_where_the_resource_is_online(access: FakeAccess) -> None:
+    """A host whose resource has failed is not listed, although its node is up."""
     config = access.config()
     ours = config.resources[here(access)]
     other = next(each for each in config.resources.values() if each.name == "NLB#2")
@@ -153,10 +153,10 @@ def test_a_host_knows_where_the_others_are_online(access: FakeAccess) -> None:
     assert ["NODE1", "NODE3"] == facts["sharing"]
 
 
-def test_a_host_is_told_at_once_and_again_when_something_changes(
+def test_facts_are_pushed_at_once_and_after_each_change(
     access: FakeAccess, balancers: NlbHostManager, tmp_path: Path
 ) -> None:
-    """The death of a node reaches it; what does not concern it is not said again; a new process is told anew."""
+    """A node failure is pushed exactly once, and a new process gets the facts again."""
     host = Host(tmp_path, here(access))
     wait_until(lambda: host.heard, "the host has been told nothing")
     assert 64 == len(host.heard[0]["key"])
@@ -172,8 +172,10 @@ def test_a_host_is_told_at_once_and_again_when_something_changes(
     again.end()
 
 
-def test_a_host_that_cannot_begin_is_told_again(access: FakeAccess, balancers: NlbHostManager, tmp_path: Path) -> None:
-    """What it refuses may pass, and nothing else would tell it; one that is online is not told the same twice."""
+def test_refused_facts_are_pushed_again_while_the_host_starts(
+    access: FakeAccess, balancers: NlbHostManager, tmp_path: Path
+) -> None:
+    """The cause may be temporary, and nothing else would trigger another push."""
     resource = here(access)
     access.hold = True
     node = access.config().nodes[NodeId(1)]
@@ -193,8 +195,8 @@ def test_a_host_that_cannot_begin_is_told_again(access: FakeAccess, balancers: N
     host.end()
 
 
-def test_questions_are_passed_on(access: FakeAccess, balancers: NlbHostManager, tmp_path: Path) -> None:
-    """By the name of the pattern or of the instance; without a process the answer says so."""
+def test_requests_are_forwarded_to_the_host(access: FakeAccess, balancers: NlbHostManager, tmp_path: Path) -> None:
+    """Either the parallel group's resource or its instance may be named. Without a process the request fails."""
     pattern = access.config().resource_named("NLB")
     assert pattern is not None
     with pytest.raises(ClusterError) as problem:
@@ -207,8 +209,7 @@ def test_questions_are_passed_on(access: FakeAccess, balancers: NlbHostManager, 
     host.end()
 
 
-def test_an_answer_of_another_form_is_refused(access: FakeAccess, tmp_path: Path) -> None:
-    """A process that answers nonsense, or too much, is as good as none."""
+def test_malformed_or_overlong_reply_counts_as_no_host(access: FakeAccess, tmp_path: Path) -> None:
     for nonsense in (b"[1]\n", b"nonsense\n", b"x" * (control_socket.LINE_BYTES_MAX + 2)):
         name = control_socket.socket_name(ResourceId("r"))
         listening = control_socket.listen(tmp_path, name)

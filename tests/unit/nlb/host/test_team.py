@@ -1,4 +1,4 @@
-"""Members of a team ask each other: who is able, who is not, and by which table all decide."""
+"""Polling between the members of a bi-directional affinity team: readiness, and the master's table."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ TABLE = OwnershipTable(
 
 
 class Mate:
-    """The other member, played here, and the one that asks it."""
+    """A fake team member, and the real client that polls it."""
 
     def __init__(self, folder: Path) -> None:
         self.now = 10_000
@@ -45,11 +45,11 @@ class Mate:
         self.news += 1
 
     def begin(self) -> None:
-        """Listen."""
+        """Start listening."""
         self._listening = control_socket.listen(self._folder, control_socket.socket_name(ResourceId("mate")))
 
     def turn(self, answer: bytes | None) -> None:
-        """One interval passes; the mate answers this, if anything."""
+        """Advance by one poll interval, and send this reply, if any."""
         self.now += POLL_INTERVAL_MS
         self.partner.tick(self.now)
         if self._listening is not None and self._connection is None:
@@ -61,7 +61,7 @@ class Mate:
                 key.data()
 
     def end(self) -> None:
-        """Both ends are closed."""
+        """Close both ends."""
         self.partner.close()
         for each in (self._connection, self._listening):
             if each is not None:
@@ -74,16 +74,15 @@ def said(able: bool, table: OwnershipTable | None = None) -> bytes:
     return json.dumps(answer).encode() + b"\n"
 
 
-def test_a_table_survives_the_way() -> None:
-    """But for what its owner alone needs."""
+def test_table_round_trips_through_json() -> None:
     written = write_table(TABLE)
 
     assert written is not None
     assert TABLE == read_table(json.loads(json.dumps(written)))
 
 
-def test_a_mate_is_able_while_it_says_so(tmp_path: Path) -> None:
-    """Before it listens, after it fell silent, and when it says no, it is not; only news are told."""
+def test_member_is_ready_only_while_it_reports_ready(tmp_path: Path) -> None:
+    """It is not ready before it listens or after it stops answering. Only changed replies trigger the callback."""
     mate = Mate(tmp_path)
     mate.turn(None)
     assert not mate.partner.is_ready(mate.now)
@@ -104,8 +103,7 @@ def test_a_mate_is_able_while_it_says_so(tmp_path: Path) -> None:
     mate.end()
 
 
-def test_nonsense_is_passed_over(tmp_path: Path) -> None:
-    """And does not make a mate able."""
+def test_malformed_reply_is_ignored(tmp_path: Path) -> None:
     mate = Mate(tmp_path)
     mate.begin()
     mate.turn(b"nonsense\n[1]\n")

@@ -1,4 +1,4 @@
-"""Answers to questions for the link address: who asks, for what, and what malformed questions lead to."""
+"""ARP and neighbour discovery replies for the virtual addresses, including malformed requests."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def arp(target: IPv4Address = VIP, sender: str = "192.0.2.99", *, operation: int
 
 
 def summed(source: bytes, to: bytes, message: bytes) -> int:
-    """The Internet checksum, the slow and plain way."""
+    """Return the Internet checksum, computed naively."""
     data = source + to + len(message).to_bytes(4, "big") + (58).to_bytes(4, "big") + message
     total = sum(int.from_bytes(data[at : at + 2], "big") for at in range(0, len(data), 2))
     return 0xFFFF - (total % 0xFFFF or 0xFFFF)
@@ -42,8 +42,8 @@ def solicitation(target: IPv6Address = VIP6, sender: str = "2001:db8::99", *, ho
     return solicited_node_mac(target) + ASKER + b"\x86\xdd" + header + message
 
 
-def test_an_arp_question_is_answered_from_the_own_address_with_that_of_the_cluster() -> None:
-    """The frame is the host's, what it says is the cluster's: so no switch learns the latter."""
+def test_arp_reply_names_the_cluster_mac_and_is_sent_from_the_own_mac() -> None:
+    """This keeps switches from learning the cluster's MAC address."""
     reply = build_reply(arp(), VIPS, CLUSTER, OWN)
 
     assert reply is not None
@@ -53,14 +53,13 @@ def test_an_arp_question_is_answered_from_the_own_address_with_that_of_the_clust
     assert (ASKER, IPv4Address("192.0.2.99").packed) == (target_mac, target)
 
 
-def test_a_probe_for_a_duplicate_is_answered() -> None:
-    """Whoever wants to take the address learns that it is taken."""
+def test_duplicate_address_probe_is_answered() -> None:
     assert build_reply(arp(sender="0.0.0.0"), VIPS, CLUSTER, OWN) is not None
     assert build_reply(solicitation(sender="::"), VIPS, CLUSTER, OWN) is not None
 
 
-def test_what_is_not_a_question_for_a_virtual_address() -> None:
-    """Replies, other addresses, announcements, the own frames, packets that were routed."""
+def test_other_frames_are_not_answered() -> None:
+    """These are replies, other addresses, announcements, the host's own frames, and routed packets."""
     assert build_reply(arp(operation=2), VIPS, CLUSTER, OWN) is None
     assert build_reply(arp(IPv4Address("192.0.2.11")), VIPS, CLUSTER, OWN) is None
     assert build_reply(arp(sender=str(VIP)), VIPS, CLUSTER, OWN) is None
@@ -71,7 +70,7 @@ def test_what_is_not_a_question_for_a_virtual_address() -> None:
 
 
 def test_a_solicitation_is_answered() -> None:
-    """To the asker, solicited, with the link address of the cluster and a right checksum."""
+    """The advertisement goes to the sender, is marked as solicited, and has the cluster's MAC and a valid checksum."""
     reply = build_reply(solicitation(), VIPS, CLUSTER, OWN)
 
     assert reply is not None
@@ -84,15 +83,14 @@ def test_a_solicitation_is_answered() -> None:
 
 
 def test_a_wrong_checksum_is_not_answered() -> None:
-    """A damaged question might be for another address."""
+    """A damaged solicitation might have been for another address."""
     damaged = bytearray(solicitation())
     damaged[-1] ^= 1
 
     assert build_reply(bytes(damaged), VIPS, CLUSTER, OWN) is None
 
 
-def test_announcements_name_the_cluster() -> None:
-    """They are not taken for questions by the other hosts."""
+def test_announcements_name_the_cluster_mac_and_are_not_answered() -> None:
     for vip in VIPS:
         frame = announcement(vip, CLUSTER, OWN)
         assert OWN == frame[6:12]
@@ -101,8 +99,7 @@ def test_announcements_name_the_cluster() -> None:
 
 
 @given(st.binary(max_size=120), st.sampled_from([arp(), solicitation()]), st.integers(0, 90))
-def test_no_frame_breaks_it(noise: bytes, whole: bytes, cut: int) -> None:
-    """Truncated and random frames lead to no answer or to one of the usual length, never to an exception."""
+def test_truncated_and_random_frames_never_raise(noise: bytes, whole: bytes, cut: int) -> None:
     for frame in (noise, whole[:cut], whole[:cut] + noise, whole[:12] + noise):
         reply = build_reply(frame, VIPS, CLUSTER, OWN)
         assert reply is None or len(reply) in (42, 86)

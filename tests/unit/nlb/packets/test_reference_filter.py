@@ -1,4 +1,4 @@
-"""The laws of load balancing, on the twin in Python; the C core is held to the same decisions in ``tests/packets``."""
+"""Property tests of load balancing on the reference filter. ``tests/packets`` compares the C core with it."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ from tests.packets.random_frames import VIPS, Frames, random_rules
 from tests.packets.tables import SEED
 
 EVERYWHERE = {Reason.ICMP_EVERYWHERE, Reason.NEIGHBOUR, Reason.FRAGMENT_UNPLACED}
-"""Reasons for which every host takes a frame, as described."""
+"""The reasons for which every host accepts a frame."""
 NOBODY = {Reason.MALFORMED, Reason.TOO_MANY_HEADERS, Reason.RULE_DISABLED, Reason.NOBODY}
 
 
 class Hosts:
-    """All hosts of a cluster that agree on who owns what. A host that leaves takes its connections with it."""
+    """The hosts of a converged cluster. The connections of a host that leaves are lost."""
 
     def __init__(self, rules: tuple[PortRule, ...], hosts: Mapping[HostId, int], buckets: int) -> None:
         self.rules = rules
@@ -46,7 +46,7 @@ class Hosts:
         self.converge(hosts)
 
     def converge(self, weights: Mapping[HostId, int]) -> None:
-        """These hosts live now, with these weights. Each learns which of its buckets others still use."""
+        """Converge on these hosts and weights. Each host learns which of its buckets the others still use."""
         self.weights = dict(weights)
         self.flows = {host: self.flows.get(host, Flows()) for host in weights}
         for at, rule in enumerate(self.rules):
@@ -80,7 +80,7 @@ class Hosts:
         )
 
     def _occupied(self, table: FilterTable, host: HostId) -> dict[int, frozenset[int]]:
-        """The buckets of which a host has connections: where a packet of each of them falls."""
+        """Return the buckets in which a host has connections, by deciding one packet of each."""
         found: dict[int, set[int]] = {}
         for client, client_port, server, server_port, protocol in self.flows[host].states:
             packet = Packet(
@@ -98,7 +98,7 @@ class Hosts:
         return {rule: frozenset(buckets) for rule, buckets in found.items()}
 
     def takers(self, frame: bytes) -> list[HostId]:
-        """Which hosts take a frame."""
+        """Return the hosts that accept a frame."""
         return [
             host
             for host in self.weights
@@ -116,8 +116,10 @@ seeds = st.integers(0, 2**32)
 @given(seed=seeds, weights=weights_of_hosts, buckets=bucket_counts)
 @settings(max_examples=50, deadline=None)
 def test_exactly_one_live_host_takes_any_frame(seed: int, weights: dict[HostId, int], buckets: int) -> None:
-    """Any rules, any weights, any frame: all hosts give one of the reasons for which all decide alike, or just one of
-    them takes it. Frames cut off or bent included; without what hosts remember, which is another law."""
+    """For any rules, weights and frame, either all hosts decide alike or exactly one accepts.
+
+    Truncated and corrupted frames are included. Flow tracking is tested separately.
+    """
     chance = random.Random(seed)
     hosts = Hosts(random_rules(chance), weights, buckets)
     frames = Frames(chance)
@@ -142,13 +144,13 @@ clients = st.lists(st.integers(1, 2**32 - 2**29), min_size=1, max_size=60, uniqu
 
 
 def syn(client: int, port: int = 40_000) -> bytes:
-    """The first packet of a connection of that client."""
+    """Return the first packet of a connection from the client."""
     return Packet(source=str(ip_address(client)), source_port=port).frame()
 
 
 @given(weights=weights_of_hosts, leaver=st.data(), addresses=clients, buckets=bucket_counts)
 @settings(max_examples=50, deadline=None)
-def test_a_leave_moves_only_the_clients_of_the_leaver(
+def test_leave_moves_only_the_leaving_hosts_clients(
     weights: dict[HostId, int], leaver: st.DataObject, addresses: list[int], buckets: int
 ) -> None:
     hosts = Hosts((PortRule(),), {**weights, HostId(32): 50}, buckets)
@@ -166,7 +168,7 @@ def test_a_leave_moves_only_the_clients_of_the_leaver(
 
 @given(weights=weights_of_hosts, joiner=st.integers(1, 32).map(HostId), addresses=clients, buckets=bucket_counts)
 @settings(max_examples=50, deadline=None)
-def test_a_join_moves_clients_only_to_the_joiner(
+def test_join_moves_clients_only_to_the_joining_host(
     weights: dict[HostId, int], joiner: HostId, addresses: list[int], buckets: int
 ) -> None:
     weights = {host: weight for host, weight in weights.items() if host != joiner} or {HostId(joiner % 32 + 1): 50}
@@ -198,11 +200,10 @@ events = st.lists(
 
 @given(happens=events, seed=seeds, affinity=st.sampled_from(list(Affinity)))
 @settings(max_examples=50, deadline=None)
-def test_a_connection_stays_where_it_is_while_its_host_lives(
+def test_connection_stays_on_its_host_while_that_host_lives(
     happens: list[tuple[str, int]], seed: int, affinity: Affinity
 ) -> None:
-    """Hosts come, go and change their weights; whoever took the first packet of a connection takes every other one,
-    alone, until it ends or that host is gone."""
+    """While hosts join, leave and change weights, only the host that accepted a connection accepts its packets."""
     chance = random.Random(seed)
     hosts = Hosts((PortRule(affinity=affinity),), {HostId(1): 50, HostId(2): 50}, BUCKETS_COMPATIBLE)
     homes: dict[tuple[int, int], HostId] = {}
@@ -217,7 +218,7 @@ def test_a_connection_stays_where_it_is_while_its_host_lives(
                 homes[key] = home
                 assert hosts.takers(frame_of(*key, ACK)) == [home]
             case "again" if keys:
-                # The client has given the connection up and begins anew with the same port.
+                # The client has abandoned the connection, and reconnects from the same port.
                 key = keys[number % len(keys)]
                 (homes[key],) = hosts.takers(frame_of(*key, SYN))
                 assert hosts.takers(frame_of(*key, ACK)) == [homes[key]]
@@ -239,15 +240,14 @@ def test_a_connection_stays_where_it_is_while_its_host_lives(
 
 
 def frame_of(client: int, port: int, flags: int) -> bytes:
-    """A packet of a connection to port 80."""
+    """Return a packet of a connection to port 80."""
     return Packet(source=f"198.51.100.{client}", source_port=port, flags=flags).frame()
 
 
 @given(client=st.integers(1, 254), server=st.integers(1, 254), port=st.integers(1024, 65_535), hosts=st.integers(1, 8))
 @settings(max_examples=50, deadline=None)
-def test_both_directions_meet_on_one_host(client: int, server: int, port: int, hosts: int) -> None:
-    """A team: what the client sends comes by the outer adapter, what the server answers by the inner one, which is
-    reversed; with the same map one host takes both."""
+def test_both_directions_of_a_team_reach_the_same_host(client: int, server: int, port: int, hosts: int) -> None:
+    """Requests arrive on the outer interface, and replies on the inner one, which hashes in reverse."""
     outside = Hosts((PortRule(),), {HostId(host): 50 for host in range(1, hosts + 1)}, BUCKETS_COMPATIBLE)
     request = Packet(source=f"198.51.100.{client}", source_port=port, target=f"203.0.113.{server}")
     answer = Packet(source=request.target, source_port=80, target=request.source, target_port=port, flags=SYN | ACK)
@@ -268,9 +268,8 @@ def test_both_directions_meet_on_one_host(client: int, server: int, port: int, h
     assert took[0] == took[1]
 
 
-def test_clients_are_spread_as_chance_would() -> None:
-    """Sixteen thousand clients in a row over 960 buckets: no bucket has more than chance explains (17 are expected, and
-    more than 45 would happen once in millions of such runs)."""
+def test_clients_are_spread_uniformly() -> None:
+    """16,320 consecutive addresses over 960 buckets average 17. More than 45 would occur once in millions of runs."""
     counts = [0] * BUCKETS_LARGE
     for number in range(16_320):
         address = ip_address((10 << 24) + number)
@@ -280,8 +279,7 @@ def test_clients_are_spread_as_chance_would() -> None:
     assert max(counts) <= 45
 
 
-def test_what_is_known_runs_out() -> None:
-    """A flow is remembered for its time after the last packet that was noted, and not a millisecond longer."""
+def test_flows_expire_exactly_at_their_timeout() -> None:
     hosts = Hosts((PortRule(),), {HostId(1): 50}, BUCKETS_COMPATIBLE)
     table, flows = hosts.tables[HostId(1)], Flows()
     decide(table, flows, frame_of(7, 1000, SYN), 0)

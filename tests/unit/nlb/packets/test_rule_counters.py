@@ -1,4 +1,4 @@
-"""Which counter counts for which rule: nothing is mixed, nothing is lost, whatever tables come one after the other."""
+"""Assignment of counters to rules: no counts are mixed up or lost in any sequence of tables."""
 
 from __future__ import annotations
 
@@ -11,29 +11,29 @@ NOTHING = (Packets(),) * COUNTERS
 
 
 class Filter:
-    """Counts by the numbers that its table has, as the kernel does."""
+    """A fake filter that counts by the counter numbers in its table, as the kernel does."""
 
     def __init__(self) -> None:
         self.counters = RuleCounters()
         self.counted = list(NOTHING)
 
     def load(self, titles: list[str]) -> None:
-        """A table with these rules."""
+        """Load a table with these rules."""
         self.counters = self.counters.with_rules(titles, self.counted)
 
     def decide(self, title: str, accepted: int, dropped: int) -> None:
-        """Packets of a rule of the table."""
+        """Count packets for a rule of the table."""
         number = self.counters.counter_of(title)
         had = self.counted[number]
         self.counted[number] = Packets(accepted=had.accepted + accepted, dropped=had.dropped + dropped)
 
     def packets(self) -> dict[str, Packets]:
-        """By rule."""
+        """Return the counts by rule."""
         return dict(self.counters.packets(self.counted))
 
 
-def test_a_rule_keeps_its_counter_when_others_come_and_go() -> None:
-    """Before it, behind it, and when it is away for a while, as when the host is stopped."""
+def test_rule_keeps_its_counts_when_the_table_changes() -> None:
+    """This includes a period in which the rule is unloaded, as when the host is stopped."""
     subject = Filter()
     subject.load(["80", "443", "Default"])
     subject.decide("443", 3, 2)
@@ -44,8 +44,8 @@ def test_a_rule_keeps_its_counter_when_others_come_and_go() -> None:
     assert subject.packets() == {"443": Packets(accepted=4, dropped=3), "Default": Packets()}
 
 
-def test_whoever_was_away_for_longest_gives_its_counter_up() -> None:
-    """And who gets it begins at nothing."""
+def test_longest_unloaded_rule_gives_up_its_counter() -> None:
+    """The rule that receives the counter starts at zero."""
     subject = Filter()
     for number in range(COUNTERS):
         subject.load([f"{number}", "Default"])
@@ -65,9 +65,8 @@ titles = st.lists(st.sampled_from([f"{number}" for number in range(200)]), uniqu
 
 
 @given(st.lists(titles, max_size=12), st.data())
-def test_no_rule_has_what_another_counted(tables: list[list[str]], data: st.DataObject) -> None:
-    """Every rule has what it counted since it last came new, and no two share a counter. A new one never gets the
-    counter of a rule of the table before, which may still be counting."""
+def test_rules_never_share_counts(tables: list[list[str]], data: st.DataObject) -> None:
+    """A new rule never gets the counter of a rule in the previous table, which may still be counting."""
     subject = Filter()
     expected: dict[str, Packets] = {}
     for rules in tables:

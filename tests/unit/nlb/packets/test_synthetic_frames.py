@@ -1,4 +1,4 @@
-"""Words that mean a packet, and its frame."""
+"""Parsing of ``nlb explain`` queries, and the frames built from them."""
 
 from __future__ import annotations
 
@@ -11,8 +11,7 @@ from clussvc.nlb.packets.synthetic_frames import PROTOCOLS, PacketQuery, parse_q
 MAC = bytes.fromhex("02bfc000020a")
 
 
-def test_a_tcp_packet() -> None:
-    """Addresses, ports and flags stand where they belong."""
+def test_tcp_frame_has_addresses_ports_and_flags() -> None:
     question = parse_query("TCP", "198.51.100.7:40001", "192.0.2.10:80", "SYN")
 
     assert isinstance(question, PacketQuery)
@@ -23,8 +22,7 @@ def test_a_tcp_packet() -> None:
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
-def test_every_protocol_in_both_families(protocol: str) -> None:
-    """The length of the header fits the frame."""
+def test_header_length_matches_for_every_protocol_and_family(protocol: str) -> None:
     for client, server in (("198.51.100.7:1", "192.0.2.10:2"), ("[2001:db8::7]:1", "[2001:db8::10]:2")):
         question = parse_query(protocol, client, server, "")
         assert isinstance(question, PacketQuery)
@@ -35,8 +33,7 @@ def test_every_protocol_in_both_families(protocol: str) -> None:
             assert len(frame) == 14 + 40 + int.from_bytes(frame[18:20], "big")
 
 
-def test_ports_may_be_missing_where_there_are_none() -> None:
-    """Also of an IPv6 address without brackets."""
+def test_protocols_without_ports_need_none() -> None:
     assert isinstance(parse_query("icmp", "2001:db8::7", "2001:db8::10", ""), PacketQuery)
 
 
@@ -51,8 +48,7 @@ def test_ports_may_be_missing_where_there_are_none() -> None:
         (("udp", "192.0.2.1:1", "192.0.2.10:1", "syn"), "'syn' is not a flag of udp"),
     ],
 )
-def test_mistakes_are_named(words: tuple[str, str, str, str], says: str) -> None:
-    """With the word and the way out."""
+def test_invalid_query_is_reported(words: tuple[str, str, str, str], says: str) -> None:
     problem = parse_query(*words)
 
     assert isinstance(problem, str)

@@ -1,4 +1,4 @@
-"""Hosts whose heartbeats are lost while the cluster network works: one side serves, and the others report it."""
+"""Arbitration when heartbeats are lost but the cluster network works: one side serves, and the others report it."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def farm() -> Wire:
 
 
 def serve(wire: Wire, for_ms: int, clients_reach: tuple[int, ...] = HOSTS) -> tuple[int, ...]:
-    """Run with client traffic, check that no bucket has two takers, and return the share of each host."""
+    """Run with client traffic, check that no bucket has two owners, and return each host's share."""
     for _ in range(for_ms // 50):
         wire.run(50)
         for number in clients_reach:
@@ -58,7 +58,7 @@ LOSSES: dict[str, tuple[Callable[[int, int], bool], tuple[int, ...]]] = {
 
 @pytest.mark.parametrize("name", LOSSES)
 def test_one_side_serves_while_heartbeats_are_lost(name: str) -> None:
-    """The larger side wins, else the lowest host. The others say why they serve nobody, and return afterwards."""
+    """The larger side wins, then the lowest host id. The other hosts report the loss and rejoin afterwards."""
     lost, shares = LOSSES[name]
     wire = farm()
     assert (20, 20, 20) == serve(wire, 1_000)
@@ -73,7 +73,7 @@ def test_one_side_serves_while_heartbeats_are_lost(name: str) -> None:
 
 
 def test_hosts_that_start_without_heartbeats_elect_one() -> None:
-    """When that one dies, another takes over."""
+    """When the elected host dies, another takes over."""
     wire = farm()
     wire.lost = lambda *_: True
     assert (60, 0, 0) == serve(wire, 2_000)
@@ -81,8 +81,8 @@ def test_hosts_that_start_without_heartbeats_elect_one() -> None:
     assert (0, 60, 0) == serve(wire, 3_000)
 
 
-def test_the_side_that_clients_reach_serves() -> None:
-    """It beats a larger side, and it takes over when the clients appear there later."""
+def test_side_with_client_traffic_serves() -> None:
+    """It beats a larger side, even if the clients appear there only later."""
     wire = farm()
     serve(wire, 1_000)
     wire.lost = lambda sender, receiver, said: 3 in (sender, receiver)
@@ -98,8 +98,8 @@ def test_a_host_whose_server_is_down_gives_way_to_a_standby() -> None:
     assert (0, 60, 0) == serve(wire, 4_000)
 
 
-def test_a_host_that_is_really_gone_is_replaced_within_the_detection_time() -> None:
-    """One has lost its link and grants the claim; the other is dead and cannot be asked."""
+def test_dead_or_disconnected_host_is_replaced_within_the_detection_time() -> None:
+    """Host 3 has lost its link and grants the claim. Host 2 is dead and unreachable."""
     wire = farm()
     serve(wire, 1_000)
     wire.lost = lambda sender, receiver, said: sender == 3
@@ -120,7 +120,7 @@ def test_stopping_a_standby_withdraws_its_report() -> None:
 
 
 def test_a_host_that_leaves_before_it_has_a_map_can_join_later() -> None:
-    """Its next life must not announce an agreement computed from its previous one."""
+    """After rejoining, it must not announce an agreement that it computed before leaving."""
     wire = Wire(1, 2)
     wire.run(100)
     wire.control(2, Control.STOP)
@@ -131,7 +131,7 @@ def test_a_host_that_leaves_before_it_has_a_map_can_join_later() -> None:
 
 @pytest.mark.parametrize("void", [Arbiter.reset, lambda arbiter: arbiter.record_heartbeat(HostId(2))])
 def test_a_late_grant_does_not_count(void: Callable[[Arbiter], None]) -> None:
-    """It is void if this host lost its map, or heard the other one, after it sent the claim."""
+    """A grant is void if this host lost its map, or received the other's heartbeat, after sending the claim."""
     arbiter, other = Arbiter(), HostId(2)
     claim = ArbitrationClaim(
         host=HostId(1), side=frozenset({HostId(1)}), hears_clients=True, served_rules=1, has_map=True
@@ -147,7 +147,7 @@ def test_a_late_grant_does_not_count(void: Callable[[Arbiter], None]) -> None:
 
 
 def test_buckets_of_a_dead_host_do_not_stay_dirty() -> None:
-    """Its clients must get a reset, also from a host that is not the leader and so has never seen a verdict."""
+    """The dead host's clients must get a reset, even from a host that did not lead and so never saw a verdict."""
     wire = farm()
     serve(wire, 1_000)
     wire.remove(3)

@@ -1,4 +1,4 @@
-"""The convergence machine of one host, beside real ones on a wire that delivers everything at once."""
+"""The convergence machine, with several real hosts on a simulated wire that delivers every frame immediately."""
 
 from __future__ import annotations
 
@@ -31,8 +31,7 @@ from clussvc.nlb.protocol.messages import (
 from tests.unit.nlb.protocol.wire import RULES, Wire, settled
 
 
-def test_hosts_listen_and_then_share() -> None:
-    """Nobody takes anything before he has listened for the detection time; then each has its part."""
+def test_hosts_listen_for_the_detection_time_and_then_share() -> None:
     wire = Wire(1, 2, 3)
     wire.run(400)
     assert not any(table.active for table in wire.tables.values())
@@ -43,8 +42,7 @@ def test_hosts_listen_and_then_share() -> None:
     assert wire.said(29) == ["Host 1 converged as DEFAULT host with hosts 2, 3 as part of the cluster."]
 
 
-def test_a_joiner_does_not_wait() -> None:
-    """It gets its share at once, and nothing moves between the others."""
+def test_joining_host_gets_its_share_immediately() -> None:
     wire = settled(1, 2)
     before = wire.tables[1].slots[1].owners
     wire.add(3)
@@ -56,8 +54,8 @@ def test_a_joiner_does_not_wait() -> None:
     assert all(new in (old, 3) for old, new in zip(before, after, strict=True))
 
 
-def test_a_silent_death_costs_the_detection_time() -> None:
-    """Only the dead host's clients wait, and no longer than half a second and a little."""
+def test_silent_death_is_handled_after_the_detection_time() -> None:
+    """Only the dead host's clients wait, for a little over half a second."""
     wire = settled(1, 2, 3)
     before = wire.tables[1].slots[1].owners
     wire.remove(3)
@@ -70,8 +68,7 @@ def test_a_silent_death_costs_the_detection_time() -> None:
     assert all(new == old or old == 3 for old, new in zip(before, after, strict=True))
 
 
-def test_a_declared_death_costs_nothing() -> None:
-    """The cluster says so, and the hosts converge in the same moment."""
+def test_node_declared_down_is_handled_immediately() -> None:
     wire = settled(1, 2, 3)
     wire.remove(3)
     for number in (1, 2):
@@ -81,8 +78,7 @@ def test_a_declared_death_costs_nothing() -> None:
     assert {number: wire.owned(number) for number in (1, 2)} == {1: 30, 2: 30}
 
 
-def test_who_stops_says_so() -> None:
-    """Nobody waits for its silence, and it takes nothing."""
+def test_stopping_host_announces_that_it_leaves() -> None:
     wire = settled(1, 2)
     assert wire.control(2, Control.STOP) is HostStatus.OK
     wire.run(10)
@@ -94,8 +90,7 @@ def test_who_stops_says_so() -> None:
     assert wire.owned(2) == 30
 
 
-def test_without_quorum_a_host_takes_nothing() -> None:
-    """At once; with it, it joins again."""
+def test_host_takes_no_traffic_without_quorum_and_rejoins_with_it() -> None:
     wire = settled(1, 2)
     wire.tell(1, QuorumChanged(held=False))
     wire.run(10)
@@ -106,16 +101,14 @@ def test_without_quorum_a_host_takes_nothing() -> None:
     assert (wire.owned(1), wire.owned(2), wire.state(1)) == (30, 30, "converged as DEFAULT")
 
 
-def test_without_a_link() -> None:
-    """The same, under another name."""
+def test_host_takes_no_traffic_without_a_link() -> None:
     wire = settled(1, 2)
     wire.tell(2, LinkChanged(up=False))
 
     assert (wire.tables[2].active, wire.state(2)) == (False, "media disconnected")
 
 
-def test_suspended_means_deaf_to_commands() -> None:
-    """But for resume, which does not start."""
+def test_suspended_host_refuses_all_commands_but_resume() -> None:
     wire = settled(1)
     assert wire.control(1, Control.SUSPEND) is HostStatus.OK
     assert [wire.control(1, what) for what in (Control.START, Control.STOP, Control.SUSPEND)] == [
@@ -128,7 +121,7 @@ def test_suspended_means_deaf_to_commands() -> None:
 
 
 def test_draining_waits_for_connections() -> None:
-    """No new clients, the default host's part included; the host stops when the last connection has ended."""
+    """The host accepts no new clients, even as default host, and stops when its last connection has closed."""
     wire = settled(1, 2)
     held = (0, 0b101, 0, 0)
     wire.tell(1, ConnectionsReported(number=wire.tables[1].number, total=2, buckets=held))
@@ -148,8 +141,7 @@ def test_draining_waits_for_connections() -> None:
     assert (wire.state(1), wire.tables[2].slots[1].dirty) == ("stopped", 0)
 
 
-def test_draining_can_be_interrupted() -> None:
-    """By start; the status says that it was."""
+def test_start_interrupts_a_drainstop() -> None:
     wire = settled(1, 2)
     wire.control(2, Control.DRAINSTOP)
     wire.run(50)
@@ -160,8 +152,7 @@ def test_draining_can_be_interrupted() -> None:
     assert wire.said(45) == ["Draining of connections on host 2 was interrupted by start."]
 
 
-def test_rules_are_controlled_one_by_one() -> None:
-    """Drained: no new traffic; disabled: none at all; each on that host alone."""
+def test_rules_are_drained_and_disabled_individually_per_host() -> None:
     wire = settled(1, 2)
     scope = RuleScope(port=80)
     assert wire.control_rules(1, RuleControl.DRAIN, scope) is HostStatus.OK
@@ -179,7 +170,7 @@ def test_rules_are_controlled_one_by_one() -> None:
 
 
 def test_a_rule_is_drained_while_its_resource_is_not_online() -> None:
-    """Whatever the case of its name; and it comes back."""
+    """The resource name is case-insensitive, and the share returns when the resource is online again."""
     wire = settled(1, 2)
     wire.tell(2, ResourcesOnline(names=frozenset()))
     wire.run(50)
@@ -190,8 +181,8 @@ def test_a_rule_is_drained_while_its_resource_is_not_online() -> None:
     assert wire.owned(2, slot=2) == 30
 
 
-def test_a_rule_is_drained_while_its_probe_is_not_answered() -> None:
-    """On that host alone; nothing else moves, and its share comes back."""
+def test_rule_is_drained_while_its_probe_fails() -> None:
+    """Only that rule on that host is affected, and its share returns afterwards."""
     rules, _ = parse_rules(["All 80 TCP Multiple", "All 443 TCP Multiple probe=tcp"])
     wire = Wire(1, 2, rules=rules)
     wire.run(600)
@@ -206,7 +197,7 @@ def test_a_rule_is_drained_while_its_probe_is_not_answered() -> None:
 
 
 def with_log(*numbers: int) -> Wire:
-    """Hosts that have converged, and that all share by the cluster's log."""
+    """Return converged hosts that the cluster configuration shows as up and online."""
     wire = settled(*numbers)
     everybody = frozenset(map(HostId, numbers))
     for number in numbers:
@@ -215,8 +206,8 @@ def with_log(*numbers: int) -> Wire:
     return wire
 
 
-def test_a_deaf_host_does_not_take_everything_from_those_who_hear_it() -> None:
-    """It waits as long as the detection takes, and leaves; the others serve all; it comes back when it hears again."""
+def test_isolated_host_leaves_instead_of_taking_all_buckets() -> None:
+    """The host waits for one more detection time and leaves. It rejoins when it receives heartbeats again."""
     wire = with_log(1, 2, 3)
     wire.lost = lambda sender, receiver, said: receiver == 1
     wire.run(900)
@@ -234,8 +225,8 @@ def test_a_deaf_host_does_not_take_everything_from_those_who_hear_it() -> None:
     assert (wire.owned(1), wire.owned(2), wire.owned(3)) == (20, 20, 20)
 
 
-def test_a_fault_in_one_direction_is_named() -> None:
-    """By everybody who hears both; they go on with the former map. It is no finding while it may be a lost frame."""
+def test_one_way_heartbeat_loss_is_reported() -> None:
+    """Hosts that receive from both report it once it is too long for lost frames. All keep the previous map."""
     wire = settled(1, 2, 3)
     wire.lost = lambda sender, receiver, said: (sender, receiver) == (3, 1)
     wire.run(2_000)
@@ -250,8 +241,8 @@ def test_a_fault_in_one_direction_is_named() -> None:
     assert not any(wire.hosts[number].view(wire.now_ms).stall_reports for number in (1, 2, 3))
 
 
-def test_a_host_that_hears_clients_is_not_deaf() -> None:
-    """It takes all as soon as one is heard; what came before the silence could be noticed says nothing."""
+def test_host_with_client_traffic_is_not_isolated() -> None:
+    """Only traffic that arrives after the other hosts' heartbeats were overdue counts."""
     wire = with_log(1, 2)
     wire.tell(1, ClientTrafficSeen())
     wire.remove(2)
@@ -264,8 +255,8 @@ def test_a_host_that_hears_clients_is_not_deaf() -> None:
     assert wire.owned(1) == 60, "once it has taken all it stays, with clients or without"
 
 
-def test_a_client_calls_back_a_host_that_took_itself_for_deaf() -> None:
-    """It listens for other hosts first, as every host that starts."""
+def test_client_traffic_restarts_a_host_that_left_as_isolated() -> None:
+    """Like any starting host, it first listens for other hosts."""
     wire = with_log(1, 2)
     wire.remove(2)
     wire.run(1_200)
@@ -277,8 +268,8 @@ def test_a_client_calls_back_a_host_that_took_itself_for_deaf() -> None:
     assert wire.owned(1) == 60
 
 
-def test_the_log_says_that_nobody_is_left() -> None:
-    """Then no sign is needed: the other's resource has failed, its node is down, or somebody stopped it."""
+def test_host_takes_all_buckets_once_no_other_host_is_expected() -> None:
+    """The other host's resource has failed or was stopped, or its node is down."""
     for news in (HostsOnline(hosts=frozenset({HostId(1)})), NodesUp(hosts=frozenset({HostId(1)}))):
         wire = with_log(1, 2)
         wire.remove(2)
@@ -288,16 +279,16 @@ def test_the_log_says_that_nobody_is_left() -> None:
         assert wire.owned(1) == 60
 
 
-def test_a_host_that_said_goodbye_is_not_missed() -> None:
-    """Whatever the log says of it."""
+def test_host_that_announced_leaving_is_not_expected() -> None:
+    """This holds even while the configuration still shows it as online."""
     wire = with_log(1, 2)
     assert wire.control(2, Control.STOP) is HostStatus.OK
     wire.run(5_000)
     assert wire.owned(1) == 60
 
 
-def test_a_deaf_host_that_starts_takes_nothing() -> None:
-    """It would found a cluster of its own, to which the others yield."""
+def test_isolated_host_that_starts_takes_no_traffic() -> None:
+    """Otherwise it would form its own cluster, to which the other hosts would yield."""
     wire = settled(1, 2)
     wire.lost = lambda sender, receiver, said: receiver == 3
     wire.add(3)
@@ -307,8 +298,7 @@ def test_a_deaf_host_that_starts_takes_nothing() -> None:
     assert "stopped" == wire.state(3)
 
 
-def test_a_bucket_is_taken_only_when_it_was_let_go() -> None:
-    """The gainer waits for the word of the former owner, however long that takes."""
+def test_bucket_is_served_only_after_its_previous_owner_releases_it() -> None:
     wire = settled(1, 2)
     wire.lost = lambda sender, receiver, said: (sender, receiver) == (2, 3) and said.generation == 2
     wire.add(3)
@@ -323,8 +313,8 @@ def test_a_bucket_is_taken_only_when_it_was_let_go() -> None:
     assert (wire.owned(1), wire.owned(2), wire.owned(3)) == (20, 20, 20)
 
 
-def test_a_host_that_was_silent_has_lost_its_map() -> None:
-    """It must have stopped when others can think that it is dead: two lost heartbeats before their limit."""
+def test_stalled_host_drops_its_map() -> None:
+    """It must stop before the others can declare it dead, allowing for two lost heartbeats."""
     wire = settled(1)
     late_ms = wire.valid_until_ms[1] + 1
     assert late_ms - wire.now_ms <= 300
@@ -335,8 +325,7 @@ def test_a_host_that_was_silent_has_lost_its_map() -> None:
     assert any("sent no heartbeat for 299 ms" in note.message for _, note in wire.notes)
 
 
-def test_forged_frames_are_counted() -> None:
-    """And noted once."""
+def test_forged_frames_are_counted_and_logged_once() -> None:
     wire = settled(1)
     for _ in range(3):
         wire.tell(1, HeartbeatRefused(reason=FrameRefusal.FORGED))
@@ -345,8 +334,7 @@ def test_forged_frames_are_counted() -> None:
     assert sum("refuses load-balancing frames" in note.message for _, note in wire.notes) == 1
 
 
-def test_old_heartbeats_do_not_count() -> None:
-    """A replayed one is no sign of life, not even of a host that is gone."""
+def test_replayed_heartbeats_are_ignored() -> None:
     wire = settled(1, 2)
     beat = wire.hosts[2]._heartbeat(wire.hosts[2]._statement())
     wire.remove(2)
@@ -359,8 +347,7 @@ def test_old_heartbeats_do_not_count() -> None:
     assert wire.hosts[1].view(wire.now_ms).counters["heartbeats that were old"] == 3
 
 
-def test_many_buckets_travel_apart() -> None:
-    """With 960 buckets a joiner learns who owns which from further frames."""
+def test_large_maps_are_sent_in_extended_heartbeats() -> None:
     wire = settled(1, 2, buckets=BUCKETS_LARGE)
     assert (wire.owned(1), wire.owned(2)) == (480, 480)
     wire.add(3)
@@ -373,7 +360,7 @@ def test_many_buckets_travel_apart() -> None:
 
 
 def test_a_host_with_other_rules_is_not_admitted() -> None:
-    """The others go on, with all that may happen to them; both sides name the rule."""
+    """The other hosts continue, and still handle failures. Both sides report the rule that differs."""
     wire = settled(1, 2)
     other = parse_rules(["All 25 TCP Single", "All 80 TCP Multiple Network", "All 443 TCP Multiple None 30"])[0]
     wire.add(3, cluster=replace(wire.cluster, rules=other))
@@ -392,8 +379,7 @@ def test_a_host_with_other_rules_is_not_admitted() -> None:
     assert wire.owned(3) == 30
 
 
-def test_another_number_of_rules() -> None:
-    """Has an event of its own."""
+def test_different_number_of_rules_is_reported() -> None:
     wire = settled(1)
     wire.add(2, cluster=replace(wire.cluster, rules=RULES[:2]))
     wire.run(1_000)
@@ -402,8 +388,7 @@ def test_another_number_of_rules() -> None:
     assert wire.hosts[1].view(wire.now_ms).findings[0].cause.value == 5
 
 
-def test_another_mode_or_number_of_buckets() -> None:
-    """Is told as a difference of the cluster's parameters."""
+def test_different_bucket_count_is_reported_as_a_cluster_parameter() -> None:
     wire = settled(1)
     wire.add(2, cluster=replace(wire.cluster, bucket_count=BUCKETS_LARGE))
     wire.run(1_000)
@@ -412,8 +397,8 @@ def test_another_mode_or_number_of_buckets() -> None:
     assert wire.state(2) == "converging"
 
 
-def test_two_hosts_with_one_host_id() -> None:
-    """The one that balances goes on; the other one never does. A third one names both."""
+def test_duplicate_host_id_is_not_admitted() -> None:
+    """The host that serves continues. A third host reports both machines."""
     wire = settled(1, 2)
     wire.add(2, code=99, key=22)
     wire.run(1_000)
@@ -424,8 +409,8 @@ def test_two_hosts_with_one_host_id() -> None:
     assert any("mac2 " in message and "mac22 " in message for message in wire.said(17))
 
 
-def test_differing_hosts_without_a_map_do_not_found_two_clusters() -> None:
-    """Nobody can say who is right, so nobody takes anything until they are equal."""
+def test_mismatched_hosts_without_a_map_do_not_form_two_clusters() -> None:
+    """Neither configuration takes precedence, so no host takes traffic until they match."""
     wire = Wire(1)
     wire.add(2, cluster=replace(wire.cluster, rules=RULES[:2]))
     wire.run(3_000)
@@ -436,8 +421,8 @@ def test_differing_hosts_without_a_map_do_not_found_two_clusters() -> None:
     assert (wire.owned(1), wire.owned(2)) == (30, 30)
 
 
-def test_one_handling_priority_for_two() -> None:
-    """Event 20; the newcomer is not admitted, and comes in when it has a priority of its own."""
+def test_duplicate_handling_priority_is_not_admitted() -> None:
+    """Event 20 is logged, and the new host joins once it has its own priority."""
     wire = settled(1)
     scope = RuleScope(port=25)
     same = HostParameters(node="n2", host=HostId(2), handling=(RuleNumber(scope=scope, number=1),))
@@ -452,8 +437,7 @@ def test_one_handling_priority_for_two() -> None:
     assert (wire.owned(1), wire.owned(2)) == (30, 30)
 
 
-def test_an_inactive_team_takes_nothing() -> None:
-    """A host whose team is not complete gives up its part, and says why."""
+def test_host_with_an_inactive_team_gives_up_its_share() -> None:
     wire = settled(1, 2)
     team = TeamWord(participants=2, xor_of_addresses=7, active=True)
     for number in (1, 2):
@@ -468,8 +452,7 @@ def test_an_inactive_team_takes_nothing() -> None:
     assert "team of host 2 is inactive" in wire.hosts[2].view(wire.now_ms).because
 
 
-def test_the_history_tells_what_happened() -> None:
-    """Bounded, with times, states and reasons."""
+def test_history_records_states_and_reasons() -> None:
     wire = settled(1, 2)
     wire.remove(2)
     wire.run(700)

@@ -1,4 +1,4 @@
-"""What is wanted of a host and its rules reaches the machine whether it takes part or not; draining is patient."""
+"""Desired rule states apply whether or not the host is running, and a drainstop waits for a fresh connection count."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ def wish(wire: Wire, number: int, passing: dict[int, RuleState]) -> None:
     wire.run(50)
 
 
-def test_wishes_are_followed_and_taken_back() -> None:
-    """The others take over what is drained; what is not named any more is enabled again; the rest does not move."""
+def test_desired_rule_states_are_applied_and_reverted() -> None:
+    """Other hosts take over a drained rule. A rule that is no longer listed is enabled again."""
     wire = settled(1, 2)
     wish(wire, 1, {RULES[1].code(): RuleState.DRAINING})
     assert (0, 60, 30) == (wire.owned(1), wire.owned(2), wire.owned(1, slot=2))
@@ -22,8 +22,7 @@ def test_wishes_are_followed_and_taken_back() -> None:
     assert (30, 30) == (wire.owned(1), wire.owned(2))
 
 
-def test_wishes_wait_for_a_host_that_is_stopped() -> None:
-    """A command for a stopped host would be refused; what is wanted holds when it starts."""
+def test_rule_states_set_while_stopped_apply_after_the_start() -> None:
     wire = settled(1, 2)
     wire.control(1, Control.STOP)
     wish(wire, 1, {RULES[1].code(): RuleState.DRAINING})
@@ -32,8 +31,8 @@ def test_wishes_wait_for_a_host_that_is_stopped() -> None:
     assert (0, 60) == (wire.owned(1), wire.owned(2))
 
 
-def test_a_report_from_before_draining_proves_nothing() -> None:
-    """A connection may have been opened since; the host stops only when the filter has been asked again."""
+def test_connection_report_from_before_a_drainstop_is_ignored() -> None:
+    """A connection may have been opened since, so the host stops only after a new report."""
     wire = settled(1, 2)
     nothing = (0, 0, 0, 0)
     wire.tell(1, ConnectionsReported(number=wire.tables[1].number, total=0, buckets=nothing))

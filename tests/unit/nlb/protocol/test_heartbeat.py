@@ -1,4 +1,4 @@
-"""Heartbeats in bytes: there and back, refused when forged or damaged, and read by a packet analyser field by field."""
+"""The heartbeat wire format: round trips, refusal of forged or damaged frames, and decoding by tshark."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ U16, U32, U64 = st.integers(0, 2**16 - 1), st.integers(0, 2**32 - 1), st.integer
 
 
 def row(numbers: st.SearchStrategy[int]) -> st.SearchStrategy[tuple[int, ...]]:
-    """A number for every slot, mostly the same."""
+    """Draw a number for every slot. All but the first and last are equal."""
     return st.builds(lambda common, first, last: (first, *(common,) * (SLOTS - 2), last), numbers, numbers, numbers)
 
 
@@ -111,8 +111,8 @@ SAMPLE = MembershipHeartbeat(
 
 
 @given(heartbeat=HEARTBEATS)
-def test_a_heartbeat_arrives_as_it_was_sent(heartbeat: MembershipHeartbeat) -> None:
-    """In 1496 bytes, whatever its values; bytes that a driver appends do no harm."""
+def test_heartbeat_round_trips_in_1496_bytes(heartbeat: MembershipHeartbeat) -> None:
+    """Padding that a driver appends is ignored."""
     payload = encode(heartbeat, KEY)
 
     assert len(payload) == MEMBERSHIP_BYTES
@@ -120,8 +120,7 @@ def test_a_heartbeat_arrives_as_it_was_sent(heartbeat: MembershipHeartbeat) -> N
 
 
 @given(at=st.integers(0, MEMBERSHIP_BYTES - 1), bit=st.integers(0, 7))
-def test_a_changed_bit_is_noticed(at: int, bit: int) -> None:
-    """Wherever it is; nothing of the rest is believed."""
+def test_any_changed_bit_is_refused(at: int, bit: int) -> None:
     payload = bytearray(encode(SAMPLE, KEY))
     payload[at] ^= 1 << bit
 
@@ -131,7 +130,7 @@ def test_a_changed_bit_is_noticed(at: int, bit: int) -> None:
 
 @given(junk=st.binary(max_size=1_600))
 def test_junk_is_refused(junk: bytes) -> None:
-    """Nothing raises, with a known signature in front or without."""
+    """Decoding never raises, with or without a known signature."""
     for payload in (junk, b"\xbf\x01\xde\xc0" + junk, encode(SAMPLE, KEY)[:40] + junk):
         assert isinstance(decode(payload, KEY, CLUSTER), FrameRefusal)
         assert isinstance(decode_extended(payload, KEY, CLUSTER), FrameRefusal)
@@ -139,15 +138,13 @@ def test_junk_is_refused(junk: bytes) -> None:
 
 
 @pytest.mark.parametrize("size", [0, 19, 20, 44, 1_495, 1_501])
-def test_the_length_is_looked_at(size: int) -> None:
-    """Truncated and overlong payloads."""
+def test_truncated_and_overlong_payloads_are_refused(size: int) -> None:
     payload = (encode(SAMPLE, KEY) + bytes(10))[:size]
 
     assert decode(payload, KEY, CLUSTER) is FrameRefusal.LENGTH
 
 
-def test_who_has_another_key() -> None:
-    """Is a forger; who has another cluster address is a stranger, whatever the key."""
+def test_wrong_key_is_forged_and_wrong_cluster_address_is_foreign() -> None:
     assert decode(encode(SAMPLE, b"another key of 32 bytes, or more"), KEY, CLUSTER) is FrameRefusal.FORGED
     foreign = replace(SAMPLE, cluster=IPv4Address("192.0.2.99").packed)
     assert decode(encode(foreign, KEY), KEY, CLUSTER) is FrameRefusal.FOREIGN
@@ -166,8 +163,7 @@ def test_who_has_another_key() -> None:
         replace(SAMPLE, buckets=0),
     ],
 )
-def test_impossible_values(wrong: MembershipHeartbeat) -> None:
-    """Even of one who knows the key."""
+def test_authenticated_heartbeat_with_impossible_values_is_refused(wrong: MembershipHeartbeat) -> None:
     assert decode(encode(wrong, KEY), KEY, CLUSTER) is FrameRefusal.VALUES
 
 
@@ -175,16 +171,14 @@ def test_impossible_values(wrong: MembershipHeartbeat) -> None:
 
 
 @given(name=st.text(st.characters(codec="ascii", categories=("L", "N", "P")), max_size=64))
-def test_a_name_arrives(name: str) -> None:
-    """Whatever a host may be called."""
+def test_host_name_round_trips(name: str) -> None:
     said = HostName(host=HostId(2), cluster=CLUSTER, dip=IPv4Address("192.0.2.2"), name=name, boot=5, seq=6)
 
     assert said == decode_extended(encode_name(said, KEY), KEY, CLUSTER)
 
 
 @pytest.mark.parametrize("buckets", [60, BUCKETS_LARGE, 4_096])
-def test_maps_arrive(buckets: int) -> None:
-    """All slots, in as many frames as it takes."""
+def test_maps_round_trip_in_several_frames(buckets: int) -> None:
     owners = next_map(empty_map(buckets), {HostId(1): 50, HostId(2): 20})
     bits = {slot: own_bits(owners, HostId(1 + slot % 2)) for slot in range(SLOTS)}
     said = MapPart(host=HostId(2), cluster=CLUSTER, dip=IPv4Address(0), boot=5, seq=6, buckets=buckets, bits=bits)
@@ -199,8 +193,7 @@ def test_maps_arrive(buckets: int) -> None:
 
 
 @given(at=st.integers(0, 2_000), bit=st.integers(0, 7), which=st.booleans())
-def test_a_changed_bit_of_an_extended_heartbeat(at: int, bit: int, which: bool) -> None:
-    """Is noticed as well."""
+def test_any_changed_bit_of_an_extended_heartbeat_is_refused(at: int, bit: int, which: bool) -> None:
     name = HostName(host=HostId(2), cluster=CLUSTER, dip=IPv4Address(0), name="n2", boot=5, seq=6)
     maps = MapPart(host=HostId(2), cluster=CLUSTER, dip=IPv4Address(0), boot=5, seq=6, buckets=60, bits={0: 7})
     payload = bytearray(encode_name(name, KEY) if which else encode_maps(maps, KEY)[0])
@@ -210,8 +203,8 @@ def test_a_changed_bit_of_an_extended_heartbeat(at: int, bit: int, which: bool) 
 
 
 @given(bits=st.integers(0, 2**960 - 1))
-def test_groups_cover_what_they_stand_for(bits: int) -> None:
-    """A bucket lies in its group; a group has sixteen buckets. Of sixty buckets each is a group."""
+def test_bucket_groups_cover_their_buckets(bits: int) -> None:
+    """With 960 buckets a group has sixteen. With 60, each bucket is its own group."""
     groups = group_bits(bits, BUCKETS_LARGE)
 
     assert groups <= all_groups(BUCKETS_LARGE) == 2**60 - 1
@@ -221,13 +214,12 @@ def test_groups_cover_what_they_stand_for(bits: int) -> None:
     assert small == group_bits(small, 60) == bits_of_groups(small, 60) == map_word(small, 60)
 
 
-def test_a_map_word_tells_maps_apart() -> None:
-    """A digest where the bits do not fit; nothing is nothing."""
+def test_map_words_distinguish_maps() -> None:
     assert map_word(0, BUCKETS_LARGE) == 0
     assert len({map_word(1 << bucket, BUCKETS_LARGE) for bucket in range(BUCKETS_LARGE)}) == BUCKETS_LARGE
 
 
-# --- what a packet analyser sees ------------------------------------------------------------------------------------
+# --- decoding by a packet analyser ------------------------------------------------------------------------------------
 
 needs_tshark = pytest.mark.skipif(
     shutil.which("tshark") is None, reason="tshark is missing; see script/setup-system --tests"
@@ -235,7 +227,7 @@ needs_tshark = pytest.mark.skipif(
 
 
 def capture(path: Path, payloads: list[bytes]) -> Path:
-    """A capture file with these frames."""
+    """Write a capture file with these frames."""
     with path.open("wb") as file:
         file.write(struct.pack("<IHHiIII", 0xA1B2C3D4, 2, 4, 0, 0, 65_535, 1))
         for payload in payloads:
@@ -245,7 +237,7 @@ def capture(path: Path, payloads: list[bytes]) -> Path:
 
 
 def fields(path: Path, *names: str) -> list[list[str]]:
-    """Fields of every frame as the analyser prints them."""
+    """Return the named fields of every frame, as tshark prints them."""
     command = ["tshark", "-r", str(path), "-T", "fields", "-E", "occurrence=a", "-E", "aggregator=,"]
     done = subprocess.run(
         [*command, *(word for name in names for word in ("-e", name))], capture_output=True, text=True, check=True
@@ -255,7 +247,6 @@ def fields(path: Path, *names: str) -> list[list[str]]:
 
 @needs_tshark
 def test_the_analyser_reads_every_field(tmp_path: Path) -> None:
-    """Without complaint, as sent, at the published places."""
     file = capture(tmp_path / "beat.pcap", [encode(SAMPLE, KEY)])
     (seen,) = fields(
         file, "eth.type", "_ws.malformed", "msnlb.signature", "msnlb.version", "msnlb.unique_host_id",
@@ -282,7 +273,7 @@ def test_the_analyser_reads_every_field(tmp_path: Path) -> None:
 
 @needs_tshark
 def test_the_analyser_reads_extended_heartbeats(tmp_path: Path) -> None:
-    """The name as published, and our item as one that it does not know."""
+    """The name item is decoded, and our own item is shown as unknown."""
     name = HostName(host=HostId(2), cluster=CLUSTER, dip=IPv4Address("192.0.2.2"), name="node-two", boot=5, seq=6)
     maps = MapPart(
         host=HostId(2), cluster=CLUSTER, dip=IPv4Address(0), boot=5, seq=6, buckets=960, bits={0: 1, 32: 2**959}
@@ -299,8 +290,8 @@ def test_the_analyser_reads_extended_heartbeats(tmp_path: Path) -> None:
 
 
 @given(HEARTBEATS)
-def test_the_compact_form_carries_all_that_receivers_act_on(said: MembershipHeartbeat) -> None:
-    """It fits into the smallest MTU, and is refused when it is changed or cut short."""
+def test_compact_format_carries_all_that_receivers_use(said: MembershipHeartbeat) -> None:
+    """It fits the smallest MTU, and is refused if it is modified or truncated."""
     used = {
         name: slot_words(getattr(said, name)[: said.rules], getattr(said, name)[DEFAULT_SLOT])
         for name in ("codes", "current", "idle", "weights")

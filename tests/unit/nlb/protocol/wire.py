@@ -1,4 +1,4 @@
-"""Some hosts on a wire that delivers everything at once: for tests of the convergence machine, and for scenarios."""
+"""A simulated segment that delivers every frame immediately, for tests and scenarios of the convergence machine."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ RULES = parse_rules(["All 25 TCP Single", "All 80 TCP Multiple", "All 443 TCP Mu
 
 
 class Wire:
-    """Some hosts, one clock, and no loss. Messages arrive in the order of sending."""
+    """Several hosts with one clock. Messages arrive in order, and are lost only if ``lost`` is set."""
 
     def __init__(self, *numbers: int, buckets: int = 60, rules: tuple[PortRule, ...] = RULES) -> None:
         self.now_ms = 1_000
@@ -43,10 +43,10 @@ class Wire:
         self.hosts: dict[int, Convergence] = {}
         self.tables: dict[int, OwnershipTable] = {}
         self.notes: list[tuple[int, LogEvent]] = []
-        """With the key of the host that made each."""
+        """The log events, each with the key of the host that logged it."""
         self.noted_ms: list[int] = []
         self.lost: Callable[[int, int, MembershipHeartbeat], bool] | None = None
-        """Whether a heartbeat of one host to another one is lost."""
+        """Returns whether a heartbeat from one host to another is lost."""
         self.valid_until_ms: dict[int, int] = {}
         self._waiting: list[tuple[int, NlbEvent]] = []
         self._claims: list[tuple[int, SendClaim]] = []
@@ -54,7 +54,7 @@ class Wire:
             self.add(number)
 
     def add(self, number: int, *, code: int = 0, cluster: ClusterParameters | None = None, key: int = 0) -> None:
-        """A host starts."""
+        """Start a host."""
         host = HostParameters(node=f"n{number}", host=HostId(number))
         machine = Convergence(
             cluster=cluster or self.cluster, host=host, host_code=code or number, boot=self.now_ms, quorum=True
@@ -63,12 +63,12 @@ class Wire:
         self.tell(key or number, ResourcesOnline(names=frozenset({"web"})))
 
     def tell(self, number: int, event: NlbEvent) -> None:
-        """An event for one host, and all that follows at once."""
+        """Send an event to one host, and deliver everything that follows from it."""
         self.perform(number, self.hosts[number].handle(event, self.now_ms))
         self._deliver()
 
     def perform(self, number: int, actions: tuple[NlbAction, ...]) -> None:
-        """Does what a machine wants."""
+        """Perform a machine's actions."""
         for action in actions:
             match action:
                 case SendHeartbeat(heartbeat=heartbeat, valid_until_ms=valid_until_ms):
@@ -105,7 +105,7 @@ class Wire:
         self._waiting.append((sender, ClaimAnswered(host=sent.to, ticket=sent.ticket, verdict=verdict)))
 
     def run(self, for_ms: int) -> None:
-        """Time passes; every host is asked when it wants to be."""
+        """Advance the clock, and tick every host at its deadlines."""
         end_ms = self.now_ms + for_ms
         while True:
             due = [(host.deadline_ms, number) for number, host in self.hosts.items() if host.deadline_ms is not None]
@@ -117,48 +117,50 @@ class Wire:
         self.now_ms = end_ms
 
     def remove(self, number: int) -> None:
-        """A host dies without a word."""
+        """Remove a host without an announcement."""
         del self.hosts[number]
         self.tables.pop(number, None)
 
     def control(self, number: int, what: Control) -> HostStatus:
-        """A command."""
+        """Send a command to a host."""
         status, actions = self.hosts[number].control(what, self.now_ms)
         self.perform(number, actions)
         self._deliver()
         return status
 
     def control_rules(self, number: int, what: RuleControl, scope: RuleScope) -> HostStatus:
-        """A command for rules."""
+        """Set the desired state of the rules in a scope on one host."""
         status, actions = self.hosts[number].control_rules(what, scope, self.now_ms)
         self.perform(number, actions)
         self._deliver()
         return status
 
     def state(self, number: int) -> str:
-        """As a query shows it."""
+        """Return a host's state, as a query shows it."""
         return self.hosts[number].view(self.now_ms).state
 
     def states(self) -> dict[int, str]:
-        """Of all hosts."""
+        """Return the states of all hosts."""
         return {number: self.state(number) for number in self.hosts}
 
     def owned(self, number: int, slot: int = 1) -> int:
-        """How many buckets of a rule a host takes; the second rule is shared equally."""
+        """Return the number of buckets that a host serves in a slot. The default, the second rule, is shared
+        equally.
+        """
         table = self.tables[number]
         return table.slots[slot].owners.count(number) if table.active else 0
 
     def passing(self, number: int) -> str:
-        """What a host does with packets of the second rule."""
+        """Return the state of the second rule on a host."""
         return self.tables[number].slots[1].passing.value
 
     def said(self, event_id: int) -> list[str]:
-        """The messages of that number."""
+        """Return the messages with this event number."""
         return [note.message for _, note in self.notes if note.event_id == event_id]
 
 
 def settled(*numbers: int, buckets: int = 60) -> Wire:
-    """Hosts that have converged."""
+    """Return hosts that have converged."""
     wire = Wire(*numbers, buckets=buckets)
     wire.run(1_000)
     assert set(wire.states().values()) <= {"converged", "converged as DEFAULT"}
