@@ -1,14 +1,14 @@
-"""The start of the program ``cluster``. Loading is nearly all the time of a command, so it loads little."""
+"""Entry point of the ``cluster`` command. Imports take most of a command's run time, so it imports little."""
 
 import gc
 import sys
 
 LOADING_OBJECTS = 50_000
-"""More than loading makes, of which nothing is garbage."""
+"""Garbage collection threshold: above the number of objects that the imports create, none of which is garbage."""
 
 
 def start() -> None:
-    """Run the command line. click has nothing to do with one in which no word begins with a dash."""
+    """Run the command line. click is loaded only if an argument starts with a dash."""
     gc.set_threshold(LOADING_OBJECTS)
     words = tuple(sys.argv[1:])
     try:
@@ -22,7 +22,7 @@ def start() -> None:
             streams.prepare()
             sys.exit(execution.execute(words, json=False))
     finally:
-        gc.freeze()  # Searching everything for garbage at the end takes a tenth of a short command.
+        gc.freeze()  # The final garbage collection would take a tenth of a short command's run time.
 
 
 if __name__ == "__main__":

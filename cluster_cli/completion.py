@@ -1,4 +1,4 @@
-"""What may follow on a command line, for the completion of shells: ``cluster --complete -- WORD... BEGUN``."""
+"""Shell tab completion: ``cluster --complete -- WORD... PREFIX``."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ GROUP_COMMANDS: Final = ("explain", "validate", "stress")
 
 
 def candidates(words: Sequence[str], socket_path: str | None) -> list[str]:
-    """Whole words for the last one. Names are asked of this machine's service, if that answers at once."""
+    """Return the completions of the last word. Object names come from the local service, if it answers promptly."""
     *before, prefix = [word.replace("\\", "").replace('"', "").replace("'", "") for word in words] or [""]
     spec = next((OBJECT_WORDS[word.casefold()] for word in before[:2] if word.casefold() in OBJECT_WORDS), None)
     head, colon, _ = prefix.partition(":")

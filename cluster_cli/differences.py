@@ -1,4 +1,4 @@
-"""What a change would change, as people read it."""
+"""Formats configuration changes as a diff."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ SHOWN_MAX: Final = 100
 
 
 def lines(values: Iterable[Mapping[str, Any]]) -> Iterator[str]:
-    """A line for each object (``+`` new, ``-`` deleted, ``~`` changed) and one for each value below it."""
+    """Yield a line for each object (``+`` new, ``-`` deleted, ``~`` changed), followed by one for each value."""
     for (kind, name), group in groupby(values, key=lambda each: (each["kind"], each["object"])):
         changes = list(group)
         named = next((each for each in changes if each["name"] in _NAMES), {"old": name, "new": name})
@@ -25,7 +25,7 @@ def lines(values: Iterable[Mapping[str, Any]]) -> Iterator[str]:
 
 
 def _is_notable(kind: str, change: Mapping[str, Any]) -> bool:
-    """Whether a value of a new object is more than its name and the defaults."""
+    """Return whether a value of a new object is neither its name nor a default."""
     known = find_property(kind, change["name"])
     default = known.default if known is not None else ""
     new = tuple(change["new"]) if isinstance(change["new"], list) else change["new"]

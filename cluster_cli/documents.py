@@ -1,8 +1,7 @@
-"""The configuration in a YAML file, as people write and edit it.
+"""Reading and writing the configuration as a YAML file.
 
-YAML reads ``no`` as false, ``1.10`` as 1.1 and ``12:30`` as 750, and a file says none of that on purpose. So only whole
-numbers without quotation marks are numbers here; everything else is the text that stands there, and what it means is
-decided by the property that gets it.
+YAML reads ``no`` as false, ``1.10`` as 1.1 and ``12:30`` as 750, which is never what the author means. So only unquoted
+integers are numbers here. Everything else is kept as text, and the property that receives it decides what it means.
 """
 
 from __future__ import annotations
@@ -21,14 +20,14 @@ from cluster_cli.session import Failed
 BYTES_MAX: Final = 512 * 1024 * 1024
 """Twice the largest configuration that a cluster can hold."""
 VALUES_MAX: Final = 500_000
-"""A short file can refer to its own parts so often that it has more values. A longer one may have one per character."""
+"""Limit on the expansion of YAML aliases. A longer file may have one value per character."""
 _FENCED: Final = re.compile(r"\s*```[^\n]*\n(?P<yaml>.*\n)```\s*", re.DOTALL)
 _ODD_SPACE: Final = re.compile(r"^[ -]*[\u00a0\u2007\u202f]|^[^:#'\"]*:[\u00a0\u2007\u202f]")
 _NO_BREAK: Final = "it has a no-break space, as text copied from a web page does; type an ordinary space"
 _NUMBER: Final = re.compile(r"-?(?:0|[1-9][0-9]{0,18})")
 _QUOTED: Final = ("'", '"', "|", ">")
 _TAGS: Final = ("map", "seq", "str", "int", "float", "bool", "null", "timestamp", "merge", "value")
-"""Kinds that the library finds by itself, or that somebody may say; they make no difference."""
+"""Standard tags, whether implicit or explicit. They are accepted and ignored."""
 _NULL_TEXTS: Final = ("", "~", "null", "Null", "NULL")
 _LOADER: Final = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
@@ -45,13 +44,13 @@ _Dumper.add_representer(str, _represent_text)
 
 
 def to_yaml(document: Any) -> str:
-    """The document as YAML."""
+    """Return the document as YAML."""
     text = yaml.dump(document, Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=120, default_flow_style=False)
     return str(text)
 
 
 def read(name: str) -> dict[str, Any]:
-    """What a file says; ``-``: what comes in. Raises Failed that names the line and the way out."""
+    """Read a document from a file, or from standard input for ``-``. Raises Failed with the line and a remedy."""
     try:
         data = sys.stdin.buffer.read(BYTES_MAX + 1) if name == "-" else _content(Path(name))
         if len(data) > BYTES_MAX:
@@ -69,7 +68,7 @@ def _content(path: Path) -> bytes:
 
 
 def write(name: str, text: str) -> None:
-    """Write a file at once, so that there is never half of one. Raises Failed."""
+    """Write a file atomically. Raises Failed."""
     path = Path(name)
     new = path.with_name(f".{path.name}.{os.getpid()}")
     try:
@@ -83,8 +82,8 @@ def write(name: str, text: str) -> None:
 
 
 def parse_yaml(text: str) -> dict[str, Any]:
-    """The mapping that stands in a text. Raises ValueError."""
-    if fenced := _FENCED.fullmatch(text):  # Pasted from Markdown; the numbers of the lines are kept.
+    """Parse a YAML document to a mapping. Raises ValueError."""
+    if fenced := _FENCED.fullmatch(text):  # Pasted from Markdown. Keep the line numbers.
         text = "\n" * text.count("\n", 0, fenced.start("yaml")) + fenced["yaml"]
     try:
         node = yaml.compose(text, Loader=_LOADER)
@@ -106,7 +105,7 @@ def parse_yaml(text: str) -> dict[str, Any]:
 
 
 def _describe_error(problem: yaml.MarkedYAMLError, lines: list[str]) -> str:
-    """The line and the likely cause of a syntax error."""
+    """Return the line and the likely cause of a syntax error."""
     mark = problem.problem_mark or problem.context_mark
     line = mark.line if mark is not None else 0
     first = max(0, line - 1)
@@ -126,20 +125,20 @@ def _describe_error(problem: yaml.MarkedYAMLError, lines: list[str]) -> str:
 
 
 def _odd_space(lines: list[str], first: int) -> str:
-    """Where one of these lines, the first of which has that index, has a no-break space that YAML does not accept."""
+    """Return an error for the first line with a misplaced no-break space. ``first`` is the index of ``lines[0]``."""
     found = next((number for number, line in enumerate(lines, start=first + 1) if _ODD_SPACE.search(line)), None)
     return f"line {found}: {_NO_BREAK}" if found else ""
 
 
 class _Reader:
-    """Makes values of what the library has found."""
+    """Converts YAML nodes to plain values, within size limits."""
 
     def __init__(self, values_max: int) -> None:
         self._values_max = self._left = values_max
         self._characters = 0
 
     def value(self, node: yaml.Node) -> Any:
-        """A mapping, a list, a text, a number or None."""
+        """Return a mapping, a list, a string, an integer or None."""
         self._left -= 1
         if self._left < 0:
             raise ValueError(f"it has more than {self._values_max} values")
@@ -160,7 +159,7 @@ class _Reader:
             raise ValueError(f"its values are larger than {BYTES_MAX // 1024 // 1024} MiB")
         if node.style in _QUOTED:
             return text
-        # Such a value is really a key and its value. The export writes values that look so in quotes.
+        # Such a value is really a key and its value. The export quotes values that look like this.
         if odd := _odd_space([text], line - 1):
             raise ValueError(odd)
         return None if text in _NULL_TEXTS else int(text) if _NUMBER.fullmatch(text) else text

@@ -1,6 +1,6 @@
-"""Pictures as SVG: what stands on what, which node is on which network, who has which disk.
+"""SVG diagrams of resource dependencies, networks and disks.
 
-They have classes and no colours, which come from the style of the page around them.
+They use CSS classes instead of colours; the surrounding page supplies the style.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ Rows = Sequence[Mapping[str, Any]]
 
 @dataclass(frozen=True, slots=True)
 class Box:
-    """It is drawn above those on which it stands, with a line to each."""
+    """A box in a diagram. It is drawn above the boxes that it depends on, with a line to each."""
 
     name: str
     caption: str
@@ -33,12 +33,12 @@ class Box:
 
 
 def dependencies(resources: Rows) -> str:
-    """Of the lines of ``Insight.dependencies``."""
+    """Draw the dependencies, from the rows of ``Insight.dependencies``."""
     return to_svg({each["name"]: Box(each["name"], each["type"], each["state"], each["needs"]) for each in resources})
 
 
 def networks(interfaces: Rows) -> str:
-    """Of the lines of ``NetInterface.status``."""
+    """Draw the networks and their nodes, from the rows of ``NetInterface.status``."""
     boxes: dict[object, Box] = {each["network"]: Box(each["network"], "network", "") for each in interfaces}
     for number, each in enumerate(sorted(interfaces, key=lambda each: str(each["network"]))):
         boxes[number] = Box(each["node"], each["address"], each["state"], [each["network"]])
@@ -46,7 +46,7 @@ def networks(interfaces: Rows) -> str:
 
 
 def disks(resources: Rows) -> str:
-    """Of the lines of ``Insight.dependencies``."""
+    """Draw the disks and their resources, from the rows of ``Insight.dependencies``."""
     boxes: dict[object, Box] = {}
     for number, each in enumerate(one for one in resources if one["disks"]):
         boxes |= {disk: Box(disk.rpartition("/")[2], "disk", "") for disk in each["disks"]}
@@ -55,7 +55,7 @@ def disks(resources: Rows) -> str:
 
 
 def to_svg(boxes: Mapping[Any, Box]) -> str:
-    """Empty if there are none."""
+    """Render boxes as SVG; an empty string if there are none."""
     if not boxes:
         return ""
     places = _positions(boxes)
@@ -100,5 +100,5 @@ def _short(words: str, more: int) -> str:
 
 
 def text(words: str) -> str:
-    """Whatever somebody has written, within markup."""
+    """Escape user-supplied text for HTML or SVG."""
     return escape(sanitize(words))

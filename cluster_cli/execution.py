@@ -1,9 +1,9 @@
-"""One command of ``cluster``: its words go to :mod:`cluster_cli.grammar.syntax`, and the result to the module of its
-object in :mod:`cluster_cli.commands`.
+"""Runs one ``cluster`` command: parses it (:mod:`cluster_cli.grammar.syntax`) and dispatches it to
+:mod:`cluster_cli.commands`.
 
-The exit code is the Win32 status that cluster.exe would return, as far as an exit code can be: its low eight bits, or 1
-where they are zero. 0 is success; 229 (997) says that the operation goes on after the wait ended. The full status
-stands in the message and in ``--output json``.
+The exit code is the low eight bits of the Win32 status that cluster.exe would return, or 1 if those are zero for a
+failure. 0 is success, and 229 (status 997) means that the operation continues after the wait ended. The full status is
+in the message and in ``--output json``.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ _MODULES: Final = {
     "import": "importing",
     "admincert": "certificates",
 }
-"""The module of ``cluster_cli.commands`` for each object; only the one that is used is loaded."""
+"""The module in ``cluster_cli.commands`` for each object. Only the one that is needed is imported."""
 
 BAD_SYNTAX = 87
 
@@ -61,7 +61,7 @@ _WITHOUT_WHAT_IF: Final = {
     ("node", "forcecleanup"),
     ("resourcetype", "check"),
 }
-"""What does its work on this machine, or gives something away, and not by a change of the cluster."""
+"""Actions that act on this machine or issue credentials instead of changing the cluster, so cannot be previewed."""
 
 _SINGLE_CLUSTER_OPTIONS: Final = (
     "ipaddress",
@@ -75,7 +75,7 @@ _SINGLE_CLUSTER_OPTIONS: Final = (
     "folder",
     "follow",
 )
-"""Options by which the second cluster would overwrite what the first has made, or never be asked."""
+"""Options with which a second cluster would overwrite the first one's output, or would never be reached."""
 
 
 class _Commands(Protocol):
@@ -83,7 +83,9 @@ class _Commands(Protocol):
 
 
 def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = None, yaml: bool = False) -> int:
-    """Run one command, print its screen, and give the exit code. ``json``: as data; with ``yaml`` in that form."""
+    """Run one command, print its output, and return the exit code. ``json`` prints data; ``yaml`` formats it
+    as YAML.
+    """
     formatter = _as_yaml if yaml else render.as_json if json else None
     try:
         invocation = parse(words)
@@ -111,7 +113,7 @@ def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = Non
     except Failed as failed:
         return _show(failed.report, formatter)
     except BrokenPipeError:
-        # The reader (head, less) has seen enough; that is no failure, and nothing more can be written.
+        # The reader (head, less) closed the pipe. That is not a failure, but nothing more can be written.
         sys.stdout = None
         return 0
     except KeyboardInterrupt:
@@ -124,7 +126,7 @@ def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = Non
 
 
 def _clusters(invocation: Invocation) -> Sequence[str | None]:
-    """A name may have a comma itself; it is a list if a part of it is known here, and the whole is not."""
+    """Return the target clusters. A name with commas is a list if a part of it is known here and the whole is not."""
     whole = invocation.cluster or ""
     parts = list(dict.fromkeys(filter(None, split_list(whole))))
     if (
@@ -154,7 +156,7 @@ def _outcome(invocation: Invocation, session: Session) -> render.Screen | Report
 
 
 def _run_on_several(invocation: Invocation, sessions: Sequence[Session]) -> render.Screen | Report:
-    """One after the other, whatever becomes of each; the status is that of the first that fails."""
+    """Run the command on each cluster in turn, even after a failure. The status is that of the first failure."""
     if invocation.object == "monitor" or any(map(invocation.has, _SINGLE_CLUSTER_OPTIONS)):
         return Report(code="bad-syntax", status=BAD_SYNTAX, message="Give this command to one cluster at a time.")
     data, status = {}, 0
@@ -169,7 +171,7 @@ def _run_on_several(invocation: Invocation, sessions: Sequence[Session]) -> rend
 
 
 def run_command(invocation: Invocation, session: Session) -> render.Screen:
-    """Let the module of the object do what the command says, or with /whatif tell what that would mean."""
+    """Run a parsed command, or with /whatif show what it would do."""
     if session.whatif and (invocation.object, invocation.action.name) in _WITHOUT_WHAT_IF:
         message = f"/{invocation.action.name} does not support /whatif; nothing was done."
         raise Failed(BAD_SYNTAX, message, "cannot-suppose")
@@ -187,7 +189,7 @@ def run_command(invocation: Invocation, session: Session) -> render.Screen:
 
 
 def exit_code(status: int) -> int:
-    """A Win32 status as an exit code, which has eight bits; never 0 for a failure."""
+    """Convert a Win32 status to an eight-bit exit code, which is never 0 for a failure."""
     return status & 0xFF or (1 if status else 0)
 
 
@@ -200,7 +202,7 @@ def _show(found: render.Screen | Report, formatter: Callable[[object], str] | No
         print(formatter(_data(found)), flush=True)
     elif isinstance(found, Report):
         streams.print_error(render.failure(found.status, found.message))
-    elif found.text:  # A change that went well says nothing.
+    elif found.text:  # A successful change may print nothing.
         print(render.printable(found.text), flush=True)
     return exit_code(found.status)
 
@@ -217,5 +219,5 @@ def _as_yaml(data: object) -> str:
 
     import yaml
 
-    # Without allow_unicode nothing in it can command a terminal.
+    # Without allow_unicode the output contains no terminal control characters.
     return yaml.safe_dump(json.loads(json.dumps(data)), sort_keys=False, width=120).rstrip("\n")

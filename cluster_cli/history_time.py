@@ -1,7 +1,7 @@
-"""Finds the event that was current at a given time, although some events were stamped by a wrong clock.
+"""Finds the event that was current at a given time, even if some events have timestamps from a wrong clock.
 
-The order of events is certain; their times come from the clock of whichever node proposed them. A time is trusted if
-it belongs to every longest run of events whose times do not go backwards.
+The order of events is certain, but each time comes from the clock of the node that proposed the event. A time is
+trusted if it belongs to every longest run of events whose times do not go backwards.
 """
 
 from __future__ import annotations
@@ -12,13 +12,13 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 SKEW_MS: Final = 5_000
-"""Times that go backwards by less than this are ordinary differences between clocks."""
+"""A step back of less than this is ordinary clock skew."""
 
 Event = Mapping[str, Any]
 
 
 class HistoryPosition(NamedTuple):
-    """Where a time lies in the history."""
+    """The position of a time in the event history."""
 
     event: Event | None
     """The last event that certainly happened by then."""
@@ -27,7 +27,7 @@ class HistoryPosition(NamedTuple):
 
 
 def locate(events: Sequence[Event], at_ms: int) -> HistoryPosition:
-    """``events`` are consecutive events of the history, oldest first."""
+    """Locate a time among consecutive events of the history, given oldest first."""
     found = HistoryPosition(None, [])
     for event, trusted in zip(events, _trusted(_smoothed(events)), strict=True):
         if not trusted:
@@ -56,7 +56,7 @@ def _trusted(times: Sequence[int]) -> list[bool]:
 
 
 def _run_lengths(times: Sequence[int]) -> list[int]:
-    """For each time, the length of the longest non-decreasing subsequence that ends with it."""
+    """Return, for each time, the length of the longest non-decreasing subsequence that ends with it."""
     tails: list[int] = []
     lengths = []
     for time in times:

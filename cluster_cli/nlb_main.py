@@ -1,8 +1,8 @@
-"""The command ``nlb``: speaks the language of nlb.exe to the load-balanced clusters of a failover cluster.
+"""The ``nlb`` command: controls network load balancing (NLB) clusters with the syntax of nlb.exe.
 
-As with ``cluster``, click takes what is usual on this system and the rest goes to :mod:`cluster_cli.nlb.syntax`. The
-exit code is 0 for success, also when a host was in the wanted state already; else the low eight bits of the status that
-stands in ``--output json`` (1003 to 1013 are the states of the original: 1004, not found, is 236).
+As with ``cluster``, click handles the Unix-style options and the rest goes to :mod:`cluster_cli.nlb.syntax`. The exit
+code is 0 for success, including when a host was already in the requested state. Otherwise it is the low eight bits of
+the status in ``--output json``. The statuses 1003 to 1013 are those of nlb.exe; 1004 (not found) gives 236.
 """
 
 from __future__ import annotations
@@ -32,13 +32,13 @@ BANNER = "NLB Cluster Control Utility of clussvc"
 @click.version_option(package_name="clussvc", prog_name="nlb")
 @click.argument("words", nargs=-1, type=click.UNPROCESSED)
 def main(output: str, socket_path: str | None, words: tuple[str, ...]) -> None:
-    """Control load-balanced clusters in the language of nlb.exe."""
+    """Control load-balanced clusters with the syntax of nlb.exe."""
     streams.prepare()
     sys.exit(execute(words, json=output == "json", socket_path=socket_path))
 
 
 def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = None) -> int:
-    """Run one command, print its screen, and give the exit code."""
+    """Run one command, print its output, and return the exit code."""
     try:
         invocation = parse(words)
     except SyntaxProblem as problem:
@@ -66,7 +66,7 @@ def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = Non
     except ClusterError as error:
         return _fail(report_of_error(error), json=json)
     except BrokenPipeError:
-        # The reader (head, less) has seen enough; that is no failure, and nothing more can be written.
+        # The reader (head, less) closed the pipe. That is not a failure, but nothing more can be written.
         sys.stdout = None
         return 0
     except KeyboardInterrupt:

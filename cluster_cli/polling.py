@@ -1,5 +1,4 @@
-"""How far an operation is, worked out from what status tables show: for nodes of an earlier release, which cannot be
-asked for it (``Cluster.progress``)."""
+"""Progress of an operation derived from status tables, for nodes of earlier releases that lack ``Cluster.progress``."""
 
 from __future__ import annotations
 
@@ -12,12 +11,12 @@ Poll = Callable[[], tuple[WaitState, str]]
 
 
 def make_poll(session: Session, operation: str, about: str | Sequence[str]) -> Poll:
-    """Looks how far it is with one object or several, with a sentence for the case that it is not done."""
+    """Return a function that polls one or several objects, and explains why the operation is not done."""
     kind, wanted = operation.split()
     if not isinstance(about, str):
         return lambda: _groups(session, about, wanted)
     if operation == "node drain":
-        return lambda: (WaitState.DONE, "")  # Who cannot say how far it is has begun none.
+        return lambda: (WaitState.DONE, "")  # A release without ``Cluster.progress`` has no drains.
     if kind == "resource":
         return lambda: _resource(session, about, wanted.capitalize())
     return lambda: _node(session, about) if kind == "node" else _group(session, about, wanted)
@@ -53,12 +52,12 @@ def _groups(session: Session, names: Sequence[str], wanted: str) -> tuple[WaitSt
 
 
 def describe_pending(wanted: str, open_: Sequence[str], count: int) -> str:
-    """That some of several groups are not as they are wanted."""
+    """Describe which of several groups have not reached the requested state."""
     return f"{len(open_)} of {count} groups are not {wanted} yet, {', '.join(open_[:5])} among them."
 
 
 def _progress(group: Mapping[str, Any], wanted: str) -> WaitState:
-    """Whether everything that is wanted online is, on the node where the group is to be; or everything is offline."""
+    """Return DONE once the group is offline, or has stopped moving with all its wanted resources online."""
     if wanted == "offline":
         return WaitState.DONE if group["state"] == "Offline" else WaitState.PENDING
     if group["moving"] or group["pending"]:
@@ -71,7 +70,7 @@ def _progress(group: Mapping[str, Any], wanted: str) -> WaitState:
 
 
 def _failures(session: Session, group: Mapping[str, Any]) -> str:
-    """What failed in the group, and why."""
+    """Describe which resources of the group failed, and why."""
     shown = session.call("Resource", "status")
     why = {row["name"]: row["detail"] for one in shown for row in (one, *one["instances"])}
     failed = [f"{name} ({why[name]})" if why.get(name) else name for name in group["failed"]]

@@ -18,7 +18,9 @@ _PRIVATE: Final = "privproperties"
 
 
 def with_files_read(invocation: Invocation) -> Invocation:
-    """The command as if the values of ``/secretfile`` had been typed and marked with ``/secret``. Raises Failed."""
+    """Return the command as if the values of ``/secretfile`` had been typed and marked with ``/secret``.
+    Raises Failed.
+    """
     if not invocation.has("secretfile"):
         return invocation
     sources = [each.partition("=")[::2] for each in split_list(invocation.argument("secretfile") or "")]
@@ -42,7 +44,7 @@ def with_files_read(invocation: Invocation) -> Invocation:
 
 
 def _read(name: str, source: str) -> str:
-    """The content without its final line break. Errors do not quote the source, which may be the secret by mistake."""
+    """Read a value without its final line break. Errors do not quote the source, which may be the secret by mistake."""
     if source == "-" and sys.stdin.isatty():
         import getpass
 
@@ -70,12 +72,14 @@ def _read(name: str, source: str) -> str:
 
 
 def secret_names(invocation: Invocation) -> list[str]:
-    """The names that ``/secret`` lists."""
+    """Return the names that ``/secret`` lists."""
     return [each for each in split_list(invocation.argument("secret") or "") if each]
 
 
 def with_marks(invocation: Invocation, session: Session) -> Invocation:
-    """The command with ``/secret`` turned into an action and the properties that it has to set. Raises Failed."""
+    """Return the command with ``/secret`` turned into an action and the properties that it has to set. Raises
+    Failed.
+    """
     names = secret_names(invocation)
     if not names or invocation.has("template"):
         return invocation
@@ -122,13 +126,13 @@ def _require_recognised(invocation: Invocation, session: Session, names: Sequenc
 
 
 def marks_assignment(names: Iterable[str]) -> Assignment:
-    """The common property that marks these names, each once."""
+    """Return the assignment of the common property that marks these names as secret, without duplicates."""
     parts = tuple({name.casefold(): name for name in names}.values())
     return Assignment(name=SECRET_PROPERTIES, text=",".join(parts), parts=parts)
 
 
 def marked_by_value(changes: Sequence[Sequence[Any]], values: Sequence[str]) -> list[Sequence[Any]]:
-    """The changes of a template, with a mark on each property that has received one of these values."""
+    """Return a template's changes with every property marked as secret that contains one of these values."""
     marked: list[Sequence[Any]] = []
     for change in changes:
         given = change[-1] if tuple(change[:2]) == ("Resource", "create") else ()

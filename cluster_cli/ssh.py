@@ -1,4 +1,4 @@
-"""Machines that are no nodes yet, reached by ssh: nothing of ours has to listen before there are keys."""
+"""Runs commands over ssh on machines that are not nodes yet, so nothing has to listen before keys exist."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ SurveyQuery = Callable[[Mapping[str, Any]], dict[str, Any]]
 
 
 def run(host: str, *words: str, stdin_text: str = "") -> str:
-    """What a command prints there; secrets are ``given`` to its input, where no list of processes shows them."""
+    """Run a command on a host and return its output. Pass secrets as ``stdin_text``, which ``ps`` does not show."""
     with _started(host, words) as process:
         output = process.communicate(stdin_text)[0]
     if process.returncode:
@@ -33,7 +33,7 @@ def run(host: str, *words: str, stdin_text: str = "") -> str:
 
 @contextlib.contextmanager
 def open_survey(host: str) -> Iterator[SurveyQuery]:
-    """Asks ``clussvc survey``; each answer has ``ahead_ms``, by how much that clock is ahead at least."""
+    """Start ``clussvc survey`` and yield a query function. ``ahead_ms`` in each reply is the minimum clock offset."""
     with _started(host, ("clussvc", "survey")) as process:
 
         def ask(request: Mapping[str, Any]) -> dict[str, Any]:
@@ -47,7 +47,7 @@ def open_survey(host: str) -> Iterator[SurveyQuery]:
                     output = json.loads(line)
                     nearest_ms = min(max(output["clock_ms"], sent_ms), time.time() * 1000)
                     return {**output, "ahead_ms": int(output["clock_ms"] - nearest_ms)}
-                other.append(line)  # A greeting, or the reason.
+                other.append(line)  # A login banner, or an error message.
             raise _failed(host, "".join(other))
 
         yield ask

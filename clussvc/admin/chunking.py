@@ -1,10 +1,10 @@
-"""Transfers of requests and answers that do not fit into one message, such as a large configuration.
+"""Chunked transfer of requests and answers that do not fit into one message, such as a large configuration.
 
 Both directions use keywords that every method accepts, and keep their state in the connection:
 
 - An answer that is too large is replaced by the refusal ``answer-too-large`` with the answer's ``size``. The client
   calls the method again with ``download=OFFSET`` until it has all of the JSON text.
-- For a request that is too large, the client sends the JSON text of ``[args, kwargs]`` with ``upload=[OFFSET, PIECE]``,
+- For a request that is too large, the client sends the JSON text of ``[args, kwargs]`` with ``upload=[OFFSET, CHUNK]``,
   and then calls the method with ``uploaded=True``.
 """
 
@@ -19,7 +19,7 @@ from clussvc.admin.wire import MESSAGE_BYTES_MAX
 from clussvc.model.errors import ClusterError
 
 CHUNK_BYTES: Final = 2 * 1024 * 1024
-"""Base64 makes a third more of it, which still fits into a message."""
+"""Base64 adds a third, which still fits into a message."""
 TRANSFER_BYTES_MAX: Final = 512 * 1024 * 1024
 """Twice the largest configuration, because JSON is longer than the stored format."""
 TOO_LARGE: Final = "answer-too-large"
@@ -30,17 +30,17 @@ Invoke = Callable[[tuple[Any, ...], dict[str, Any]], Any]
 
 
 class Transfers:
-    """The server's side, for one connection."""
+    """The server side of chunked transfers on one connection."""
 
     def __init__(self) -> None:
         self._request = bytearray()
         self._answer = b""
 
     def fit(self, answer: Answer) -> Answer:
-        """The answer itself, or the refusal that offers it in pieces."""
+        """Return the answer, or a refusal that offers it in chunks if it is too large."""
         import msgspec
 
-        # The fast encoder writes no blanks, so its output is at least half as long as the one that is sent.
+        # The fast encoder writes no spaces, so its output is at least half as long as what is sent.
         if len(msgspec.json.encode(answer)) * 2 < MESSAGE_BYTES_MAX - _ENVELOPE_BYTES:
             return answer
         text = _as_json(answer)
@@ -51,7 +51,7 @@ class Transfers:
         return {"report": {"code": TOO_LARGE, "status": 87, "message": message, "severity": "error"}, "size": len(text)}
 
     def download(self, offset: object) -> Answer:
-        """One piece of the last large answer. Raises ClusterError."""
+        """Return one chunk of the last large answer. Raises ClusterError."""
         if not isinstance(offset, int) or not 0 <= offset < len(self._answer):
             raise ClusterError("bad-argument", "There is no such piece of an answer; repeat the request.")
         chunk = self._answer[offset : offset + CHUNK_BYTES]
@@ -60,7 +60,7 @@ class Transfers:
         return {"ok": base64.b64encode(chunk).decode()}
 
     def upload(self, given: Any) -> Answer:
-        """Accept one piece of a request. Raises ClusterError."""
+        """Accept one chunk of a request. Raises ClusterError."""
         try:
             offset, text = given
             chunk = base64.b64decode(text, validate=True)
@@ -75,7 +75,7 @@ class Transfers:
         return {"ok": None}
 
     def uploaded(self) -> tuple[tuple[Any, ...], dict[str, Any]]:
-        """The arguments that were uploaded. Raises ClusterError."""
+        """Return the uploaded arguments. Raises ClusterError."""
         text, self._request = self._request, bytearray()
         try:
             args, kwargs = json.loads(text)
@@ -85,7 +85,7 @@ class Transfers:
 
 
 def upload(invoke: Invoke, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
-    """The client's side: make a call whose arguments are too large for a message. None if the node cannot take it."""
+    """Client side: make a call whose arguments are too large for one message. None if the node cannot accept it."""
     text = _as_json([args, kwargs])
     if len(text) > TRANSFER_BYTES_MAX:
         return None
@@ -97,7 +97,7 @@ def upload(invoke: Invoke, args: Sequence[Any], kwargs: Mapping[str, Any]) -> An
 
 
 def completed(invoke: Invoke, answer: Any) -> Any:
-    """The client's side: the whole answer, downloaded if the node has offered it in pieces."""
+    """Client side: return the whole answer, downloading it if the node offered it in chunks."""
     if not isinstance(answer, dict) or (answer.get("report") or {}).get("code") != TOO_LARGE:
         return answer
     text = bytearray()

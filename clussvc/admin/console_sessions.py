@@ -1,7 +1,7 @@
-"""The console sessions and unused console links of one node, and what ends them.
+"""Web console sessions and unused sign-in links of one node, and their expiry and revocation.
 
-The console process keeps the tokens that browsers hold. The service keeps this table, and looks a session up for each
-request, so that ending one here takes effect at once.
+The console process keeps the browsers' tokens. The service keeps this table and looks the session up for every request,
+so ending a session here takes effect at once.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from clussvc.model.config import Config
 
 SESSIONS_MAX: Final = 1_000
 PER_USER_MAX: Final = 100
-"""Sessions and links of one name; a further one ends the oldest of that name, and nobody else's."""
+"""Limit of sessions and links per user. Exceeding it ends that user's oldest one, never another user's."""
 SHADOW: Final = Path("/etc/shadow")
 LINK: Final = "unused link"
 
@@ -37,21 +37,21 @@ class ConsoleSession:
     method: str
     """``link``, ``password``, ``certificate``, or LINK."""
     began_ms: int
-    """Time of day, for listings."""
+    """Wall-clock time, for listings."""
     expires_s: float
     """Time since boot."""
     account: object
-    """The state of the local account at the beginning; see :func:`account_state`."""
+    """The state of the local account at sign-in; see :func:`account_state`."""
 
     def as_row(self) -> dict[str, Any]:
-        """The session as a listing shows it."""
+        """Return the session as a row of a listing."""
         role = self.caller.role.word if self.caller.role else ""
         shown = {"id": self.id, "who": self.caller.who, "role": role, "address": self.caller.address}
         return {**shown, "method": self.method, "began_ms": self.began_ms}
 
 
 class ConsoleSessions:
-    """All methods may be called from any thread."""
+    """The session table. Thread-safe."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -59,7 +59,7 @@ class ConsoleSessions:
         self._config: Config | None = None
 
     def begin(self, caller: Caller, method: str) -> ConsoleSession:
-        """Add a session, or with the method LINK a link."""
+        """Add a session, or a link if the method is LINK."""
         session = ConsoleSession(
             id=secrets.token_hex(6),
             caller=replace(caller, local=False, certificate=""),
@@ -77,7 +77,7 @@ class ConsoleSessions:
         return session
 
     def find(self, session_id: str) -> ConsoleSession | None:
-        """The session or link, unless it has ended or its account has changed since it began."""
+        """Return the session or link, unless it has ended or its account has changed since sign-in."""
         session = self._known.get(session_id)
         if session is None:
             return None
@@ -89,12 +89,12 @@ class ConsoleSessions:
         return None
 
     def caller_of(self, session_id: str) -> Caller | None:
-        """Whose session it is; None if it has ended, or is only a link."""
+        """Return the user of a session; None if it has ended or is only a link."""
         session = self.find(session_id)
         return session.caller if session is not None and session.method != LINK else None
 
     def all(self) -> list[ConsoleSession]:
-        """Those that have not ended, oldest first."""
+        """Return the live sessions and links, oldest first."""
         return [found for key in [*self._known] if (found := self.find(key))]
 
     def end(self, session_id: str) -> ConsoleSession | None:
@@ -108,21 +108,22 @@ class ConsoleSessions:
             self._known = {key: each for key, each in self._known.items() if not links and each.method == LINK}
 
     def answer(self, question: Mapping[str, Any]) -> dict[str, Any]:
-        """Answer an inquiry: list all sessions, or end and list those whose id or name is ``end``."""
+        """Answer another node's query: list all sessions, or end and list those whose id or user is ``end``."""
         found = self.all()
         if wanted := str(question.get("end", "")).casefold():
             found = [each for each in found if wanted in (each.id, each.caller.who.casefold()) and self.end(each.id)]
         return {"sessions": [each.as_row() for each in found]}
 
     def on_config(self, config: Config, update: object = None) -> None:
-        """End what a key rotation or a revocation ends. ``update`` is the accepted update that led to ``config``.
+        """End the sessions that a key rotation or a revocation invalidates.
 
-        Sessions that rest on a certificate are judged by that certificate for each request.
+        ``update`` is the accepted update that led to ``config``. For sessions that were opened with a certificate, the
+        certificate is checked on every request.
         """
         before, self._config = self._config or config, config
         if config.key_exchanges != before.key_exchanges:
             self.end_all()
-        # The second revocation of a name changes no configuration, and a snapshot comes without its updates.
+        # Check both: a second revocation of a name leaves the configuration unchanged, and a snapshot has no updates.
         names = {update.name} if isinstance(update, RevokeCertificate) and not update.key else set()
         if config.certificates is not before.certificates:
             names |= {each.name for each in {*config.certificates} - {*before.certificates} if not each.key}
@@ -133,7 +134,9 @@ class ConsoleSessions:
 
 
 def account_state(name: str) -> object:
-    """A value that changes when a local account is removed, locked, expired, or gets another password or role."""
+    """Return a value that changes when a local account is removed, locked or expired, or its password or role
+    changes.
+    """
     try:
         account = pwd.getpwnam(name)
     except KeyError:

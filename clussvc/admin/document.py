@@ -1,8 +1,8 @@
-"""The whole configuration as one document, and the changes that make a cluster what a document says.
+"""Export and apply: the whole configuration as one document, and the changes that make a cluster match a document.
 
-A document is made of plain values, for a file that people read and edit. What it says is made so; what it does not
-mention stays as it is, unless the caller wants to have removed what it does not name (``prune``). None stands for the
-default of a common property, and for a private property that is not there.
+A document consists of plain values and is meant for a file that people edit. Applying it sets what it specifies.
+Everything else stays unchanged, or is removed if the caller requests ``prune``. None means the default for a common
+property, and absence for a private property.
 """
 
 from __future__ import annotations
@@ -51,11 +51,11 @@ SECTIONS: Final[Mapping[str, str]] = {
     "groups": "Group",
     "fence devices": "Fence",
 }
-"""The sections beside that of the cluster, with the objects of the administration that change what stands there."""
+"""The sections other than ``cluster``, each with the API object that changes its entries."""
 PARAMETERS: Final = PRIVATE.removesuffix("/")
 RESOURCES: Final = "Resources"
 LEFT_OUT: Final = "SecretsLeftOut"
-"""Names the private properties of an object that are in no document; on the way back they stay as they are."""
+"""Lists the secret private properties that were omitted. Applying the document leaves them unchanged."""
 EVERY_NODE: Final = "*"
 TYPE: Final = "Type"
 AGENT: Final = "Agent"
@@ -70,14 +70,14 @@ _KEYWORDS: Final = (
 
 
 class BadDocument(Exception):
-    """The document cannot be meant so; the text says where and why."""
+    """The document is invalid; the message gives the location and the reason."""
 
 
-# --- the configuration as a document ----------------------------------------------------------------------------------
+# --- export -----------------------------------------------------------------------------------------------------------
 
 
 def document_of(config: Config, *, reveal: bool = False) -> Plain:
-    """All that administrators have said, in an order that only depends on names. ``reveal``: with the secrets."""
+    """Return everything that administrators have configured, sorted by name. ``reveal`` includes the secrets."""
     object_ = partial(_object, config, reveal=reveal)
     groups: Plain = {}
     for group in _by_name(each for each in config.groups.values() if each.instance_of is None):
@@ -95,7 +95,7 @@ def document_of(config: Config, *, reveal: bool = False) -> Plain:
 
 
 def with_secrets(config: Config) -> Plain:
-    """The document of a backup."""
+    """Return the document including secrets, as a backup needs it."""
     return document_of(config, reveal=True)
 
 
@@ -108,7 +108,7 @@ def _by_name(objects: Iterable[Any]) -> list[Any]:
 
 
 def _object(config: Config, item: ConfigObject, *, reveal: bool = False) -> Plain:
-    """What a document says of one object; its name stands before it."""
+    """Return the document entry of one object, without its name."""
     found, private, secrets = {}, {}, frozenset() if reveal else secrets_of(config, item)
     kind = kind_of(item.effective if isinstance(item, RegisteredType) else item)
     for name, value in values_of(config, item).items():
@@ -121,7 +121,7 @@ def _object(config: Config, item: ConfigObject, *, reveal: bool = False) -> Plai
         if known is None or name in (TYPE, AGENT) or (name == SEPARATE and value):
             found[name] = to_plain(value)
         elif isinstance(item, RegisteredType) and getattr(item, known.attribute, None) is None:
-            continue  # It is as the type declares it, also when a later release declares something else.
+            continue  # Not overridden: it keeps following the type's declaration, even in a later release.
         elif not known.read_only and known.level <= config.level:
             found[name] = -1 if value == DWORD_MAX else to_plain(value)
     if isinstance(item, Resource):
@@ -135,20 +135,20 @@ def _object(config: Config, item: ConfigObject, *, reveal: bool = False) -> Plai
     return found
 
 
-# --- from a document to changes ---------------------------------------------------------------------------------------
+# --- apply ------------------------------------------------------------------------------------------------------------
 
 
 def changes_to(config: Config, document: Plain, *, prune: bool, gone: Iterable[tuple[str, str]] = ()) -> list[Change]:
-    """What makes the configuration so, in an order in which it can be made; nothing if it is so already.
-    ``gone``: kinds and names of what is to be deleted besides.
+    """Return the changes that make the configuration match the document, in a valid order; none if it already does.
 
-    Raises BadDocument for what no document says. Whether values are allowed is for the changes to find out.
+    ``gone`` has the kinds and names of further objects to delete. Raises BadDocument if the document is malformed.
+    Values are validated later, by the changes themselves.
     """
     return [*_Planner(config, checked(document), prune=prune, gone={*gone}).changes()]
 
 
 def checked(document: Plain) -> Plain:
-    """A copy of the document with its keywords in their usual case. Raises BadDocument if its structure is wrong."""
+    """Return a copy of the document with keywords in canonical case. Raises BadDocument if its structure is wrong."""
     known = (CLUSTER, *SECTIONS)
     found = _with_canonical_keys(document, known)
     for section, objects in found.items():
@@ -186,7 +186,7 @@ def _check_object(where: str, entry: object) -> None:
 
 
 class _Planner:
-    """Compares one document with one configuration."""
+    """Computes the difference between one document and one configuration."""
 
     def __init__(self, config: Config, document: Plain, *, prune: bool, gone: set[tuple[str, str]]) -> None:
         self._config = config
@@ -198,8 +198,7 @@ class _Planner:
         return {each: entry or {} for each, entry in (self._document.get(name) or {}).items()}
 
     def changes(self) -> Iterator[Change]:
-        """Whatever is needed stands before what needs it: first everything that exists is told apart from what does
-        not, then links are made, and only in the end anything is wished online."""
+        """Yield the changes in dependency order: objects first, then the links between them, then online states."""
         groups = self._section("groups")
         members = [
             (group, name, entry or {})
@@ -248,7 +247,7 @@ class _Planner:
             yield from self._values(SECTIONS[section], (name,), item, entry)
 
     def _removed(self, members: Sequence[tuple[str, str, Plain]]) -> Iterator[Change]:
-        """What is to be deleted, dependents before what they need."""
+        """Yield the deletions of resources and fence devices, dependents before their providers."""
         named = {name.casefold() for _, name, _ in members}
         gone = [one for one in self._config.resources.values() if self._is_deleted("resource", one, named)]
         while gone:
@@ -263,7 +262,7 @@ class _Planner:
     def _removed_groups(
         self, groups: Mapping[str, Plain], members: Sequence[tuple[str, str, Plain]]
     ) -> tuple[list[Change], list[Change], list[Change]]:
-        """Deletions of groups: those possible at once, after resources have moved out, and after instances stopped."""
+        """Return the group deletions in three lists: immediate, after resources move out, and after instances stop."""
         named = {name.casefold() for name in groups}
         kept = {found.group for _, name, _ in members if (found := self._config.resource_named(name)) is not None}
         with_instances = {each.instance_of for each in self._config.groups.values()}
@@ -284,7 +283,7 @@ class _Planner:
     def _group(self, name: str, entry: Plain) -> Iterator[Change]:
         group = self._config.group_named(name)
         if group is None:
-            # A resource can move only between groups on one node.
+            # A resource can move only between groups on the same node.
             moving = (self._config.resource_named(each) for each in entry.get(RESOURCES) or {})
             owners = [self._config.groups[each.group].owned for each in moving if each is not None]
             yield "Group", "create", [name, *(self._config.node_name(each) for each in owners[:1] if each)], {}
@@ -340,7 +339,7 @@ class _Planner:
         return self._config.resource_named(name) is not None or any(name in members for members in in_document)
 
     def _links(self, name: str, entry: Plain) -> Iterator[Change]:
-        """Alternatives, possible owners, and what follows the resource."""
+        """Yield the changes to dependency alternatives, possible owners and checkpoints."""
         resource = self._config.resource_named(name)
         former = values_of(self._config, resource) if resource is not None else {}
         either = str(entry.get(ALTERNATIVES) or "")
@@ -370,7 +369,7 @@ class _Planner:
             yield "Fence", "create", [name, str(entry[NODE]), str(entry[AGENT]), *given], {}
 
     def _desired_state(self, object_: str, name: str, item: Group | Resource | None, entry: Plain) -> Iterator[Change]:
-        """Whether it is to be online. What lacks a secret could not be, and waits for it."""
+        """Yield the change of the desired state. A new object whose secrets were omitted stays offline."""
         given = {name.casefold() for name in entry.get(PARAMETERS) or {}}
         missing = {name.casefold() for name in _texts(entry.get(LEFT_OUT))} - given
         if WISH in entry and not (item is None and missing):
@@ -390,8 +389,10 @@ class _Planner:
     def _values(
         self, object_: str, name: Sequence[str], item: ConfigObject, entry: Plain, *, whole: bool = True
     ) -> Iterator[Change]:
-        """Set what differs, provided that it still is as it was compared, where the object can be asked for that.
-        ``whole``: it is all that the document says of the object."""
+        """Yield changes for the values that differ, with the old values as preconditions where the API supports that.
+
+        ``whole`` is true if ``entry`` is the object's complete entry in the document.
+        """
         common, private = self._split(item, entry, whole=whole)
         parts = [("set_private", {key: private[key] for key in names}) for names in _property_batches(item, private)]
         for method, wanted in (("set_properties", common), *parts):
@@ -403,7 +404,7 @@ class _Planner:
     def _split(
         self, item: ConfigObject, entry: Plain, *, whole: bool = True
     ) -> tuple[Mapping[str, Assigned | None], Mapping[str, Assigned | None]]:
-        """The common and the private properties that are to be other ones than they are."""
+        """Return the common and the private properties that have to change."""
         private = entry.get(PARAMETERS) or {}
         if not isinstance(private, dict):
             raise BadDocument(f"{PARAMETERS} of {item.name!r} {_NOT_LINES}")
@@ -440,7 +441,7 @@ class _Planner:
 
 
 def _property_batches(item: ConfigObject, wanted: Mapping[str, Assigned | None]) -> list[list[str]]:
-    """The names of the private properties to change, in portions that fit into one entry of the Raft log."""
+    """Group the names of the changed private properties into batches that each fit into one Raft log entry."""
     before = {name.casefold(): value for name, value in item.private.items()}
     return property_batches(
         {name: size_of([one and _wire_assignment(one), before.get(name.casefold())]) for name, one in wanted.items()}
@@ -448,7 +449,7 @@ def _property_batches(item: ConfigObject, wanted: Mapping[str, Assigned | None])
 
 
 def _file_decides(item: ConfigObject, name: str, *, removing: bool) -> bool:
-    """Whether a document may change this private property, which the resource itself may have written."""
+    """Return whether a document may change this private property, which the resource may maintain itself."""
     if not isinstance(item, Resource):
         return True
     if removing:
@@ -458,7 +459,7 @@ def _file_decides(item: ConfigObject, name: str, *, removing: bool) -> bool:
 
 
 def _differs(item: Any, name: str, one: Assigned | None) -> bool:
-    """Whether a common property is to be another one; what cannot be said so is left for the change to refuse."""
+    """Return whether a common property has to change. An invalid value counts as changed, so that it is refused."""
     known = find_property(kind_of(item), name)
     if known is None:
         return True
@@ -470,7 +471,7 @@ def _differs(item: Any, name: str, one: Assigned | None) -> bool:
 
 
 def _expected(object_: str, method: str, item: ConfigObject, wanted: Iterable[str]) -> Plain:
-    """The values that were compared, as preconditions, for the objects whose changes take such."""
+    """Return the compared values as preconditions, for the methods that accept preconditions."""
     if object_ not in ("Group", "Resource") or (object_, method) == ("Resource", "set_properties"):
         return {}
     if method == "set_properties":
@@ -489,14 +490,14 @@ def _without(entry: Plain, *names: str) -> Plain:
 
 
 def _texts(entry: object) -> list[str]:
-    """A list of names; one alone, or none, is a list as well."""
+    """Convert a list, a single value or nothing to a list of strings."""
     if entry is None or entry == "":
         return []
     return [str(each) for each in entry] if isinstance(entry, (list, tuple)) else [str(entry)]
 
 
 def _listed(entry: object, is_item: Callable[[str], bool] = lambda _: False) -> list[str]:
-    """A list that may also be written on one line with commas, unless that line is the name of one item."""
+    """Parse a list that may also be written as one comma-separated line, unless that line is the name of one item."""
     if isinstance(entry, str) and "," in entry and not is_item(entry):
         return [each.strip() for each in entry.split(",") if each.strip()]
     return _texts(entry)
@@ -514,13 +515,13 @@ def _assigned(name: str, value: object, *, private: bool = False) -> Assigned | 
 
 
 def _wire_assignment(one: Assigned | None) -> Plain:
-    """As a client sends it."""
+    """Convert to the wire format of the API."""
     assert one is not None
     return {"name": one.name, "text": one.text, "parts": list(one.parts), "format": one.format}
 
 
 def _checkpoint_changes(name: str, entry: Plain, former: Mapping[str, Any]) -> Iterator[Change]:
-    """A path that moves between the two lists is only added, which switches it and keeps what was saved."""
+    """Yield checkpoint changes. A path that moves between the two lists is only added, which keeps its saved data."""
     present = {key: _texts(former.get(key, ())) for key in (FILES, KEYS) if key in entry}
     wanted = {key: [*map(normalize_path, _listed(entry[key], paths.__contains__))] for key, paths in present.items()}
     kept = {path for paths in wanted.values() for path in paths}

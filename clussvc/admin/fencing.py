@@ -1,4 +1,4 @@
-"""Fence devices as administrators use them: made, tried, and set on a node by hand."""
+"""Fence device administration (STONITH): parameter validation and manual fencing."""
 
 from __future__ import annotations
 
@@ -18,18 +18,18 @@ from clussvc.model.reports import Report, bad_property
 from clussvc.ports import AgentParameters, ClusterAccess
 
 MANUAL_TIMEOUT_MS: Final = 40_000
-"""How long one device may take while somebody waits for the answer; the connection would be given up after 60 s."""
+"""Timeout per device while a client waits for the answer. The client gives up after 60 s."""
 VALIDATION_TIMEOUT_MS: Final = 10_000
-"""How long an agent may look at its parameters."""
+"""Timeout for an agent to validate its parameters."""
 POLL_INTERVAL_S: Final = 0.05
 RESERVED: Final = ("action",)
-"""Parameters that the cluster gives; ``apply`` refuses them with the reason."""
+"""Parameters that the cluster supplies itself; ``apply`` refuses them with an explanation."""
 NOT_FENCE_AGENTS: Final = ("fence_heuristics_ping",)
-"""Programs of the collection that say themselves that they are no fence agents."""
+"""Programs of the fence-agents package that, by their own description, do not fence."""
 
 
 def device_of(config: Config, device: FenceDevice) -> Plain:
-    """A fence device."""
+    """Describe a fence device."""
     return {
         "name": device.name,
         "id": device.id,
@@ -46,7 +46,7 @@ def device_of(config: Config, device: FenceDevice) -> Plain:
 def canonical_parameters(
     known: AgentParameters, owner: str, agent: str, node: str, given: Mapping[str, PropertyValue | None]
 ) -> dict[str, PropertyValue | None] | Report:
-    """The parameters as the agent writes them, or the first that it does not have."""
+    """Return the parameters in the agent's own spelling, or a refusal of the first unknown one."""
     spelled: dict[str, PropertyValue | None] = {}
     names = {_normalized(name): name for name in sorted(known.parameters)}
     for typed, value in given.items():
@@ -64,7 +64,7 @@ def canonical_parameters(
 
 
 def _normalized(name: str) -> str:
-    """Agents take a hyphen for an underscore, and no two of their names differ in case alone."""
+    """Normalize a name. Agents treat hyphens as underscores, and no two parameter names differ only in case."""
     return name.casefold().replace("-", "_")
 
 
@@ -84,7 +84,7 @@ def _why_unknown(known: AgentParameters, agent: str, node: str, name: str, value
 def complete_parameters(
     known: AgentParameters, node: str, given: Mapping[str, PropertyValue | None]
 ) -> dict[str, PropertyValue | None]:
-    """With the name of the node where the agent must know which of several machines is meant and nobody has said it."""
+    """Add the node's name if the agent needs a parameter that selects the machine and none was given."""
     parameter = known.machine_parameter
     names = {known.former.get(name, name) for name, value in given.items() if value is not None}
     return {**given, parameter: node} if parameter and parameter not in names else dict(given)
@@ -93,8 +93,10 @@ def complete_parameters(
 def check_parameters(
     access: ClusterAccess, known: AgentParameters, device: FenceDevice, given: Mapping[str, PropertyValue | None]
 ) -> Report | None:
-    """What speaks against switching a node off with these parameters, as far as it can be known without asking the
-    device; most of it is said by the agent. Raises ClusterError when the agent cannot be run."""
+    """Validate the parameters without contacting the device; the agent does most of the checking.
+
+    Raises ClusterError if the agent cannot be run.
+    """
     owner = f"fence device {device.name!r}"
     parameters = {name: value for name, value in given.items() if value is not None}
     missing = known.required - {known.former.get(name, name) for name in parameters} - {*RESERVED, "nodename"}
@@ -116,7 +118,7 @@ def check_parameters(
 
 
 def check_verification(known: AgentParameters, device: FenceDevice, verify: bool) -> Report | None:
-    """Whether the agent can say afterwards that the machine is off, if that is wished."""
+    """Refuse a program that does not fence, or with ``verify`` an agent that cannot confirm that the machine is off."""
     owner = f"fence device {device.name!r}"
     if device.agent.rpartition("/")[2] in NOT_FENCE_AGENTS:
         return bad_property(
@@ -131,7 +133,7 @@ def check_verification(known: AgentParameters, device: FenceDevice, verify: bool
 
 
 def level_notes(config: Config, device: FenceDevice) -> list[str]:
-    """A remark if the device shares its Order with others, since the default Order makes that easy to do unawares."""
+    """Return a note if the device shares its Order with others, which the default Order makes easy to overlook."""
     others = [each for each in config.fence_devices_of(device.node) if each.order == device.order]
     if not (names := [each.name for each in others if each.name != device.name]):
         return []
@@ -144,14 +146,14 @@ def level_notes(config: Config, device: FenceDevice) -> list[str]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fenced:
-    """A node that was switched off, and the update that declares it down."""
+    """A node that was powered off, and the update that declares it down."""
 
     node: str
     level: str
     update: Update
 
     def unconfirmed(self, code: str) -> Report:
-        """The answer if the update fails. It must not claim that nothing was changed, nor invite a retry."""
+        """Return the report for a failed update. It must not claim that nothing was changed, nor invite a retry."""
         return Report(
             code="fenced-unconfirmed",
             status=5050 if code == "no-quorum" else 1460,
@@ -161,7 +163,7 @@ class Fenced:
 
 
 def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Author) -> Report | Fenced:
-    """Switch a node off with the first level that succeeds; or why none did."""
+    """Power off a node with the first fencing level that succeeds, or report why all failed."""
     why = f"{author.who} asked for it"
     failures: list[str] = []
     for level in fence_levels(config, node.id):
@@ -195,7 +197,7 @@ def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Au
 
 
 def _not_started(node: Node, refusal: Report) -> Report:
-    """Whatever became of the entry that was to prove quorum, it is certain that no device was used."""
+    """Return the refusal for a failed quorum check. Whatever became of that log entry, no device was used."""
     if refusal.code != "outcome-unknown":
         return refusal
     message = f"Node {node.name} was not fenced, because this node could not confirm its quorum."
@@ -203,7 +205,7 @@ def _not_started(node: Node, refusal: Report) -> Report:
 
 
 def _becomes_unreachable(access: ClusterAccess, config: Config, node: Node) -> bool:
-    """Whether the node is not heard any more for a whole lease."""
+    """Wait, and return whether the node's heartbeats have stopped for a whole lease."""
     end_s = time.monotonic() + 4 * config.timing.lease_ms / 1000
     while time.monotonic() < end_s:
         peer = access.view().peers.get(node.id)
@@ -214,7 +216,7 @@ def _becomes_unreachable(access: ClusterAccess, config: Config, node: Node) -> b
 
 
 def node_notes(config: Config, node: Node, wall_ms: int) -> list[str]:
-    """What the reader of a list of nodes should know of this one, in sentences without the full stop."""
+    """Return notes about the node's quarantine and fencing failure, as sentences without the full stop."""
     notes: list[str] = []
     if node.quarantined_until_ms > wall_ms:
         left_s = (node.quarantined_until_ms - wall_ms) // 1_000 + 1

@@ -1,7 +1,7 @@
-"""The certificate of an administrator, in its folder: when it ends, and a later one in its place in time.
+"""Expiry and automatic renewal of an administrator's client certificate.
 
-Whoever uses a certificate renews it by that: a node signs a later end for the same key and the same role, which the
-holder proves to have by the connection. So only those end that nobody has used for years.
+Using a certificate renews it: a node signs a new certificate for the same key and role, and the TLS connection proves
+that the client has that key. Only certificates that are unused for years expire.
 """
 
 from __future__ import annotations
@@ -25,26 +25,26 @@ WARN_BELOW: Final = timedelta(days=90)
 
 
 def expiry_of(directory: Path) -> datetime:
-    """When the certificate in the folder ends. Raises OSError, or ValueError for a file that holds none."""
+    """Return when the certificate in the directory expires. Raises OSError, or ValueError if the file is invalid."""
     return _expiry((directory / CERTIFICATE).read_bytes())
 
 
 def key_of(certificate: str) -> str:
-    """What stays of a certificate (PEM) when it is renewed. Raises ValueError."""
+    """Return the key id of a certificate (PEM), which stays the same on renewal. Raises ValueError."""
     key = x509.load_pem_x509_certificate(certificate.encode()).public_key()
     return hashlib.sha256(key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)).hexdigest()[:16]
 
 
 def expiry_ms_of(certificate: str) -> int:
-    """When a certificate (PEM) expires, in milliseconds since 1970. Raises ValueError."""
+    """Return when a certificate (PEM) expires, in milliseconds since 1970. Raises ValueError."""
     return max(1, int(_expiry(certificate.encode()).timestamp()) * 1000)
 
 
 def renew(directory: Path, request_renewal: Callable[[], Mapping[str, str]], node: bytes = b"") -> str:
-    """Put a later certificate into the folder, if it is time; ``ask`` gets one from the cluster. It is time as
-    well when the ``node`` has shown a certificate (DER) of a successor of the authority.
+    """Renew the certificate in the directory if it is due, with one that ``request_renewal`` gets from the cluster.
 
-    The answer is what its holder has to know: that it ends soon and could not be renewed; else nothing.
+    Renewal is also due if the ``node`` certificate (DER) was issued by a newer certificate authority. Returns a warning
+    if the certificate expires soon and could not be renewed, and otherwise an empty string.
     """
     end = expiry_of(directory)
     left = end - datetime.now(UTC)

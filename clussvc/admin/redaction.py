@@ -1,4 +1,4 @@
-"""Keeps secrets out of the answers to administration calls, and lets lower roles preview changes safely."""
+"""Redaction of secrets in API answers, and safe previews of changes for lower roles."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from clussvc.model.settings import PROPERTY_BYTES_MAX
 from clussvc.ports import AgentParameters, ClusterAccess
 
 MESSAGE_LENGTH_MAX: Final = 16_000
-"""A refusal may quote an argument of megabytes, and searching that would keep the interpreter from the core."""
+"""A refusal may quote megabytes of arguments; searching all of it would hold the GIL and delay the core."""
 
 
 def redact_answer(answer: Plain, known: Redactor, arguments: object, *, by_value: bool) -> Plain:
-    """The answer without secrets in its refusal and notes.
+    """Return the answer with secrets removed from its refusal and notes.
 
-    ``by_value``: also compare with the secrets in the cluster and in the call's ``arguments``, which
+    With ``by_value``, the text is also compared with the secrets in the cluster and in the call's ``arguments``. That
     is only safe for an administrator.
     """
     own = redactor_of_call(known, arguments if by_value else ())
@@ -39,7 +39,7 @@ def redact_answer(answer: Plain, known: Redactor, arguments: object, *, by_value
 
 
 def redactor_of_call(known: Redactor, arguments: object) -> Redactor:
-    """A redactor for the secrets among the arguments of a call, which the cluster does not know yet."""
+    """Return a redactor for the secrets in a call's arguments, which the cluster has not stored yet."""
     given = [each for each in _assignments(arguments) if len(str(each[1])) <= PROPERTY_BYTES_MAX]
     names = known.names.union(
         mark.casefold() for name, value in given if name == SECRET_PROPERTIES for mark in _items(value)
@@ -58,7 +58,7 @@ def redactor_of_call(known: Redactor, arguments: object) -> Redactor:
 
 
 def _assignments(arguments: object) -> Iterator[tuple[str, PropertyValue]]:
-    """The names and values in the arguments of a call: lists of assignments, documents, and quorum paths."""
+    """Yield the names and values in a call's arguments: assignments, documents and quorum URLs."""
     pending = [arguments]
     while pending:
         one = pending.pop()
@@ -83,9 +83,9 @@ _ALLOWED_METHODS: Final = ("view", "node_id", "installed_types", "certificate_en
 
 
 class UnprivilegedAccess:
-    """The cluster as a lower role may compare files with it and preview changes on it.
+    """Restricted access through which a lower role compares files and previews changes.
 
-    Every secret is replaced by a random value, so a secret in a file always differs, whether it is right or not. No
+    Every secret is replaced by a random value, so a secret in a file always differs, whether or not it is correct. No
     checker, script or fence agent is run with the caller's values, because they run as root.
     """
 
@@ -94,26 +94,26 @@ class UnprivilegedAccess:
         self._config = with_placeholder_secrets(access.config(), secrets.token_hex(16))
 
     def config(self) -> Config:
-        """The configuration without its secrets."""
+        """Return the configuration without its secrets."""
         return self._config
 
     def redactor(self) -> Redactor:
-        """A redactor that knows no values."""
+        """Return a redactor that knows no secret values."""
         return Redactor(names=self._access.redactor().names)
 
     def value_problems(self, type_name: str, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Report nothing: types are only asked for an administrator."""
+        """Report nothing: resource types validate values only for an administrator."""
         return ()
 
     def check_config(self, check: ConfigCheck, node: str) -> Sequence[str]:
-        """Report nothing: the checkers of servers are only run for an administrator."""
+        """Report nothing: configuration checkers run only for an administrator."""
         return ()
 
     def use_fence_device(self, device: FenceDevice, action: str, timeout_ms: int) -> None:
-        """Run nothing: agents are only asked for an administrator."""
+        """Do nothing: fence agents run only for an administrator."""
 
     def fence_agent(self, agent: str) -> AgentParameters:
-        """The metadata of an agent that an administrator has already configured."""
+        """Return the metadata of an agent, provided that an administrator has already configured it."""
         if all(each.agent != agent for each in self._config.fence_devices.values()):
             raise _needs_administrator(f"The fence agent {agent[:60]!r} is not in use yet, and trying it")
         return self._access.fence_agent(agent)

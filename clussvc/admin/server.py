@@ -1,17 +1,17 @@
-"""Serves the administration objects: over a Unix socket on the node, and over mutual TLS from elsewhere.
+"""The administration API server: a Unix socket for local clients, and mutual TLS for remote ones.
 
-Pyro5 speaks the protocol; accepting, TLS and identity are ours, because of what Pyro5's own servers do with them: its
-TLS handshake runs in the accept loop (one idle client freezes everybody), its TLS settings are global to the process
-(so a plain Unix socket and a TLS port cannot be told apart) and its contexts are cached for ever. Here
+Pyro5 implements the protocol, but accepting connections, TLS and identity are handled here. Pyro5's own servers run the
+TLS handshake in the accept loop (so one idle client blocks all others), have process-wide TLS settings (so a plain Unix
+socket and a TLS port cannot coexist), and cache their TLS contexts indefinitely. In this server:
 
-* each listener has an accept loop that only accepts; everything else happens in the connection's own thread, under a
-  time limit, and the number of connections is bounded;
-* TLS is wrapped around the socket before Pyro5 sees it, with a context that trusts the cluster's authority alone;
-* every connection has a Pyro5 daemon and servants of its own, which know who calls; nothing is shared or looked up;
-* the header of each message is examined before its content is read: only JSON is ever decoded, nothing compressed,
-  nothing oversized, no one-way calls (they would start threads without bound).
+* each listener's accept loop only accepts; everything else runs in the connection's own thread with a timeout, and the
+  number of connections is limited;
+* the socket is wrapped in TLS before Pyro5 sees it, with a context that trusts only the cluster's authority;
+* every connection has its own Pyro5 daemon and handlers, which know the caller; nothing is shared or looked up;
+* each message header is checked before the body is read: only JSON is decoded, and compressed, oversized and one-way
+  messages are rejected (the last would start threads without limit).
 
-Clients may be ours or any Pyro5 proxy with the JSON serializer.
+Clients may be ours, or any Pyro5 proxy with the JSON serializer.
 """
 
 from __future__ import annotations
@@ -52,16 +52,17 @@ from clussvc.tls import load_keys, server_context
 log = logging.getLogger(__name__)
 
 CONNECTIONS_MAX = 64
-"""For each listener, of callers that are known, and again of those that are not known yet. One more displaces an idle
-one; see :mod:`clussvc.linux.connection_table`."""
+"""Per listener, once for authenticated and once for unauthenticated connections. A further connection evicts an idle
+one; see :mod:`clussvc.linux.connection_table`.
+"""
 HANDSHAKE_S = 5.0
-"""For the TLS handshake and again for the first message."""
+"""Timeout for the TLS handshake, and again for the first message."""
 IDLE_S = 600.0
-"""A connection without a message for so long is closed."""
+"""A connection that is idle for this long is closed."""
 REFUSALS_MAX = 4
-"""Messages that are answered, all with a refusal, on a connection whose caller may do nothing."""
+"""How many messages of an unauthorized caller are answered, each with a refusal, before it is disconnected."""
 STOP_S = 1.0
-"""How long :meth:`AdminServer.stop` waits for conversations that are under way."""
+"""How long :meth:`AdminServer.stop` waits for calls in progress."""
 BACKLOG = 256
 UNIX_PATH_BYTES_MAX = 107
 """The kernel's limit on the path of a Unix socket."""
@@ -78,7 +79,7 @@ _FORBIDDEN_FLAGS = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TlsSettings:
-    """Where remote administration listens, and with which identity (PEM files; reread by every new connection)."""
+    """The address and identity for remote administration. The PEM files are reread for every new connection."""
 
     host: str
     port: int
@@ -92,7 +93,7 @@ class TlsSettings:
 
 @dataclass(slots=True)
 class ListenerCounters:
-    """What happened at a listener so far."""
+    """Statistics of one listener."""
 
     accepted: int = 0
     turned_away: int = 0
@@ -110,11 +111,11 @@ class AdminServer:
         self._listeners: list[_Listener] = []
 
     def start(self) -> None:
-        """Listen and serve in threads of its own.
+        """Start listening and serving in background threads.
 
-        Raises ClusterError(``admin-listen``) that names the address and what to do.
+        Raises ClusterError(``admin-listen``) with the address and a remedy.
         """
-        # Process-wide settings of the library; this process serves and calls with no others.
+        # These Pyro5 settings are process-wide; this process uses no others.
         Pyro5.config.SERIALIZER = SERIALIZER
         Pyro5.config.MAX_MESSAGE_SIZE = MESSAGE_BYTES_MAX
         Pyro5.config.ITER_STREAMING = False
@@ -122,7 +123,7 @@ class AdminServer:
         try:
             self._listeners.append(_Listener("unix", _listen_unix(self._unix_path), self._serve_unix))
             if self._tls is not None:
-                # A first context now, so that unreadable or wrong certificates are found at start.
+                # Create a context now, so that unreadable or wrong certificates are detected at start-up.
                 _server_context(self._tls)
                 self._listeners.append(_Listener("tcp", _listen_tcp(self._tls), self._serve_tcp))
         except BaseException:
@@ -145,7 +146,7 @@ class AdminServer:
         return next((int(one.socket.getsockname()[1]) for one in self._listeners if one.name == "tcp"), None)
 
     def statistics(self) -> dict[str, int]:
-        """Counters of both listeners."""
+        """Return the counters of both listeners."""
         return {
             f"admin_{one.name}_{key}": getattr(one.counters, key)
             for one in self._listeners
@@ -169,7 +170,7 @@ class AdminServer:
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         plain.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         try:
-            if not plain.recv(1, socket.MSG_PEEK):  # A silent connection is not worth reading the keys for.
+            if not plain.recv(1, socket.MSG_PEEK):  # Do not load the keys for a connection that sends nothing.
                 raise ConnectionError("closed before the handshake")
             config = self._access.config()
             names = (config.node_name(self._access.node_id()), socket.gethostname())
@@ -190,7 +191,7 @@ class AdminServer:
             self._serve(wrapped, caller, slot)
 
     def _serve(self, connected: socket.socket, caller: Caller, slot: _ConnectionSlot) -> None:
-        """Answer requests until the client goes, sends rubbish, or is idle for too long."""
+        """Answer requests until the client disconnects, sends an invalid message, or is idle for too long."""
         if caller.role is not None and not slot.identify(caller.who):
             return
         daemon = _ConnectionDaemon(caller, connected)
@@ -198,7 +199,7 @@ class AdminServer:
             for name, handler in make_handlers(self._access, caller).items():
                 daemon.register(handler, name)
             connection = _Connection(connected)
-            # Who may do nothing is told so, and then the place is for others.
+            # An unauthorized caller gets a few refusals, and then has to free its slot.
             for _ in itertools.count() if caller.role is not None else range(REFUSALS_MAX):
                 daemon.answer(connection, slot)
                 if caller.role is not None:
@@ -206,7 +207,7 @@ class AdminServer:
         except Pyro5.errors.ConnectionClosedError:
             return
         except (Pyro5.errors.ProtocolError, UnicodeDecodeError) as problem:
-            # The second is the library's way to say that an annotation has a name that is not ASCII.
+            # Pyro5 raises UnicodeDecodeError for an annotation whose name is not ASCII.
             slot.counters.bad_messages += 1
             log.warning("admin.bad-message: %s: %s", caller.who, problem)
         except (OSError, Pyro5.errors.PyroError) as problem:
@@ -216,7 +217,7 @@ class AdminServer:
 
 
 class _ConnectionSlot:
-    """The place of one connection: first among unknown callers, by address; then among known ones, by name."""
+    """A connection's slot: first in the unauthenticated table by address, then in the authenticated one by user."""
 
     def __init__(
         self,
@@ -232,22 +233,24 @@ class _ConnectionSlot:
         self._slot = unknown.admit(address, self._displace)
 
     def identify(self, who: str) -> bool:
-        """Move among the known callers; False if there is no room."""
+        """Move to the table of authenticated callers. Returns False if it is full."""
         self._release()
         self._table, self._slot = self._known, self._known.admit(who, self._displace)
         self.counters.turned_away += self._slot is None
         return self._slot is not None
 
     def busy(self) -> contextlib.AbstractContextManager[None]:
-        """Mark the connection as busy during a request. An unknown caller's never is, so there is always room."""
+        """Mark the connection as busy during a request. Unauthenticated ones never are, so they can always be
+        evicted.
+        """
         return self._table.busy(self._slot) if self._slot and self._table is self._known else contextlib.nullcontext()
 
     def disconnect(self) -> None:
-        """End the connection from another thread."""
+        """Shut the connection down from another thread."""
         shut_down(self._handle)
 
     def close(self) -> None:
-        """Free the place."""
+        """Free the slot."""
         self._release()
         self._handle.close()
 
@@ -291,7 +294,7 @@ class _Listener:
             self._thread.join(timeout=5)
         for slot, _ in connections:
             slot.disconnect()
-        # One that is inside a call (a poll, a change) ends with it; it is a daemon thread and holds nothing.
+        # A thread inside a call (a poll, a change) exits after it. It is a daemon thread and holds nothing.
         until = time.monotonic() + STOP_S
         for _, thread in connections:
             thread.join(timeout=max(0.0, until - time.monotonic()))
@@ -304,7 +307,7 @@ class _Listener:
             except OSError as problem:
                 if self._stopping or self.socket.fileno() < 0:
                     return
-                # Out of descriptors, or the client was gone again: neither ends the service.
+                # Out of descriptors, or the client has already left: neither may stop the service.
                 log.warning("admin.accept-failed: %s", problem)
                 threading.Event().wait(0.1)
                 continue
@@ -325,7 +328,7 @@ class _Listener:
             connection.settimeout(HANDSHAKE_S)
             self._serve(connection, slot)
         except Exception:
-            # A defect in one conversation is logged with its place and must not end the thread silently.
+            # Log a bug with its traceback instead of letting the thread die silently.
             log.exception("admin.connection-defect")
         finally:
             with self._lock:
@@ -335,16 +338,16 @@ class _Listener:
 
 
 class _Connection(Pyro5.socketutil.SocketConnection):  # type: ignore[misc]
-    """Examines the header of each message before the library reads its content."""
+    """A connection that checks each message header before Pyro5 reads the body."""
 
     def __init__(self, connected: socket.socket) -> None:
         super().__init__(connected)
         self._header = bytearray()
 
     def next_type(self) -> int:
-        """Wait for the next message's header; the kind of message it announces.
+        """Wait for the next message header, and return the message type.
 
-        Raises ProtocolError for what is never answered.
+        Raises ProtocolError for a message that is not accepted.
         """
         self._header = bytearray(super().recv(_HEADER_BYTES))
         header = Pyro5.protocol.ReceivingMessage(bytes(self._header))
@@ -362,7 +365,7 @@ class _Connection(Pyro5.socketutil.SocketConnection):  # type: ignore[misc]
         return int(header.type)
 
     def _name_serializer(self, greeting: Any) -> None:
-        """Tell a proxy with Pyro5's default serializer what to set. Its greeting is discarded without being decoded."""
+        """Tell a proxy that uses another serializer what to set. Its handshake is discarded without being decoded."""
         super().recv(greeting.data_size + greeting.annotations_size)
         text = json.dumps(f'only JSON is accepted; set Pyro5.config.SERIALIZER = "{SERIALIZER}"').encode()
         self.send(
@@ -370,7 +373,7 @@ class _Connection(Pyro5.socketutil.SocketConnection):  # type: ignore[misc]
         )
 
     def recv(self, size: int) -> bytes:
-        """What the library reads: the examined header first, then from the wire."""
+        """Read for Pyro5: first the header that was already checked, then from the socket."""
         if self._header:
             assert size <= len(self._header), "the library reads header and content separately"
             taken = bytes(self._header[:size])
@@ -380,13 +383,13 @@ class _Connection(Pyro5.socketutil.SocketConnection):  # type: ignore[misc]
 
 
 class DaemonInterface:
-    """The daemon's own object: what proxies need to begin, and nothing else."""
+    """The daemon's own Pyro5 object, reduced to the one method that proxies need."""
 
     def __init__(self, daemon: Any) -> None:
         self._daemon = daemon
 
     def get_metadata(self, objectId: str) -> Any:
-        """The methods of an object; proxies ask for it when they connect."""
+        """Return the methods of an object. Proxies request them when they connect."""
         handler = self._daemon.objectsById.get(objectId)
         if handler is None:
             raise Pyro5.errors.DaemonError("unknown object")
@@ -406,7 +409,7 @@ class _ConnectionDaemon(Pyro5.server.Daemon):  # type: ignore[misc]
     def answer(self, connection: _Connection, slot: _ConnectionSlot) -> None:
         """Read one message and answer it."""
         if connection.next_type() == Pyro5.protocol.MSG_CONNECT:
-            # Proxies that made the connection themselves begin with this; ours do not.
+            # Proxies that opened the connection themselves start with a handshake; our client does not.
             if not self._handshake(connection):
                 raise Pyro5.errors.ConnectionClosedError("refused")
         else:
@@ -414,7 +417,7 @@ class _ConnectionDaemon(Pyro5.server.Daemon):  # type: ignore[misc]
                 self.handleRequest(connection)
 
     def validateHandshake(self, conn: object, data: object) -> str:
-        """Refuse who may do nothing; the text reaches the client."""
+        """Refuse an unauthorized caller. The message is sent to the client."""
         if self._caller.role is None:
             raise PermissionError(f"{self._caller.who} may not administer this cluster")
         return "clussvc"
@@ -429,14 +432,14 @@ class _ConnectionDaemon(Pyro5.server.Daemon):  # type: ignore[misc]
         flags: int = 0,
         annotations: object = None,
     ) -> None:
-        """Tell the client that its request made no sense, without our file names, lines and variables."""
+        """Report an invalid request without revealing file names, source lines or variables."""
         log.info("admin.request-refused: %s: %s", self._caller.who, exc_value)
         plain = Pyro5.errors.PyroError("the request was not understood: unknown object, method or arguments")
         super()._sendExceptionResponse(connection, seq, SERIALIZER_ID, plain, [], flags, annotations)
 
 
 def _server_context(tls: TlsSettings) -> ssl.SSLContext:
-    """Mutual TLS 1.3 that trusts the cluster's authority alone."""
+    """Return a mutual TLS 1.3 context that trusts only the cluster's certificate authority."""
     context = server_context(require_client=True)
     try:
         load_keys(context, tls.authority, tls.certificate, tls.key, for_people=True)
@@ -450,9 +453,9 @@ def _server_context(tls: TlsSettings) -> ssl.SSLContext:
 
 
 def _named_context(tls: TlsSettings, names: tuple[str, ...], addresses: tuple[str, ...]) -> ssl.SSLContext:
-    """A context whose certificate passes the host name check of an ordinary TLS client, such as plain Pyro5.
+    """Return a context whose certificate passes the host name check of an ordinary TLS client, such as plain Pyro5.
 
-    It also covers the node's names in whatever domain the client asks for, so the node needs no DNS lookup.
+    It also covers the node's names in whatever domain the client requests, so the node needs no DNS lookup.
     """
     context, load_named = _server_context(tls), tls.load_named
     if load_named is None:
@@ -463,7 +466,7 @@ def _named_context(tls: TlsSettings, names: tuple[str, ...], addresses: tuple[st
         try:
             load_named(into, hosts)
         except (OSError, ClusterError) as problem:
-            # Our own clients check the identity instead, and must still get in.
+            # Our own client checks the node identity instead of the host name, and must still be able to connect.
             log.warning("admin.certificate-without-names: %s", problem)
 
     def qualify(connection: ssl.SSLObject | ssl.SSLSocket, requested: str | None, _context: object) -> None:
@@ -500,7 +503,7 @@ def _listen_tcp(tls: TlsSettings) -> socket.socket:
 
 
 def _listen_unix(path: Path) -> socket.socket:
-    """Bind the socket file, with the operators' group if there is one; a leftover of a dead service is replaced."""
+    """Bind the socket file, owned by the operators' group if it exists. A stale socket file is replaced."""
     if len(os.fsencode(path)) > UNIX_PATH_BYTES_MAX:
         raise ClusterError(
             "admin-listen", f"{path} is too long for a Unix socket ({UNIX_PATH_BYTES_MAX} bytes at most)"
@@ -529,7 +532,7 @@ def _listen_unix(path: Path) -> socket.socket:
 
 def _remove_leftover(path: Path) -> None:
     if not path.is_socket():
-        return  # Nothing there, or a file that is not ours to remove; bind() then says so.
+        return  # Either there is no file, or it is not ours to remove and bind() will report it.
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as probe:
         probe.settimeout(HANDSHAKE_S)
         try:

@@ -1,8 +1,8 @@
-"""Calls of one served object over one connection, in two ways: by Pyro5's proxy, and without loading it.
+"""Client transport: calls to one API object over one connection, with or without the Pyro5 library.
 
-Loading Pyro5's client (with TLS, logging and four serializers) is a third of the time of a short command. So the
-command ``cluster`` frames its calls itself at the socket of its own machine, as ``Pyro5.protocol`` describes.
-Everything else, programs and all that goes over a network, uses the library.
+Importing Pyro5's client (with TLS, logging and four serializers) takes a third of a short command's run time. So on the
+local socket the ``cluster`` command frames its calls itself, in the format of ``Pyro5.protocol``. A test compares that
+framing with the library's. Programs and all network connections use the library.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from typing import Any, Final, Protocol
 from clussvc.admin.wire import MESSAGE_BYTES_MAX, SERIALIZER, SERIALIZER_ID
 
 _HEADER: Final = struct.Struct("!6sBBHHII18x2s")
-"""Name and version, kind, serializer, flags, number of the call, bytes of data and of annotations, magic."""
+"""Tag and version, message type, serializer, flags, sequence number, data length, annotations length, magic."""
 _NAME: Final = b"PYRO" + (502).to_bytes(2)
 _MAGIC: Final = b"\x4d\xc5"
 _INVOKE, _RESULT = 4, 5
@@ -26,29 +26,29 @@ _DAEMON: Final = "Pyro.Daemon"
 
 
 class ChannelLost(Exception):
-    """The connection is of no use any more; the call may have been made."""
+    """The connection is unusable; the call may or may not have been executed."""
 
 
 class MessageTooLarge(ChannelLost):
-    """A message is over MESSAGE_BYTES_MAX."""
+    """A message exceeds MESSAGE_BYTES_MAX."""
 
 
 class CallRejected(Exception):
-    """The service knows no such object, method or arguments."""
+    """The service does not know the object, method or arguments."""
 
 
 class RpcChannel(Protocol):
-    """Making one asks for the object's methods, and raises as ``invoke``."""
+    """A connection to one API object. The constructor fetches the object's methods and raises like ``invoke``."""
 
     def invoke(self, method: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
-        """The answer. Raises Lost, NotUnderstood, or AttributeError for a method that the object lacks."""
+        """Call a method. Raises ChannelLost, CallRejected, or AttributeError if the object has no such method."""
 
     def close(self) -> None:
-        """End the connection."""
+        """Close the connection."""
 
 
 class ProxyChannel:
-    """By the library."""
+    """A channel that uses Pyro5's proxy."""
 
     def __init__(self, object_: str, connected: socket.socket) -> None:
         import Pyro5.client
@@ -60,12 +60,10 @@ class ProxyChannel:
             self._proxy = Pyro5.client.Proxy(object_, connected_socket=connected)
 
     def invoke(self, method: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
-        """See :class:`Line`."""
         with _translated_errors():
             return getattr(self._proxy, method)(*args, **kwargs)
 
     def close(self) -> None:
-        """End the connection."""
         self._proxy._pyroRelease()
         self._socket.close()
 
@@ -83,7 +81,7 @@ def _translated_errors() -> Iterator[None]:
 
 
 class PlainChannel:
-    """Without the library."""
+    """A channel that speaks the Pyro5 wire protocol without importing the library."""
 
     def __init__(self, object_: str, connected: socket.socket) -> None:
         self._object = object_
@@ -92,13 +90,11 @@ class PlainChannel:
         self._methods = self._call(_DAEMON, "get_metadata", [object_], {})["methods"]
 
     def invoke(self, method: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
-        """See :class:`Line`."""
         if method not in self._methods:
             raise AttributeError(f"remote object '{self._object}' has no exposed attribute or method '{method}'")
         return self._call(self._object, method, args, kwargs)
 
     def close(self) -> None:
-        """End the connection."""
         self._socket.close()
 
     def _call(self, object_: str, method: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
@@ -136,7 +132,7 @@ def _require_size(size: int) -> None:
 
 
 def _library_default(value: object) -> Any:
-    """What JSON has no form for: a date from a YAML file, say."""
+    """Serialize a value that JSON lacks, such as a date from a YAML file, as Pyro5 would."""
     import Pyro5.serializers
 
     return Pyro5.serializers.serializers[SERIALIZER].default(value)

@@ -1,7 +1,7 @@
-"""Turns the property values of a command line into typed ones: by declaration, by what is there, or by the format.
+"""Conversion of command-line property values to typed values, by declaration, stored value or explicit format.
 
-A client sends a value as text (and split at its commas); whether it is a number, a text or a list is known here, where
-the declarations are. Whether the value is *allowed* is decided by ``apply``, for all clients alike.
+A client sends each value as text, and also split at its commas. Only the server has the declarations that say whether
+it is a number, a string or a list. ``apply`` decides whether the value is *allowed*, for all clients alike.
 """
 
 from __future__ import annotations
@@ -28,7 +28,9 @@ _KINDS = {
     "binary": "S",
     "security": "M",
 }
-"""Formats of cluster.exe by the letter of what they make; bytes are kept as a text, as it listed them."""
+"""The type letter for each cluster.exe format. Binary values are stored as text, in the form that cluster.exe
+listed.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,7 +48,7 @@ def common_changes(
     assigned: list[Assigned],
     reset: list[str],
 ) -> dict[str, PropertyValue | None]:
-    """Values for common properties; names that do not exist are left for ``apply`` to refuse with the list of them."""
+    """Convert values of common properties. Unknown names are passed on, and ``apply`` refuses them."""
     changes: dict[str, PropertyValue | None] = dict.fromkeys(reset)
     for one in assigned:
         definition = find_property(kind_of(owner), one.name)
@@ -58,7 +60,7 @@ def common_changes(
 
 
 _FLAGS = {"yes": 1, "true": 1, "on": 1, "no": 0, "false": 0, "off": 0}
-"""What people write for the numbers of a switch."""
+"""Accepted spellings of boolean values."""
 
 _WINDOWS_PATH = re.compile(r"[A-Za-z]:[\\/]|\\\\")
 
@@ -71,12 +73,12 @@ def private_changes(
     reset: list[str],
     marked: Collection[str] = (),
 ) -> dict[str, PropertyValue | None] | Report:
-    """Values for private properties, under the spelling that is declared or already there; or what is wrong.
+    """Convert values of private properties, under their declared or stored spelling, or return a refusal.
 
-    A mask that was copied from a listing keeps the present secret. ``marked``: secret properties, in folded case.
+    A mask that was copied from a listing keeps the stored secret. ``marked`` has the secret names, case-folded.
     """
     changes: dict[str, PropertyValue | None] = {_canonical_name(name, present, info): None for name in reset}
-    # Objects without a type may have any private property, so one that is not there has been reset already.
+    # Objects without a type may have any private property, so a missing one counts as already reset.
     there = [*dict.fromkeys((*(one.name for one in info.private), *present))] if info else [*changes]
     for name in changes:
         if name not in there:

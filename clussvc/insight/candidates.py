@@ -1,4 +1,7 @@
-"""Whether machines that are no nodes yet can be a cluster, and with what; by :mod:`clussvc.setup.survey`."""
+"""Validation of machines before they become nodes, and the choice of networks and timing profile for them.
+
+The facts come from :mod:`clussvc.setup.survey`.
+"""
 
 from __future__ import annotations
 
@@ -10,9 +13,10 @@ from clussvc.model.settings import LAN, PROFILES, Timing
 
 
 def common_networks(facts: Answers, wanted: Sequence[str] = ()) -> Networks:
-    """The subnets in which each has an address of its own, which leaves out the bridges of containers.
+    """Return the subnets in which every machine has a distinct address, which excludes container bridges.
 
-    Unless some are ``wanted``, those of IPv6 only if there are no others: they mostly lie on the same cables."""
+    Unless subnets are ``wanted``, IPv6 is used only if there is no IPv4, because both usually share the same cables.
+    """
     found = {}
     for subnet in wanted or next(iter(facts.values()))["homes"]:
         addresses = {name: machine["homes"][subnet] for name, machine in facts.items() if subnet in machine["homes"]}
@@ -23,13 +27,13 @@ def common_networks(facts: Answers, wanted: Sequence[str] = ()) -> Networks:
 
 
 def timing_for(facts: Answers, paths: Sequence[NetworkPath]) -> Timing:
-    """The usual profile unless a disk or a way is too slow for it."""
+    """Return the profile lan, or wan if a disk or a network path is too slow for it."""
     slow_disk = any(machine["sync_ms"] > LAN.raft_election_ms / 3 for machine in facts.values())
     return PROFILES["wan"] if slow_disk or any(each.get("ms", 0) > LAN.lease_ms / 10 for each in paths) else LAN
 
 
 def candidate_findings(facts: Answers, networks: Networks, listening: Answers, timing: Timing) -> Iterator[Finding]:
-    """All but the ways between them."""
+    """Report on everything except the network paths between the machines."""
     for name, machine in facts.items():
         yield from machine_findings(name, machine, timing)
         if not machine["watchdog"]:

@@ -1,4 +1,4 @@
-"""Validation of a running cluster: what is wrong or weak, each with its remedy."""
+"""Validation of a running cluster (``cluster validate``): failures and warnings, each with a remedy."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ CLOCK_MS_MAX: Final = 1_000
 CERTIFICATE_MS_MIN: Final = 60 * 86_400_000
 
 Answers = Mapping[str, Mapping[str, Any]]
-"""By the names of the nodes; see :mod:`clussvc.service.queries.node_query`."""
+"""Replies by node name; see :mod:`clussvc.service.queries.node_query`."""
 
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """One line of a report."""
+    """One line of a validation report."""
 
     level: str
     area: str
@@ -35,7 +35,7 @@ class Finding:
 
 
 def group_findings(answers: Answers) -> Iterator[Finding]:
-    """Every resource on every possible owner."""
+    """Report whether every resource can run on each of its possible owners."""
     fingerprints: dict[str, dict[str, list[str]]] = {}
     for node, answer in answers.items():
         if "silent" in answer:
@@ -59,12 +59,12 @@ def group_findings(answers: Answers) -> Iterator[Finding]:
 
 
 def worst_first(found: Iterable[Finding]) -> list[Finding]:
-    """As many as a report has."""
+    """Sort findings by severity, and cut the list to the size of a report."""
     return sorted(found, key=lambda each: (each.level == PASS, each.level, each.area))[:2_000]
 
 
 def machine_findings(node: str, facts: Mapping[str, Any], timing: Timing) -> Iterator[Finding]:
-    """What it is, its clock and its disk."""
+    """Report a machine's release, clock and disk."""
     yield Finding(PASS, "inventory", f"{node}: clussvc {facts['version']}, {facts['machine']}.")
     if abs(facts["ahead_ms"]) > CLOCK_MS_MAX:
         text = (
@@ -79,7 +79,7 @@ def machine_findings(node: str, facts: Mapping[str, Any], timing: Timing) -> Ite
 
 
 def reservation_findings(answers: Answers) -> Iterator[Finding]:
-    """Of each device that some of them see."""
+    """Report SCSI persistent reservation support for each disk that a node sees."""
     disks = {node: facts.get("disks", {}) for node, facts in answers.items()}
     for disk in sorted({disk for seen in disks.values() for disk, supported in seen.items() if supported is not None}):
         if without := ", ".join(node for node, seen in disks.items() if seen.get(disk) is False):
@@ -90,7 +90,7 @@ def reservation_findings(answers: Answers) -> Iterator[Finding]:
 
 
 def node_findings(config: Config, answers: Answers) -> Iterator[Finding]:
-    """Each by itself, and beside each other."""
+    """Report on each node, and on differences between nodes."""
     reachable = {node: answer for node, answer in answers.items() if "silent" not in answer}
     for node in answers.keys() - reachable.keys():
         yield Finding(FAIL, "system", f"{node}: {answers[node]['silent']}.", f"cluster explain {node}")
@@ -111,7 +111,7 @@ def node_findings(config: Config, answers: Answers) -> Iterator[Finding]:
 
 
 def configuration_findings(config: Config, certificates: Mapping[str, str], now_ms: int) -> Iterator[Finding]:
-    """What can be told without asking anybody."""
+    """Report what the configuration alone shows, without querying nodes."""
     for network in (each for each in config.all_networks if each.role):
         states = interface_states(config, network)
         if bad := [

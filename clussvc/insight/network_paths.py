@@ -1,4 +1,4 @@
-"""Which ways between machines are measured (:mod:`clussvc.comms.net_probe`), and what follows from the results."""
+"""Network tests: which paths between machines are measured (:mod:`clussvc.comms.net_probe`), and the findings."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from typing import Any
 from clussvc.insight.findings import FAIL, PASS, WARNING, Answers, Finding
 
 Networks = Mapping[str, Mapping[str, str]]
-"""For each network the address of each machine."""
+"""For each network, the address of each machine."""
 NetworkPath = Mapping[str, Any]
 
 
 def paths_from(node: str, networks: Networks, listening: Answers) -> list[NetworkPath]:
-    """To everybody else who listens."""
+    """Return the paths from a node to every other machine that is listening."""
     return [
         {"network": network, "from": node, "own": addresses[node], "to": other, "address": address, "port": port}
         for network, addresses in networks.items()
@@ -23,7 +23,7 @@ def paths_from(node: str, networks: Networks, listening: Answers) -> list[Networ
 
 
 def path_findings(paths: Sequence[NetworkPath], lease_ms: int) -> Iterator[Finding]:
-    """Where the port of the cluster itself was tried, a way says whether a ``stream`` passes, too."""
+    """Report on measured paths. If the cluster port itself was tested, ``stream`` is whether TCP also works."""
     for network in dict.fromkeys(each["network"] for each in paths):
         own = [each for each in paths if each["network"] == network]
         measured = [each for each in own if "ms" in each]

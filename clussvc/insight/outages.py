@@ -1,7 +1,7 @@
-"""The times in which a group did not serve, read from the history.
+"""Outages of a group, derived from the event history.
 
-An outage begins when something of the group that was online is so no more, or fails to become so, and ends when all of
-that is online again. What somebody takes offline is not missed.
+An outage begins when an online resource of the group stops being online, or a resource fails to start. It ends when all
+of these are online again. A resource that an administrator takes offline does not count.
 """
 
 from __future__ import annotations
@@ -14,50 +14,50 @@ from typing import Final
 from clussvc.model.records import HistoryEntry, Record
 
 LOSSES: Final = ("node.down", "node.stopped", "node.up")
-"""After each of these a node has nothing: one that is admitted has let go before."""
+"""After each of these events the node owns nothing: a node stops its groups before it is readmitted."""
 _PLANNED_EVENTS: Final = ("group.moving", "node.stopping")
 
 
 @dataclass(slots=True)
 class Outage:
-    """Its first step is its cause."""
+    """One outage. Its first step is its cause."""
 
     steps: list[HistoryEntry]
     missing: set[str] = field(default_factory=set)
 
     @property
     def cause(self) -> Record:
-        """What began it."""
+        """The event that began the outage."""
         return self.steps[0].record
 
     @property
     def began_ms(self) -> int:
-        """A node is declared down some time after it has fallen silent."""
+        """The start time. For a lost node that is its last heartbeat, some time before it was declared down."""
         silence = re.search(r"(\d+) ms", self.cause.because) if self.cause.name == "node.down" else None
         return self.steps[0].at_ms - (int(silence[1]) if silence else 0)
 
     @property
     def ended_ms(self) -> int | None:
-        """None: it goes on."""
+        """The end time; None while the outage lasts."""
         return None if self.missing else self.steps[-1].at_ms
 
     @property
     def planned(self) -> bool:
-        """Whether it began with a move in order."""
+        """Whether the outage began with a planned move or node stop."""
         return self.cause.name in _PLANNED_EVENTS
 
 
 class GroupHistory:
-    """How one group has fared, up to the last event that was taken."""
+    """The state and the outages of one group, replayed from events."""
 
     def __init__(self, names: Collection[str], resources: Collection[str], entries: Iterable[HistoryEntry]) -> None:
-        """``names``: all that it has had; the same for its ``resources``."""
+        """``names`` and ``resources`` must include all former names."""
         self.owner = ""
         self.online: set[str] = set()
         self.outages: list[Outage] = []
         self.placed: HistoryEntry | None = None
         self.last_request: HistoryEntry | None = None
-        """Who wanted it online or offline last."""
+        """The last request to bring the group online or take it offline."""
         self._plan: list[HistoryEntry] = []
         ours = {"group": names, "resource": resources}
         for entry in entries:
@@ -67,7 +67,7 @@ class GroupHistory:
 
     @property
     def open(self) -> Outage | None:
-        """The one that goes on."""
+        """The current outage, if there is one."""
         return self.outages[-1] if self.outages and self.outages[-1].missing else None
 
     def _apply(self, entry: HistoryEntry, record: Record) -> None:

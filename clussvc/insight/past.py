@@ -1,6 +1,6 @@
-"""What happened, in sentences: an outage, the loss of a node, who changed what.
+"""Explanations of past events: outages, node losses and configuration changes.
 
-The history says what was decided. Whether that was so is told by the log of the node concerned, where it can be read.
+The event history records what the cluster decided. A node's service log, if available, shows what really happened.
 """
 
 from __future__ import annotations
@@ -17,13 +17,13 @@ from clussvc.model.records import HistoryEntry, ValueChange
 from clussvc.model.service_log.lines import LogLine, format_duration, format_time
 
 LOOKBACK_MS: Final = 30_000
-"""So long before a node is declared down its own trouble may have begun."""
+"""A node's own problem may have begun this long before it was declared down."""
 CHANGES_LOOKBACK_MS: Final = 86_400_000
 STEPS_MAX: Final = 40
 
 
 def with_corrected_times(outage: Outage, lines: Iterable[LogLine]) -> Outage:
-    """Each event bears the time of the node that proposed it; here each gets that at which the first node read it."""
+    """Replace each event's time, which is from the proposer's clock, by the time at which the first node logged it."""
     read: dict[str, int] = {}
     for line in lines:
         if cursor := line.fields.get("cursor"):
@@ -32,7 +32,7 @@ def with_corrected_times(outage: Outage, lines: Iterable[LogLine]) -> Outage:
 
 
 def describe_outage(group: str, outage: Outage, now_ms: int) -> Iterator[str]:
-    """Its cause, where the group went, and what clients missed."""
+    """Describe the cause of an outage, where the group moved, and the downtime."""
     yield f"{format_time(outage.steps[0].at_ms)}: {outage.cause.message}"
     moves = [each.record for each in outage.steps if each.record.name in ("group.moved", "group.placed")]
     yield moves[-1].message if moves else f"{group} has not moved."
@@ -46,7 +46,7 @@ def describe_outage(group: str, outage: Outage, now_ms: int) -> Iterator[str]:
 
 
 def outage_steps(outage: Outage, others: Iterable[HistoryEntry], lines: Iterable[LogLine]) -> list[str]:
-    """What was decided and what single nodes noticed, with the seconds since the beginning."""
+    """List the cluster's decisions and the nodes' log lines, with the seconds since the outage began."""
     began_ms, last_ms = outage.began_ms, outage.steps[-1].at_ms
     decided = {each.cursor: each for each in (*others, *outage.steps)}.values()
     steps = [(each.at_ms, each.cursor, each.record.author.who or "cluster", each.record.message) for each in decided]
@@ -62,7 +62,7 @@ def outage_steps(outage: Outage, others: Iterable[HistoryEntry], lines: Iterable
 
 
 def describe_node_loss(node: str, lost_ms: int, log: Sequence[LogLine] | None) -> str:
-    """What became of a node that was lost then, by its own log from shortly before; None: it cannot be asked."""
+    """Explain what happened to a lost node, from its service log around that time. None: the log is unavailable."""
     if log is None:
         return f"{node} does not answer, so nobody knows yet whether it is dead or only cut off."
     admitted = [at for at, line in enumerate(log) if line.event == "node.admitted"]
@@ -84,7 +84,7 @@ def describe_node_loss(node: str, lost_ms: int, log: Sequence[LogLine] | None) -
 
 
 def describe_moment(group: str, history: GroupHistory, at_ms: int) -> Iterator[str]:
-    """How it stood."""
+    """Describe the group's state at that time."""
     if not history.owner and history.placed is None:
         yield f"The history of this node knows nothing of {group} at {format_time(at_ms)}."
         return
@@ -95,7 +95,7 @@ def describe_moment(group: str, history: GroupHistory, at_ms: int) -> Iterator[s
 
 
 def settings_changed(entries: Iterable[HistoryEntry]) -> list[tuple[HistoryEntry, ValueChange]]:
-    """What people have set of things that were there already."""
+    """Return the administrators' changes to existing objects."""
     return [
         (entry, change)
         for entry in entries
@@ -105,7 +105,7 @@ def settings_changed(entries: Iterable[HistoryEntry]) -> list[tuple[HistoryEntry
 
 
 def describe_change(entry: HistoryEntry, change: ValueChange) -> str:
-    """Who, what, when, why, and the way back."""
+    """Describe who changed what, when and why, with the command that undoes it."""
     author, name = entry.record.author, change.name.removeprefix(PRIVATE)
     old, new = ("nothing" if each in (None, ()) else repr(each).strip("(,)") for each in (change.old, change.new))
     why = f": {author.why}" if author.why else ", and gave no reason"
@@ -120,7 +120,7 @@ def describe_change(entry: HistoryEntry, change: ValueChange) -> str:
 
 
 def preceding_changes(group: str, outage: Outage, entries: Iterable[HistoryEntry]) -> Iterator[str]:
-    """Whether a change can have caused a failure; ``entries`` are those of the group and its resources."""
+    """List recent changes that may have caused a failure. ``entries`` are those of the group and its resources."""
     first = outage.steps[0]
     before = settings_changed(
         e for e in entries if e.cursor < first.cursor and e.at_ms > first.at_ms - CHANGES_LOOKBACK_MS

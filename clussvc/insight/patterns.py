@@ -1,4 +1,4 @@
-"""Diagnosis: what keeps happening, and what that usually means."""
+"""Diagnosis (``cluster diagnose``): recurring failure patterns and their usual causes."""
 
 from __future__ import annotations
 
@@ -31,11 +31,11 @@ KNOWN_PATTERNS: Final[Mapping[str, tuple[int, str, str]]] = {
     "timing.reverting": (1, "lost its lease after a change of the timing profile", "See 'cluster validate-timing'."),
     "hook.failed": (1, "could not tell of events", "Correct the property of the cluster that is named."),
 }
-"""By the event: from how many on, what that says of its object, and the remedy."""
+"""By event name: the minimum number of occurrences, the symptom, and the remedy."""
 
 
 def diagnose(history: Iterable[HistoryEntry], lines: Iterable[LogLine]) -> Iterator[Finding]:
-    """``lines``: what single nodes have noted besides."""
+    """Search the event history and the nodes' service log ``lines`` for known patterns."""
     seen: defaultdict[tuple[str, str], list[tuple[int, str, str]]] = defaultdict(list)
     for entry in history:
         seen[entry.record.name, entry.record.object].append((entry.at_ms, entry.record.node, entry.record.message))

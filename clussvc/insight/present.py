@@ -1,4 +1,4 @@
-"""How things stand, in sentences: why something is not online, not on that node, and whether a node may go."""
+"""Explanations of the current state: why something is offline or not on a node, and whether a node can shut down."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from clussvc.resources.dependency import is_blocked_by
 
 
 def describe_resource(config: Config, resource: Resource, history: Iterable[HistoryEntry]) -> Iterator[str]:
-    """Its state, and the reason. ``history``: what has happened since its group was last whole."""
+    """Describe a resource's state and its cause. ``history`` has the events of its group's current outage."""
     group, name = config.groups[resource.group], resource.name
     below = [config.resources[each] for each in resource.depends_on]
     away = {each.id: each.name for each in below if each.state is not ResourceState.ONLINE}
@@ -46,7 +46,7 @@ def describe_resource(config: Config, resource: Resource, history: Iterable[Hist
 
 
 def describe_group_problems(config: Config, group: Group, history: Sequence[HistoryEntry]) -> Iterator[str]:
-    """Why it is not online, or not where it would rather be; nothing if it is."""
+    """Explain why a group is not online, or not on its preferred node. Yields nothing if all is well."""
     for each in (group,) if not group.parallel else config.instances_of(group.id):
         for resource in config.resources_of(each.id):
             if resource.persistent_state and resource.state is not ResourceState.ONLINE:
@@ -60,7 +60,7 @@ def describe_group_problems(config: Config, group: Group, history: Sequence[Hist
 
 
 def describe_placement(config: Config, group: Group, node: Node, problems: Sequence[str], now_ms: int) -> Iterator[str]:
-    """Why the group is not there; ``lacking`` is what that node says now."""
+    """Explain why the group is not on that node. ``problems`` are those that the node reports now."""
     explained = explain_group(config, group.id, now_ms=now_ms)
     yield from problems
     for each in explained.candidates:
@@ -71,7 +71,7 @@ def describe_placement(config: Config, group: Group, node: Node, problems: Seque
 
 
 def describe_shutdown(config: Config, node: Node, now_ms: int) -> Iterator[str]:
-    """Of a node that is up."""
+    """Explain whether a node that is up can be shut down safely."""
     loss = NodesDie(nodes=(node.id,), what=node.name)
     if reasons := list(problems_after(config, loss, now_ms)):
         yield from (f"{node.name} may not be switched off.", *reasons)

@@ -14,7 +14,7 @@ from clussvc.resources.mistakes import mistakes_of
 
 
 def property_findings(config: Config, groups: Collection[GroupId] = ()) -> Iterator[Finding]:
-    """The findings for these groups and their resources, or for the whole cluster."""
+    """Yield the findings for these groups and their resources, or for the whole cluster."""
     chosen = [each for each in config.groups.values() if each.instance_of is None and (not groups or each.id in groups)]
     owners: list[PropertyOwner] = [*chosen, *(each for group in chosen for each in config.resources_of(group.id))]
     if not groups:

@@ -1,4 +1,4 @@
-"""The next step of an update, node by node. It follows from how things stand, so it can be asked for at any time."""
+"""The next step of a rolling upgrade. It is derived from the current state, so it can be requested at any time."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from clussvc.model.levels import LEVEL_MAX
 
 
 def next_steps(config: Config, answers: Answers, now_ms: int) -> list[str]:
-    """Sentences and commands; none: nothing is left to do. A node that does not answer has an earlier release."""
+    """Return instructions and commands; none if the upgrade is complete. A node that does not answer counts as old."""
     nodes = [each for each in config.nodes.values() if each.name in answers]
     if down := [each.name for each in nodes if not each.up]:
         return [f"First bring {', '.join(down)} up: only one node should be away at a time."]
@@ -33,6 +33,6 @@ def next_steps(config: Config, answers: Answers, now_ms: int) -> list[str]:
 
 
 def _version_key(version: str) -> tuple[list[int], bool]:
-    """The key by which versions are ordered; 0.3.0.dev0 comes before 0.3.0."""
+    """Return the sort key of a version; 0.3.0.dev0 comes before 0.3.0."""
     release, dev, _ = version.partition(".dev")
     return [int(each) for each in re.findall("[0-9]+", release)], not dev

@@ -1,4 +1,4 @@
-"""When nodes and groups were away, for a picture of the history."""
+"""Downtime of nodes and groups, for the timeline in the web console."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ ROWS_MAX: Final = 100
 
 @dataclass(frozen=True, slots=True)
 class Downtime:
-    """``ended_ms`` None: it goes on."""
+    """One period of downtime. ``ended_ms`` is None while it lasts."""
 
     began_ms: int
     ended_ms: int | None
@@ -26,7 +26,7 @@ class Downtime:
 
 @dataclass(frozen=True, slots=True)
 class TimelineRow:
-    """Of a ``node`` or a ``group``."""
+    """The downtimes of one ``node`` or ``group``."""
 
     kind: str
     name: str
@@ -34,7 +34,7 @@ class TimelineRow:
 
 
 def timeline_rows(config: Config, entries: Sequence[HistoryEntry], since_ms: int) -> list[TimelineRow]:
-    """Those that have a gap since then."""
+    """Return the nodes and groups that have had downtime since then."""
     found = [
         TimelineRow(kind, name, [each for each in gaps if (each.ended_ms or since_ms) >= since_ms])
         for kind, name, gaps in _all(config, entries)

@@ -1,6 +1,6 @@
-"""Counts what has happened since the service started: moves and failovers of groups, failures of resources.
+"""Counters of group moves, failovers and resource failures since the service started.
 
-The events are read when somebody asks, so nothing runs in between. Names that are gone are forgotten.
+The events are read at each scrape, so nothing runs in between. Events of names that no longer exist are ignored.
 """
 
 from __future__ import annotations
@@ -15,27 +15,27 @@ from clussvc.ports import ClusterAccess
 
 ENTRIES_AT_ONCE = 1_000
 ROUNDS_MAX = 100
-"""The history holds no more."""
+"""Enough rounds for a full event history."""
 
 FAILURES: Final = (MoveCause.RESOURCE_FAILURE, MoveCause.NODE_DOWN, MoveCause.NETWORK_FAILURE)
-"""What makes a move a failover."""
+"""The causes that make a move a failover."""
 
 
 class EventCounts:
-    """One thread uses it."""
+    """The event counters. Not thread-safe."""
 
     def __init__(self, access: ClusterAccess) -> None:
         self._access = access
         self._cursor = (access.view().index + 1) * RECORDS_PER_ENTRY_MAX - 1
         self.moves: Counter[str] = Counter()
-        """Changes of the owner, by group."""
+        """Owner changes, by group."""
         self.failovers: Counter[str] = Counter()
-        """Those of them that followed a failure."""
+        """Owner changes after a failure, by group."""
         self.failures: Counter[str] = Counter()
-        """By resource; what failed several times within a moment is told, and counted, once."""
+        """Failures by resource. Failures in quick succession are one event, and count once."""
 
     def catch_up(self, config: Config) -> None:
-        """Count what is new."""
+        """Count the events since the last call."""
         for _ in range(ROUNDS_MAX):
             entries = self._access.history(after=self._cursor, limit=ENTRIES_AT_ONCE)
             for entry in entries:
@@ -55,5 +55,5 @@ class EventCounts:
             if group is not None:
                 whole_group = config.groups[group.instance_of] if group.instance_of is not None else group
                 self.moves[whole_group.id] += 1
-                # Of several moves since the last question, the newest says why.
+                # If there were several moves since the last scrape, only the cause of the newest is known.
                 self.failovers[whole_group.id] += group.released_cause in FAILURES

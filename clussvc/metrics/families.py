@@ -1,8 +1,8 @@
-"""What a node tells Prometheus: its own facts, and the cluster as it knows it.
+"""The Prometheus metrics of a node: its own state, and the cluster as it sees it.
 
-Nothing falls silent when it goes wrong: each thing that exists has its lines, with 0 where the answer is no. A state
-has one line for each possible value. A node that cannot act says that no group is online, since it would not know: so
-``max by (group)`` over all nodes is the truth. Groups are told by every node, resources by the owner of their group.
+No series disappears on a failure: every existing object has its series, with 0 for "no", and a state has one series per
+possible value. A node that cannot act reports every group as not online, because it cannot know; so ``max by (group)``
+over all nodes is correct. Every node reports groups; resources are reported by their owner.
 """
 
 from __future__ import annotations
@@ -24,24 +24,24 @@ from clussvc.model.states import GroupState, InterfaceState, NodeState, Resource
 from clussvc.model.view import LiveView
 
 Row = tuple[str | float, ...]
-"""The values of the labels, then the number."""
+"""The label values, followed by the sample value."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MetricsInput:
-    """Everything that one answer is made of."""
+    """The input for one scrape."""
 
     config: Config
     view: LiveView
     certificates: Mapping[str, str]
-    """The day on which each ends."""
+    """The expiry date of each certificate."""
     losses: Mapping[NodeId, Sequence[str]]
-    """What speaks against the failing of each node that is up."""
+    """For each node that is up, the reasons why its failure would not be tolerated."""
     tally: EventCounts
 
 
 def families(data: MetricsInput) -> Iterator[Metric]:
-    """All metrics."""
+    """Yield all metric families."""
     yield from _own(data)
     yield from _nodes(data)
     yield from _groups(data)
@@ -49,17 +49,17 @@ def families(data: MetricsInput) -> Iterator[Metric]:
 
 
 class _FamilyBuilder:
-    """Makes families that all bear the name of the cluster."""
+    """Builds metric families that all have the label ``cluster``."""
 
     def __init__(self, cluster: str) -> None:
         self._cluster = cluster
 
     def gauge(self, name: str, text: str, labels: str, rows: Iterable[Row]) -> Metric:
-        """``labels``: their names, with blanks between them."""
+        """Build a gauge. ``labels`` has the label names, separated by spaces."""
         return self._filled(GaugeMetricFamily(f"clussvc_{name}", text, labels=["cluster", *labels.split()]), rows)
 
     def counter(self, name: str, text: str, labels: str, rows: Iterable[Row]) -> Metric:
-        """What only grows, as long as the service runs."""
+        """Build a counter, which increases for as long as the service runs."""
         return self._filled(CounterMetricFamily(f"clussvc_{name}", text, labels=["cluster", *labels.split()]), rows)
 
     def _filled(self, family: GaugeMetricFamily | CounterMetricFamily, rows: Iterable[Row]) -> Metric:
@@ -173,7 +173,7 @@ def _resources(data: MetricsInput) -> Iterator[Metric]:
 
 
 def _reports_resources(group: Group, view: LiveView) -> bool:
-    """The coordinator speaks for what nobody owns."""
+    """Return whether this node reports the group's resources: as its owner, or as coordinator if it has no owner."""
     if group.parallel:
         return False
     return group.owned == view.node or (group.owned is None and view.coordinator == view.node)

@@ -1,6 +1,6 @@
-"""What load balancers ask: can this node act, and does a group run here?
+"""Health checks for load balancers: whether this node can act, and whether a group is online on it.
 
-Only a member that holds quorum says yes: any other one has let go of everything, whatever the log said last.
+Only a member with quorum answers yes. Any other node has stopped everything, whatever its configuration shows.
 """
 
 from __future__ import annotations
@@ -16,19 +16,19 @@ from clussvc.resources.group_state import group_state
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HealthStatus:
-    """A status for programs and a sentence for people."""
+    """An HTTP status with an explanation."""
 
     status: HTTPStatus
     because: str
 
 
 def can_act(view: LiveView) -> bool:
-    """Whether the node is a member under a lease."""
+    """Return whether the node is a member with a valid quorum lease."""
     return view.phase is NodePhase.MEMBER and view.holds_quorum
 
 
 def node_health(view: LiveView) -> HealthStatus:
-    """200 for a member that can act, 503 for any other node."""
+    """Return 200 for a member that can act, and 503 otherwise."""
     if can_act(view):
         return HealthStatus(status=HTTPStatus.OK, because="This node is a member and can act.")
     why = f" ({view.note})" if view.note else ""
@@ -40,7 +40,7 @@ def node_health(view: LiveView) -> HealthStatus:
 
 
 def group_health(config: Config, view: LiveView, name: str) -> HealthStatus:
-    """200 where the group is online, 503 elsewhere, 404 for a group that does not exist."""
+    """Return 200 if the group is online on this node, 503 if not, and 404 if there is no such group."""
     group = config.group_named(name)
     if group is None:
         return HealthStatus(status=HTTPStatus.NOT_FOUND, because=f"There is no group {name!r}.")

@@ -1,8 +1,8 @@
-"""Answers over HTTP: ``/metrics`` for Prometheus, ``/health`` and ``/group/NAME`` for load balancers.
+"""HTTP server for ``/metrics`` (Prometheus), and ``/health`` and ``/group/NAME`` (load balancers).
 
-One thread, and a second one that makes the metrics, so that a long list never delays a load balancer. Requests are one
-small question each, so there is no more of HTTP here than that: GET, HEAD and OPTIONS, one answer for a connection, and
-limits on their size, their time and their number.
+One thread serves requests and a second renders the metrics, so that a large scrape never delays a health check. Only a
+small part of HTTP is needed: GET, HEAD and OPTIONS, one response per connection, and limits on the size, duration and
+number of requests.
 """
 
 from __future__ import annotations
@@ -38,11 +38,11 @@ CONNECTIONS_MAX = 64
 BACKLOG = 256
 REQUEST_BYTES_MAX = 8_192
 REQUEST_TIMEOUT_S = 5.0
-"""In that time the whole question must be here."""
+"""The whole request must arrive within this time."""
 RESPONSE_TIMEOUT_S = 30.0
 STOP_S = 5.0
 METHODS: Final = ("GET", "HEAD", "OPTIONS")
-"""The last is what some load balancers ask with unless told otherwise."""
+"""Some load balancers use OPTIONS by default."""
 PLAIN: Final = "text/plain; charset=utf-8"
 METRICS: Final = "text/plain; version=0.0.4; charset=utf-8"
 INDEX: Final = (
@@ -51,10 +51,10 @@ INDEX: Final = (
 
 
 class MetricsServer:
-    """Listens at one address until it is stopped."""
+    """Serves on one address until it is stopped."""
 
     def __init__(self, access: ClusterAccess, host: str, port: int) -> None:
-        """``port`` 0: any free one; see :attr:`port`. Raises ClusterError(``metrics-listen``)."""
+        """A ``port`` of 0 selects a free one; see :attr:`port`. Raises ClusterError(``metrics-listen``)."""
         self._source = _MetricsSource(access)
         self._access = access
         self._socket = _listen(host, port)
@@ -66,12 +66,12 @@ class MetricsServer:
         self._thread = threading.Thread(target=self._run, name="metrics", daemon=True)
 
     def start(self) -> None:
-        """Answer from now on."""
+        """Start serving."""
         self._thread.start()
 
     def stop(self) -> None:
-        """Answer no more; who is being answered is cut off."""
-        with contextlib.suppress(RuntimeError):  # It may have ended by itself.
+        """Stop serving, and abort the requests in progress."""
+        with contextlib.suppress(RuntimeError):  # The loop may already be closed.
             self._loop.call_soon_threadsafe(self._stopping.set)
         self._thread.join(STOP_S)
         self._worker.shutdown(wait=False, cancel_futures=True)
@@ -81,7 +81,8 @@ class MetricsServer:
             self._loop.run_until_complete(self._serve())
 
     async def _serve(self) -> None:
-        # asyncio accepts ``backlog`` connections at a time. Few, so that a request is read before a crowd displaces it.
+        # asyncio accepts ``backlog`` connections at a time. Keep it small, so that a request is read before a flood of
+        # connections evicts it.
         server = await asyncio.start_server(self._handle, sock=self._socket, limit=REQUEST_BYTES_MAX, backlog=8)
         self._socket.listen(BACKLOG)
         await self._stopping.wait()
@@ -90,7 +91,7 @@ class MetricsServer:
         for task in left:
             task.cancel()
         await asyncio.gather(*left, return_exceptions=True)
-        # What was closed is gone only after one more round.
+        # Closed transports are released only in the next loop iteration.
         await asyncio.sleep(0)
 
     async def _handle(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -109,7 +110,7 @@ class MetricsServer:
         except asyncio.LimitOverrunError:
             writer.write(_response("GET", HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE, "The request is too large."))
         except (OSError, EOFError):
-            # The client went, or took too long; nobody is left to be told.
+            # The client disconnected or timed out; there is no one to send an error to.
             pass
         finally:
             self._connections.release(slot)
@@ -118,10 +119,10 @@ class MetricsServer:
     async def _answer(self, head: bytes) -> bytes:
         words = head.split(b"\r\n", 1)[0].decode("latin-1").split(" ")
         if len(words) != 3 or not words[2].startswith("HTTP/1."):
-            return _response("GET", HTTPStatus.BAD_REQUEST, "This is no request of HTTP.")
+            return _response("GET", HTTPStatus.BAD_REQUEST, "This is not an HTTP request.")
         method, target, _ = words
         if method not in METHODS:
-            return _response(method, HTTPStatus.METHOD_NOT_ALLOWED, "Only GET, HEAD and OPTIONS are answered.")
+            return _response(method, HTTPStatus.METHOD_NOT_ALLOWED, "Only GET, HEAD and OPTIONS are supported.")
         try:
             path = urlsplit(target).path
             if path == "/metrics":
@@ -129,13 +130,13 @@ class MetricsServer:
                 return _response(method, HTTPStatus.OK, text, METRICS)
             verdict = self._health(path)
         except ValueError:
-            return _response(method, HTTPStatus.BAD_REQUEST, "This is no address.")
+            return _response(method, HTTPStatus.BAD_REQUEST, "The URL is invalid.")
         except ClusterError as error:
             return _response(method, HTTPStatus.SERVICE_UNAVAILABLE, error.message)
         except Exception:
-            # A defect of ours: the log has the story, the client learns where to look.
+            # A bug. Log the traceback, and tell the client only where to find it.
             log.exception("metrics.defect")
-            why = "An internal error occurred; the log of the cluster service has the details."
+            why = "An internal error occurred; see the service log for details."
             return _response(method, HTTPStatus.INTERNAL_SERVER_ERROR, why)
         return _response(method, verdict.status, verdict.because)
 
@@ -147,11 +148,11 @@ class MetricsServer:
         kind, _, name = path[1:].partition("/")
         if kind == "group" and name:
             return health.group_health(self._access.config(), self._access.view(), unquote(name, errors="strict"))
-        return health.HealthStatus(status=HTTPStatus.NOT_FOUND, because="There is nothing here; / says what there is.")
+        return health.HealthStatus(status=HTTPStatus.NOT_FOUND, because="Not found; / lists the available paths.")
 
 
 class _MetricsSource:
-    """The metrics as text; one thread uses it."""
+    """Renders the metrics as text. Not thread-safe."""
 
     def __init__(self, access: ClusterAccess) -> None:
         self._access = access
@@ -160,7 +161,7 @@ class _MetricsSource:
         self._seen: MetricsInput | None = None
 
     def text(self) -> str:
-        """As they are now."""
+        """Return the current metrics."""
         config, view = self._access.config(), self._access.view()
         self._tally.catch_up(config)
         can_act = health.can_act(view)
@@ -174,7 +175,7 @@ class _MetricsSource:
         return generate_latest(self).decode()
 
     def collect(self) -> Iterator[Metric]:
-        """What the library asks a registry for."""
+        """Yield the metric families; the interface of a prometheus_client registry."""
         assert self._seen is not None
         return families(self._seen)
 

@@ -1,4 +1,4 @@
-"""``cluster admincert``."""
+"""``cluster admincert``: issue, list and revoke client certificates."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from cluster_cli.session import Failed, Session, WaitState
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Do what the command says."""
+    """Run the command."""
     name, given = invocation.name, invocation.argument("folder")
     if invocation.has("revoke"):
         session.change("Upkeep", "revoke", name, invocation.argument("revoke") or "")
@@ -58,7 +58,7 @@ def _is_member(session: Session) -> WaitState:
 
 
 def save_certificate(made: Mapping[str, str], given: str | None) -> Path:
-    """Write it into that folder, or into the usual one."""
+    """Write an issued certificate to the given directory, or to the default one."""
     try:
         directory = Path(given).expanduser() if given else certificate_folder(made["cluster"])
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -71,7 +71,7 @@ def save_certificate(made: Mapping[str, str], given: str | None) -> Path:
 
 
 def update_addresses(session: Session) -> None:
-    """Let the folder by which this cluster is reached know all its nodes."""
+    """Add the addresses of all nodes to the cluster's certificate directory."""
     path = certificate_folder(session.target or "") / CERTIFICATE_FILES["addresses"]
     if session.target and path.is_file():
         known = read_text(path.read_bytes()).splitlines()
@@ -88,5 +88,5 @@ def _host(address: str) -> str:
 
 
 def account() -> str:
-    """Who types this, as a name for a certificate."""
+    """Return ``user@host`` of the current user, as a name for a certificate."""
     return f"{getpass.getuser()}@{platform.node()}"[:64]

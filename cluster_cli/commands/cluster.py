@@ -1,4 +1,4 @@
-"""``cluster`` itself: creation, joining, properties, quorum, versions."""
+"""``cluster`` without an object: creating and joining, properties, quorum and versions."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from cluster_cli.session import Failed, Session
 
 TOKEN_VALID_S = 3_600
 TOKENS_MAX = 16
-"""Tokens of one command."""
+"""The most join tokens that one command creates."""
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Do what the command says."""
+    """Run the command."""
     action = invocation.action
     match action.name:
         case "status" if invocation.has("hold") and not invocation.has("status"):
@@ -89,7 +89,7 @@ def _status(session: Session) -> Screen:
             ("Coordinator", data["coordinator"] or "(none known)"),
             ("Timing", data["timing_profile"]),
             ("Objects", f"{data['nodes']} nodes, {data['groups']} groups, {data['resources']} resources"),
-            # A node of an earlier release does not tell.
+            # Nodes of earlier releases do not report this.
             *([("Certified", _until(data["certificate_ends"]))] if data.get("certificate_ends") else []),
         ]
     )
@@ -114,7 +114,7 @@ def _version(session: Session) -> Screen:
 
 
 def _level(data: Any) -> str:
-    # A node of an older release says nothing of it.
+    # Nodes of earlier releases do not report a level.
     level, newest = data.get("level", 0), data.get("level_max", 0)
     return f"{level}" if level >= newest else f"{level} ('cluster /upgrade' raises it to {newest})"
 
@@ -140,7 +140,7 @@ QUORUMS: Final = {
     "quorum disk": "quorum disk",
     "physical disk": "quorum disk",
 }
-"""What an administrator may call them; another word is the place of a quorum disk."""
+"""Accepted names of quorum types. Any other word is the path or URL of a quorum disk."""
 
 
 def _quorum(invocation: Invocation, session: Session) -> Screen:
@@ -167,7 +167,7 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
         session.change("Cluster", "set_quorum", kind or "", int(size), hold_ms, place, force)
     data = session.call("Cluster", "quorum")
     if (witness or wanted or path) and "seen_by" in data:
-        # The other nodes have not reported on the new storage yet; the change itself has warned of any that lack it.
+        # The other nodes have not reported on the new storage yet; the change has already warned of any that lack it.
         data["seen_by"] = {node: each for node, each in data["seen_by"].items() if node == data["asked_node"]}
     lines: list[tuple[str, object]] = [("Quorum Resource", data["type"])]
     if data["device"]:
@@ -194,7 +194,7 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
 
 
 def _tie_breakers(data: Any) -> list[tuple[str, object]]:
-    """What the votes rest on besides the nodes that have one; nothing in a cluster without such things."""
+    """Return the rows for non-voters, dynamic votes and the witness, if there are any."""
     lines: list[tuple[str, object]] = []
     if data["without_vote"]:
         lines.append(("Without a vote", ", ".join(data["without_vote"])))
@@ -213,7 +213,7 @@ def _tie_breakers(data: Any) -> list[tuple[str, object]]:
 
 
 def _device_access(data: Any) -> list[tuple[str, object]]:
-    """Whether each node reaches the disk or witness. A node of an earlier release reports only on its own witness."""
+    """Return whether each node reaches the disk or witness. An earlier release reports only its own witness access."""
     problems = data.get("seen_by", {data["asked_node"]: data["witness_trouble"]} if data["witness"] else {})
     return [
         (f"Seen by {node}", "not checked" if problem is None else problem or "reached")
@@ -222,7 +222,7 @@ def _device_access(data: Any) -> list[tuple[str, object]]:
 
 
 def _list(session: Session) -> Screen:
-    """The cluster of this machine, and those that there are certificate folders for."""
+    """List the local cluster and those that have a certificate directory."""
     found = []
     try:
         found.append({"name": session.call("Cluster", "version")["cluster"], "through": default_socket()})
@@ -241,12 +241,12 @@ def _list(session: Session) -> Screen:
 
 
 def _node_arguments(invocation: Invocation) -> list[str]:
-    """How this machine takes part, for the service's own command line."""
+    """Return this machine's name, addresses, port and profile as arguments for ``clussvc``."""
     words: list[str] = []
     address = invocation.argument("ipaddress")
     if address:
         first, *more = split_list(address) or ("",)
-        # cluster.exe gives mask and connection as well; here the system knows the mask, and the network by its address.
+        # cluster.exe also takes a mask and a connection name. Here both follow from the address.
         for one in (first, *filter(_is_address, more)):
             words += ["--address", one]
     for option in ("node", "port", "profile"):
@@ -257,7 +257,7 @@ def _node_arguments(invocation: Invocation) -> list[str]:
 
 
 def _is_address(text: str) -> bool:
-    """A further address of this machine, rather than a mask or the name of a connection."""
+    """Return whether the text is a further address, and not a mask or a connection name."""
     dotted = text.count(".") == 3 and all(part.strip().isdecimal() for part in text.split("."))
     return (dotted and not text.strip().startswith("255.")) or ":" in text
 

@@ -1,4 +1,4 @@
-"""What the commands of several objects share: property listings and changes, and the end of a wait."""
+"""Helpers shared by the commands: listing and changing properties, and waiting for operations."""
 
 from __future__ import annotations
 
@@ -23,18 +23,18 @@ OBJECT_OF_KIND = {
     "network": "Network",
     "resourcetype": "ResourceType",
 }
-"""The administration object that serves each kind."""
+"""The API object for each kind of object."""
 
 
 WAIT_FOR_MONITORS_S = 10.0
-"""How long a clean-up waits by itself for resource monitors to end."""
+"""How long /forcecleanup waits by default for resource monitors to exit."""
 WAIT_S_MAX = 86_400.0
 
 
 def service_program(words: Sequence[str], *, quiet: bool = False) -> list[str]:
-    """Run the service's own program, which does what only this machine itself can do; the lines that it printed.
+    """Run ``clussvc`` for something that only this machine can do, and return its output lines.
 
-    It shares this terminal, unless it is ``quiet``. CLUSSVC_CONFIG names its node file, if that is not in its place.
+    It writes to this terminal unless ``quiet`` is set. CLUSSVC_CONFIG overrides the path of the configuration file.
     """
     config = os.environ.get("CLUSSVC_CONFIG")
     import subprocess
@@ -57,7 +57,7 @@ def service_program(words: Sequence[str], *, quiet: bool = False) -> list[str]:
 
 
 def wire_assignments(assignments: Iterable[Assignment]) -> list[dict[str, Any]]:
-    """Assignments as the service takes them."""
+    """Convert to the wire format of the API."""
     return [{"name": one.name, "text": one.text, "parts": list(one.parts), "format": one.format} for one in assignments]
 
 
@@ -85,7 +85,7 @@ def properties(
 
 
 def change(option: Option, session: Session, served: str, name: tuple[str | None, ...], *, private: bool) -> Screen:
-    """Set or reset what the option names."""
+    """Set or reset the properties that the option names."""
     method = "set_private" if private else "set_properties"
     session.change(served, method, *name, wire_assignments(option.assignments), list(option.names))
     changed = [one.name for one in option.assignments] or list(option.names)
@@ -109,22 +109,24 @@ def _change_secrets(
 
 
 def wait_timeout(invocation: Invocation, default_s: float | None) -> float | None:
-    """The limit of this command's wait."""
+    """Return the timeout of this command's wait."""
     return wait_limit(invocation.argument("wait"), given=invocation.has("wait"), default_s=default_s)
 
 
 def wait_and_show(
     session: Session, operation: str, about: str | Sequence[str], show: Callable[[], Screen], limit_s: float | None
 ) -> Screen:
-    """Wait for the end of an operation (see ``Cluster.progress``) with one object or with several, then show them; the
-    status is 0, 997 (goes on) or 5038 (failed)."""
+    """Wait for an operation (see ``Cluster.progress``) on one or several objects, then show them.
+
+    The status is 0, 997 (still in progress) or 5038 (failed).
+    """
     return with_outcome(*wait_for_outcome(session, operation, about, limit_s), show())
 
 
 def wait_for_outcome(
     session: Session, operation: str, about: str | Sequence[str], limit_s: float | None
 ) -> tuple[WaitState, str]:
-    """How far it is at the end of the wait, with a sentence for the case that it is not done."""
+    """Wait for an operation, and return its state with an explanation in case it is not done."""
     alone = isinstance(about, str)
     try:
         answer = session.client.wait_for(operation, *([about] if alone else about), limit_s=limit_s)
@@ -137,7 +139,7 @@ def wait_for_outcome(
 
 
 def poll_for_outcome(session: Session, poll: polling.Poll, limit_s: float | None) -> tuple[WaitState, str]:
-    """The same for what only repeated looks can tell."""
+    """Like :func:`wait_for_outcome`, for a condition that has to be polled."""
     why = ""
 
     def observe() -> WaitState:
@@ -149,7 +151,7 @@ def poll_for_outcome(session: Session, poll: polling.Poll, limit_s: float | None
 
 
 def with_outcome(progress: WaitState, why: str, screen: Screen) -> Screen:
-    """The screen at the end of a wait, with what became of the operation if it is not done."""
+    """Add the status and an explanation to the screen if the operation is not done."""
     if progress is WaitState.DONE:
         return screen
     if progress is WaitState.FAILED:
@@ -161,12 +163,12 @@ def with_outcome(progress: WaitState, why: str, screen: Screen) -> Screen:
 
 
 def single(lines: list[Mapping[str, Any]]) -> Mapping[str, Any]:
-    """The one object that was asked for by name."""
+    """Return the only row of an answer about one named object."""
     if len(lines) != 1:
         raise Failed(1, "The cluster service did not answer with one object.", "bad-answer")
     return lines[0]
 
 
 def done(text: str, data: object = None) -> Screen:
-    """A change that shows nothing but what was done."""
+    """Return a screen that only confirms what was done."""
     return Screen(text=text, data=data if data is not None else {"done": text})

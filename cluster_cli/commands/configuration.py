@@ -1,4 +1,4 @@
-"""``cluster /export`` and ``/apply``: the whole configuration in a file."""
+"""``cluster /export``, ``/apply`` and ``/restore``: the whole configuration as a file, and rollback."""
 
 from __future__ import annotations
 
@@ -30,11 +30,11 @@ PLACEMENT_S: Final = 5.0
 GROUP_NOT_READY: Final = 5016
 RETRY_S: Final = 0.2
 CONTEXT_EVENTS: Final = 200
-"""How many events on either side of a time are read to find those that a wrong clock has stamped."""
+"""How many events before and after a time are read to detect timestamps from a wrong clock."""
 
 
 def export(invocation: Invocation, session: Session) -> Screen:
-    """Write it into a file, or show it."""
+    """Write the configuration to a file, or show it."""
     document = session.call("Configuration", "export")
     text = documents.to_yaml(document)
     name = invocation.argument("export")
@@ -45,13 +45,13 @@ def export(invocation: Invocation, session: Session) -> Screen:
 
 
 def apply(invocation: Invocation, session: Session) -> Screen:
-    """Show the difference, and make it if that is wanted."""
+    """Show the difference from a file, and apply it after confirmation."""
     name = invocation.argument("apply") or ""
     return _apply_document(invocation, session, documents.read(name), invocation.has("prune"))
 
 
 def restore(invocation: Invocation, session: Session) -> Screen:
-    """Go back to what the configuration was at an event, at a time, or in a backup."""
+    """Restore the configuration as it was at an event, at a time, or in a backup."""
     text = invocation.argument("restore") or ""
     if not text.isdecimal() and ("/" in text or text.endswith(".zip") or Path(text).is_file()):
         return _apply_document(
@@ -64,7 +64,7 @@ def restore(invocation: Invocation, session: Session) -> Screen:
 
 
 def _cursor_at(session: Session, at_ms: int, text: str) -> int:
-    """The last event by that time. Refuses if a wrong clock leaves it open whether a change came before or after."""
+    """Return the last event up to that time. Refuses if a wrong clock makes the time of a change ambiguous."""
     early = session.call("EventStream", "newest", CONTEXT_EVENTS, only={"until_ms": at_ms})["events"]
     events = early[:1]
     while events and (len(events) <= CONTEXT_EVENTS or events[-CONTEXT_EVENTS]["cursor"] <= early[-1]["cursor"]):
@@ -106,7 +106,7 @@ def _backup_document(path: Path, session: Session) -> Any:
 
 
 def _apply_document(invocation: Invocation, session: Session, *wanted: Any) -> Screen:
-    """Make the cluster what is wanted, in one step of the log as far as it fits into one."""
+    """Show the difference and apply it, in one log entry if it fits into one."""
     found = session.call("Configuration", "compare", *wanted)
     data = {"changed": found["changed"], "values": found["values"]}
     for note in found["notes"]:
@@ -128,7 +128,7 @@ def _apply_document(invocation: Invocation, session: Session, *wanted: Any) -> S
 
 
 def _apply_steps(session: Session, found: Mapping[str, Any], document: Any, *how: Any) -> None:
-    """Apply the difference step by step. An error after the first step reports how far it came."""
+    """Apply the difference step by step. An error after the first step reports how many steps were made."""
     steps, brief = found["steps"], {"brief": True} if "brief" in found else {}
     done, since_s = 0, time.monotonic()
     try:
@@ -158,14 +158,14 @@ def _apply_steps(session: Session, found: Mapping[str, Any], document: Any, *how
 
 
 def _retry_timeout_s(refusal: Report) -> float:
-    """For how long a refused step is repeated, because it waits for what the step before has started."""
+    """Return how long to retry a refused step that is waiting for the effect of the previous one."""
     if refusal.status != GROUP_NOT_READY:
         return 0.0
     return INSTANCES_STOP_S if "(Group.delete " in refusal.message else PLACEMENT_S
 
 
 def what_if(session: Session) -> Screen:
-    """What the changes of a command would mean."""
+    """Show what the command's collected changes would do (``/whatif``)."""
     found = session.preview()
     for note in found["notes"]:
         session.note(note)
@@ -173,7 +173,7 @@ def what_if(session: Session) -> Screen:
 
 
 def _what_if_screen(found: Mapping[str, Any]) -> Screen:
-    """What would change, and what would follow from it."""
+    """Show what would change, and the consequences."""
     if not found["changed"]:
         return Screen(text="Nothing would be changed.", data=found)
     values = [*differences.lines(found["values"])]
@@ -182,7 +182,7 @@ def _what_if_screen(found: Mapping[str, Any]) -> Screen:
 
 
 def _confirmed() -> bool:
-    """Whether somebody at a terminal says yes."""
+    """Ask for confirmation. Returns False if there is no terminal."""
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         return False
     print("Make this change? [y/N] ", end="", flush=True)

@@ -1,4 +1,4 @@
-"""``cluster validate`` and ``cluster diagnose``: findings as text, as data, or as one page that needs nothing else."""
+"""``cluster validate`` and ``cluster diagnose``: findings as text, as data, or as a self-contained HTML report."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ NOT_VALID: Final = 13
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Do what the command says."""
+    """Run the command."""
     if invocation.has("nodes"):
         from cluster_cli.commands.founding import survey
 
@@ -45,7 +45,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
 
 
 def lines(found: Rows) -> Iterator[str]:
-    """Each finding with its remedy below it."""
+    """Yield each finding, followed by its remedy."""
     for each in found:
         yield f"{each['level'].upper():<8}{each['area']:<15}{each['text']}"
         if each["remedy"]:
@@ -53,7 +53,7 @@ def lines(found: Rows) -> Iterator[str]:
 
 
 def summary(found: Rows) -> str:
-    """In one line."""
+    """Return the number of findings of each level, as one line."""
     count = Counter(each["level"] for each in found)
     return (
         f"Failed: {count['fail']}. Warnings: {count['warning']}. Passed: {count['pass']}."
@@ -63,7 +63,7 @@ def summary(found: Rows) -> str:
 
 
 def report_page(session: Session, title: str, found: Rows) -> str:
-    """With pictures of the cluster."""
+    """Return an HTML report with the findings and diagrams of the cluster."""
     status, resources = session.call("Cluster", "status"), session.call("Insight", "dependencies")
     pictures = {
         "Networks": drawings.networks(session.call("NetInterface", "status")),

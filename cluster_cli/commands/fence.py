@@ -1,4 +1,4 @@
-"""``cluster fence``."""
+"""``cluster fence``: create, list, test and delete fence devices."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from cluster_cli.session import Failed, Session
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Do what the command says."""
+    """Run the command."""
     name = invocation.name or ""
     action = invocation.action
     match action.name:
@@ -53,7 +53,7 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
 
 
 def _note_added_parameter(session: Session, name: str, typed: int) -> None:
-    """Say which parameter was added, if one was: the name of the node, for an agent that has to find its machine."""
+    """Report a parameter that the service added: the node's name, for an agent that needs it to find the machine."""
     for line in session.call("Fence", "private", name)[typed:]:
         session.note(
             f"The agent finds the machine by {line['name']}={line['value']}, the name of the node, since nothing else"
@@ -62,7 +62,7 @@ def _note_added_parameter(session: Session, name: str, typed: int) -> None:
 
 
 def _test(session: Session, name: str) -> Screen:
-    """Ask the device; it may take as long as its time-out."""
+    """Test the device, which may take as long as its timeout."""
     session.progress(f"Asking fence device '{name}'...\n")
     found = session.call("Fence", "test", name)
     if found["problem"]:

@@ -1,4 +1,4 @@
-"""``/nodes:HOST,...``: validate machines, make a cluster of them, or add them to one, from anywhere."""
+"""``/create`` and ``/addnodes`` with ``/nodes:HOST,...``: set up machines as nodes over ssh."""
 
 from __future__ import annotations
 
@@ -29,17 +29,17 @@ UP_WITHIN_S = 120.0
 
 @dataclass(frozen=True, slots=True)
 class Survey:
-    """What was found, and chosen by that."""
+    """The findings about the machines, and the settings that were chosen for them."""
 
     hosts: dict[str, str]
-    """By the names that the nodes get."""
+    """The ssh host for each node name."""
     networks: Networks
     port: int
     profile: str
     findings: list[dict[str, Any]]
 
     def node_arguments(self, name: str) -> list[str]:
-        """For ``clussvc create`` and ``join``."""
+        """Return a node's arguments for ``clussvc create`` and ``clussvc join``."""
         return [
             f"--node={name}",
             f"--port={self.port}",
@@ -48,7 +48,7 @@ class Survey:
 
 
 def survey(invocation: Invocation, cluster: str = "", subnets: tuple[str, ...] = ()) -> Survey:
-    """Changes nothing."""
+    """Inspect the machines of ``/nodes`` and the networks between them, without changing anything."""
     hosts = list(filter(None, split_list(invocation.argument("nodes") or "")))
     port, word = invocation.argument("port") or str(DEFAULT_PORT), secrets.token_hex(16)
     if not 0 < len(hosts) <= NODES_MAX or not port.isdecimal() or not 0 < int(port) < 65_536:
@@ -81,7 +81,7 @@ def survey(invocation: Invocation, cluster: str = "", subnets: tuple[str, ...] =
 
 
 def create(invocation: Invocation, session: Session, name: str) -> Screen:
-    """Afterwards this account has a certificate for it."""
+    """Create a cluster of the machines, and save an administrator certificate for the current user."""
     if bad := check_name("cluster", name):
         raise Failed(bad.status, bad.message, bad.code)
     directory = certificate_folder(name)
@@ -113,7 +113,7 @@ def create(invocation: Invocation, session: Session, name: str) -> Screen:
 
 
 def add(invocation: Invocation, session: Session) -> Screen:
-    """On the networks that the cluster has, in their order."""
+    """Add the machines to the cluster, with addresses on its existing networks in their order."""
     networks = [each for each in session.call("Network", "status") if each["address"]]
     subnets = tuple(str(ipaddress.ip_network(f"{each['address']}/{each['mask']}")) for each in networks)
     found = _validated(invocation, session, session.call("Cluster", "version")["cluster"], subnets)

@@ -1,4 +1,4 @@
-"""``cluster group``."""
+"""``cluster group``: list, create, move, start and stop resource groups."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ from cluster_cli.session import Failed, Session
 
 MOVE_WAIT_S = 20.0
 ONLINE_WAIT_S = 10.0
-"""How long a command waits without ``/wait`` (cluster.exe)."""
+"""How long a command waits without ``/wait``, as in cluster.exe."""
 PLACED_WAIT_S = 2.0
 """How long /create waits for the new group's first owner."""
 
 
 ALL_GROUPS = "*"
-"""Stands for all groups, with /online and /offline."""
+"""Stands for all groups with /online and /offline."""
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Do what the command says."""
+    """Run the command."""
     name = invocation.name or ""
     action = invocation.action
     match action.name:
@@ -70,7 +70,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
 
 
 def status(session: Session, name: str | None, node: str | None) -> Screen:
-    """The status table."""
+    """Show the status table."""
     groups = session.call("Group", "status", name, node)
     for warning in [text for group in groups for text in group.get("warnings", ())][:20]:
         session.note(warning)
@@ -105,14 +105,14 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
         for object_, method, *arguments in changes:
             session.change(object_, method, *arguments)
 
-    # The coordinator gives it an owner in the next moment; without a node that is up it stays without one.
+    # The coordinator assigns an owner shortly. If no node is up, the group stays without one.
     common.wait_for_outcome(session, "group move", name, PLACED_WAIT_S)
     other_groups = [each[2] for each in changes[1:] if each[:2] == ("Group", "create")]
     return _table(session, name) if chosen is None else _created_screen(session, name, other_groups)
 
 
 def _created_screen(session: Session, name: str, other_groups: Sequence[str]) -> Screen:
-    """The new group with what is in it, what nodes lack for it and for those beside it, and the way on."""
+    """Show a group created from a template: its resources, the validation findings, and the next step."""
     group = _table(session, name)
     resources = [one for one in session.call("Resource", "status") if one["group"].casefold() == name.casefold()]
     rows = render.RESOURCES.lines((one["name"], one["group"], one["node"], one["state"]) for one in resources)
@@ -123,7 +123,7 @@ def _created_screen(session: Session, name: str, other_groups: Sequence[str]) ->
 
 
 def _templates() -> Screen:
-    """What there is, with the values that each takes."""
+    """List the templates with the values that each takes."""
     from cluster_cli import templates
 
     found = list(templates.all_templates())
@@ -171,7 +171,7 @@ def _transition(invocation: Invocation, session: Session, name: str) -> Screen:
 
 
 def _all(invocation: Invocation, session: Session) -> Screen:
-    """Every group with resources, or with /node every group and instance on that node, in as few steps as possible."""
+    """Start or stop all non-empty groups, or with /node those on that node, in as few log entries as possible."""
     method, node = invocation.action.name, invocation.argument("node")
     groups = [group for group in session.call("Group", "status", None, node) if group["resources"]]
     wanted = [
@@ -195,6 +195,6 @@ def _table(session: Session, name: str) -> Screen:
 
 
 def _lines(groups: Iterable[Mapping[str, Any]]) -> list[str]:
-    """The table: a row for each group, and below a parallel one a row for each of its instances."""
+    """Return the table: a row for each group, followed by a row for each instance of a parallel group."""
     rows = [row for group in groups for row in (group, *group["instances"])]
     return render.GROUPS.lines((row["name"], row["node"], row["state"]) for row in rows)

@@ -1,4 +1,4 @@
-"""``cluster import``."""
+"""``cluster import``: migrate a Pacemaker configuration."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ FILE_BYTES_MAX = 16 << 20
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Show what a configuration of Pacemaker would be here; with /yes make it, offline."""
+    """Show how a Pacemaker configuration translates. With /yes, create its groups and resources, offline."""
     if invocation.name is None:
         raise Failed(87, "Name the file: cluster import FILE.xml", "bad-argument")
     try:

@@ -1,5 +1,4 @@
-"""``cluster simulate``, ``explain``, ``events``, ``validate-timing``: what would happen, why it is so, what happened,
-how fast this cluster may be."""
+"""``cluster simulate``, ``explain``, ``events`` and ``validate-timing``."""
 
 from __future__ import annotations
 
@@ -27,7 +26,7 @@ EVENTS_MAX = 1_000
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Do what the command says."""
+    """Run the command."""
     match invocation.object:
         case "explain":
             return _explain(invocation, session)
@@ -55,7 +54,7 @@ def _explain(invocation: Invocation, session: Session) -> Screen:
 
 
 def explain(session: Session, name: str, problems: Sequence[str] = ()) -> Screen:
-    """Why a group is where it is."""
+    """Explain why a group is on its current node."""
     data = session.call("Group", "explain", name)
     places = ("Nodes, in the order in which it looks at them:", [one["words"] for one in data["candidates"]])
     first = [line for line in (data["owner"], data["because"], data["next"]) if line]
@@ -87,7 +86,7 @@ def _simulate(invocation: Invocation, session: Session) -> Screen:
 
 
 def _any(session: Session, kind: str) -> Screen:
-    """Whether any one node, network or site may fail."""
+    """Show whether the cluster tolerates the failure of any one node, network or site."""
     data = session.call("Cluster", "any_may_fail", kind)
     if data["safe"]:
         return Screen(text=f"Any one {kind} may fail: everything would be online again on the others.", data=data)
@@ -95,12 +94,12 @@ def _any(session: Session, kind: str) -> Screen:
 
 
 def describe_simulation(data: Mapping[str, Any]) -> str:
-    """What would happen, who would own what, and what nobody could help."""
+    """Describe a simulated event, its effect on quorum, and its consequences."""
     return f"Suppose: {data['event']}\n{data['quorum']}\n{describe_consequences(data)}"
 
 
 def describe_consequences(data: Mapping[str, Any]) -> str:
-    """What would happen, and who would own what."""
+    """Describe the steps that the cluster would take, and the resulting owners."""
     changes = [f"{one['group']}: {one['before'] or '(none)'} -> {one['after'] or '(none)'}" for one in data["changes"]]
     return paragraphs(
         [],
@@ -116,7 +115,7 @@ def describe_consequences(data: Mapping[str, Any]) -> str:
 
 
 def paragraphs(first: list[str], parts: Iterable[tuple[str, list[str]]]) -> str:
-    """Sentences, then lists under their titles; empty lists are left out."""
+    """Format sentences followed by titled lists. Empty lists are omitted."""
     lines = list(first)
     for title, sentences in parts:
         if sentences:
@@ -126,7 +125,7 @@ def paragraphs(first: list[str], parts: Iterable[tuple[str, list[str]]]) -> str:
 
 
 def _validate_timing(invocation: Invocation, session: Session) -> Screen:
-    """Measure for a while how late heartbeats are, and say which timing profile bears that."""
+    """Measure heartbeat latency and jitter for a while, and recommend a timing profile."""
     seconds = number_argument(invocation, "seconds", MEASURED_S)
     if not 1 <= seconds <= MEASURED_S_MAX:
         raise Failed(87, f"/seconds:{seconds} must lie in 1..{MEASURED_S_MAX}.", "bad-argument")
@@ -177,7 +176,7 @@ def _events(invocation: Invocation, session: Session) -> Screen:
 
 
 def _as_csv(events: Iterable[Mapping[str, Any]]) -> str:
-    """What a spreadsheet would take for a formula is marked as text."""
+    """Format events as CSV. A cell that a spreadsheet would take for a formula is escaped."""
     rows = [
         ("utc", *COLUMNS),
         *((render.utc(one["at_ms"]), *(str(one.get(key, "")) for key in COLUMNS)) for one in events),
@@ -189,7 +188,7 @@ def _as_csv(events: Iterable[Mapping[str, Any]]) -> str:
 
 
 def _selection(invocation: Invocation) -> dict[str, Any]:
-    """Which events are wanted, as the service takes it; empty: all."""
+    """Return the event filter in the API's format; empty for all events."""
     named = {"object": "object", "who": "by", "kind": "kind"}
     only: dict[str, Any] = {field: invocation.argument(option) for field, option in named.items()}
     only |= {f"{option}_ms": time_argument(invocation, option) for option in ("since", "until")}
@@ -197,7 +196,7 @@ def _selection(invocation: Invocation) -> dict[str, Any]:
 
 
 def time_argument(invocation: Invocation, option: str) -> int:
-    """A time in milliseconds since 1970; 0: none was given."""
+    """Parse an option's time to milliseconds since 1970; 0 if it was not given."""
     text = (invocation.argument(option) or "").strip()
     if not text:
         return 0
@@ -205,7 +204,7 @@ def time_argument(invocation: Invocation, option: str) -> int:
     if ago:
         return time.time_ns() // 1_000_000 - int(ago[1]) * _UNIT_MS[ago[2]]
     try:
-        if re.match(r"[0-9]{1,2}:", text):  # The last time that it was so late.
+        if re.match(r"[0-9]{1,2}:", text):  # A time of day means its most recent occurrence.
             today = datetime.fromisoformat(f"{datetime.now(UTC):%Y-%m-%d} {'0' * (text[1] == ':')}{text}")
             at_s, now_s = (today if today.tzinfo else today.replace(tzinfo=UTC)).timestamp(), time.time()
             return round(1_000 * (now_s - (now_s - at_s) % 86_400))
@@ -217,7 +216,7 @@ def time_argument(invocation: Invocation, option: str) -> int:
 
 
 def _follow(session: Session, events: list[dict[str, Any]], cursor: int, only: dict[str, Any]) -> None:
-    """Show events until interrupted; in JSON, one object on each line."""
+    """Print events until interrupted. With JSON output, each line is one object."""
     import json
 
     def show(event: dict[str, Any]) -> None:
@@ -230,7 +229,7 @@ def _follow(session: Session, events: list[dict[str, Any]], cursor: int, only: d
 
 
 def number_argument(invocation: Invocation, option: str, default: int) -> int:
-    """What was given with an option."""
+    """Parse an option's argument as a non-negative integer."""
     argument = invocation.argument(option)
     if argument is None:
         return default

@@ -1,4 +1,4 @@
-"""``cluster log``: the logs of all nodes in one order of time, as files, or in an archive for support."""
+"""``cluster log``: the service logs of all nodes merged by time, as files, or in a support bundle."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ Logs = Mapping[str, list[LogLine]]
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Do what the command says."""
+    """Run the command."""
     if any(map(invocation.has, ("level", "size", "trace"))):
         return _set(invocation, session)
     action, local = invocation.action, invocation.has("localtime")
@@ -85,7 +85,7 @@ def _format_log(lines: Iterable[LogLine], *, local: bool) -> str:
 
 
 def _objects(session: Session) -> str:
-    """Which identifier is what."""
+    """List the id and the name of every node, group and resource."""
     things = ((kind, each) for kind in ("Node", "Group", "Resource") for each in session.call(kind, "status"))
     return "".join(f"{kind} {each['id']} {each['name']}\n" for kind, each in things)
 
@@ -113,8 +113,11 @@ def _archive(session: Session, path: Path, files: dict[str, str]) -> Screen:
 
 
 def _redaction(session: Session) -> Callable[[str], str]:
-    """A second pass over what the service has already redacted. Only an administrator may have texts compared with the
-    secrets, because the result would confirm a guess; nodes of earlier releases rely on that pass."""
+    """Return a function for a second redaction of what the service has already redacted.
+
+    Only an administrator may have texts compared with the secrets, because the result would confirm a guess. The output
+    of earlier releases relies on this pass.
+    """
     try:
         session.call("Insight", "without_secrets", "")
     except CommandRefused as refused:

@@ -12,7 +12,7 @@ from cluster_cli.session import Failed, Session
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Do what the command says."""
+    """Run the command."""
     if invocation.object == "netinterface":
         return _net_interface(invocation, session)
     name = invocation.name
@@ -47,7 +47,7 @@ def _net_interface(invocation: Invocation, session: Session) -> Screen:
 
 
 def interfaces(session: Session, node: str | None, network: str | None = None) -> Screen:
-    """The interfaces of one node, on one network, or all."""
+    """Show the interfaces of one node, of one network, or all."""
     return _interfaces(
         session, _describe_selection(node, network), session.call("NetInterface", "status", node, network)
     )

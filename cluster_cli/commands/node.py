@@ -1,4 +1,4 @@
-"""``cluster node``."""
+"""``cluster node``: list, pause, drain, start, stop, fence and evict nodes."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ START_COMMAND = "clussvc run"
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Do what the command says."""
+    """Run the command."""
     name = invocation.name
     action = invocation.action
     match action.name:
@@ -68,7 +68,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
 
 
 def status(session: Session, name: str | None) -> Screen:
-    """The status table."""
+    """Show the status table."""
     screen = _table(session, name)
     for node in screen.data:
         for shortcoming in node.get("shortcomings", ()):
@@ -80,7 +80,7 @@ def status(session: Session, name: str | None) -> Screen:
 
 
 def _node_name(session: Session, name: str | None) -> str:
-    """The name of the node that is meant; a missing one means the node that answers."""
+    """Return the given node name, or else that of the answering node."""
     return name or str(session.call("Node", "local")["name"])
 
 
@@ -103,7 +103,7 @@ def _drain(invocation: Invocation, session: Session) -> Screen:
 
 
 def _wait_for_drain(invocation: Invocation, session: Session) -> None:
-    """A move cannot be taken back, so what is still leaving would stay away."""
+    """Wait for a drain to finish. A move cannot be cancelled, so a group that is still leaving would not return."""
     name = _node_name(session, invocation.name)
     if not session.call("Node", "status", name)[0].get("drained"):
         return
@@ -128,13 +128,13 @@ def _stop(invocation: Invocation, session: Session) -> Screen:
     except ClusterError as problem:
         if not mine or problem.code not in ("connection-lost", "service-not-running", "cannot-connect"):
             raise
-        progress, why = WaitState.DONE, ""  # The service that we asked was the one to stop.
+        progress, why = WaitState.DONE, ""  # The service that we were connected to is the one that stopped.
     ended = "has stopped" if progress is WaitState.DONE else "is stopping"
     return common.with_outcome(progress, why, common.done(f"The cluster service on node '{name}' {ended}."))
 
 
 def _start(invocation: Invocation, session: Session) -> Screen:
-    """Start the service of this machine: that of another one cannot be reached, since it does not run."""
+    """Start the local service. A stopped service on another machine cannot be reached."""
     name = invocation.name
     here = {socket.gethostname().casefold(), socket.gethostname().split(".")[0].casefold()}
     try:
@@ -177,7 +177,7 @@ def _start(invocation: Invocation, session: Session) -> Screen:
 
 
 def _force_cleanup(invocation: Invocation, session: Session) -> Screen:
-    """Done by the service's own program on this machine, which looks itself whether a service runs."""
+    """Run ``clussvc forcecleanup`` on this machine, which itself checks that no service is running."""
     if invocation.cluster is not None:
         raise Failed(
             5050,

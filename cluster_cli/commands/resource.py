@@ -1,4 +1,4 @@
-"""``cluster res``."""
+"""``cluster resource``: list, create, start, stop and configure resources."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from cluster_cli.render import Screen
 from cluster_cli.session import Failed, Session
 
 WAIT_S = 10.0
-"""How long online and offline wait without ``/wait`` (cluster.exe)."""
+"""How long /online and /offline wait without ``/wait``, as in cluster.exe."""
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Do what the command says."""
+    """Run the command."""
     name = invocation.name or ""
     action = invocation.action
     node = invocation.argument("node")
@@ -80,7 +80,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
 
 
 def _selected(invocation: Invocation, session: Session) -> list[Mapping[str, Any]] | None:
-    """The status rows that /group, /type and /node select; None without these. A named resource must match."""
+    """Return the status rows that /group, /type and /node select; None without them. A named resource must match."""
     group, type_, node = map(invocation.argument, ("group", "type", "node"))
     if not (group or type_ or (node and invocation.action.name.endswith("properties"))):
         return None
@@ -108,7 +108,7 @@ def _change_checkpoints(session: Session, name: str, doing: str, paths: str) -> 
 def status(
     session: Session, name: str | None, node: str | None, selected: list[Mapping[str, Any]] | None = None
 ) -> Screen:
-    """The status table, of the rows ``selected`` if they are given."""
+    """Show the status table, limited to the ``selected`` rows if they are given."""
     screen = (
         _table(session, name, node) if selected is None else Screen(text="\n".join(_lines(selected)), data=selected)
     )
@@ -166,7 +166,7 @@ def _set_maintenance(session: Session, name: str, wanted: str) -> Screen:
 
 
 def _force_primary(session: Session, name: str, node: str, *, confirmed: bool) -> Screen:
-    """Say before what it may cost."""
+    """Force a promotion. Unless it is ``confirmed``, refuse with an account of what may be lost."""
     (one,) = session.call("Resource", "status", name)
     in_sync = one.get("in_step", [])
     awaited = [each for each in one.get("awaited", ()) if each.casefold() != node.casefold()]
@@ -211,7 +211,7 @@ def _position(position: Mapping[str, Any]) -> str:
 
 
 def _describe_loss(replicas: Sequence[Mapping[str, Any]], in_sync: Sequence[str], node: str) -> str:
-    """How much that is by the last word of the leader, and whether another copy has more."""
+    """Describe the data loss according to the primary's last report, and name a replica that has more."""
     known = sorted((each for each in replicas if each["until_ms"]), key=lambda each: -each["fitness"])
     chosen = next((each for each in known if each["node"].casefold() == node.casefold()), None)
     if chosen is None:
@@ -284,6 +284,6 @@ def _table(session: Session, name: str | None, node: str | None = None) -> Scree
 
 
 def _lines(resources: Iterable[Mapping[str, Any]]) -> list[str]:
-    """The table: a row for each resource, and below one of a parallel group a row for each of its instances."""
+    """Return the table: a row for each resource, followed by a row for each instance in a parallel group."""
     rows = [row for one in resources for row in (one, *one["instances"])]
     return render.RESOURCES.lines((row["name"], row["group"], row["node"], row["state"]) for row in rows)

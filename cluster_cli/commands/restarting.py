@@ -1,4 +1,4 @@
-"""``cluster node /restart``: long leases, the restart, and the leases as they were."""
+"""``cluster node /restart``: an in-place (hot) restart of the service, with leases lengthened while it lasts."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ INVALID_STATE: Final = 5023
 
 
 def restart(name: str, session: Session) -> Screen:
-    """Returns when it is known whether the resources have run on."""
+    """Restart the service, and return once it is known whether the resources kept running."""
     before = _request_restart(name, "", session)
     if "silent" in before or not before["incarnation"]:
         raise Failed(INVALID_STATE, f"{name} cannot restart: {before.get('silent', 'it is not up')}.", "node-is-down")

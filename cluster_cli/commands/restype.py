@@ -1,4 +1,4 @@
-"""``cluster restype``."""
+"""``cluster restype``: list, register, unregister and test resource types."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from cluster_cli.session import STATUS_RESOURCE_FAILED, Failed, Session
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Do what the command says."""
+    """Run the command."""
     action, name = invocation.action, invocation.name or ""
     match action.name:
         case "list":
@@ -43,7 +43,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
 
 
 def _test_resource(session: Session, name: str, action: Option) -> Screen:
-    """Only this machine is asked: it need not be a node."""
+    """Run the resource test on this machine, which need not be a node."""
     session.progress(f"Running a resource of type '{name}' through its life on this machine...\n")
     given = [f"{one.name}={one.text}" for one in action.assignments]
     outcome = json.loads(common.service_program(["trial", "--", name, action.argument or "", *given], quiet=True)[-1])
@@ -73,7 +73,7 @@ def _list(session: Session, name: str | None) -> Screen:
 def _properties(session: Session, name: str | None) -> Screen:
     types = session.call("ResourceType", "types", name)
     lines = [
-        # A node of the first release has no versions of types, and nothing to set.
+        # Nodes of release 0.1.0 report no type version, and cannot set type properties.
         {
             "kind": kind,
             "read_only": fixed or "version" not in one,

@@ -1,4 +1,4 @@
-"""``cluster /sessions`` and ``/endsession``: who is signed in to the web console."""
+"""``cluster /sessions`` and ``/endsession``: list and end web console sessions."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""``cluster stress``: moves groups, fails their resources and restarts them for a while, and says how that went.
+"""``cluster stress``: a failover test that repeatedly fails, restarts and moves groups, and reports the times.
 
-It ends at the first thing that does not come back, and leaves that for whoever wants to look at it.
+It stops at the first step that does not recover, and leaves that state for inspection.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ REPORT: Final = Table(
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Every step at least once, and then until the time is over."""
+    """Run every step at least once, and repeat whole rounds until the time is up."""
     seconds = number_argument(invocation, "seconds", 60 * number_argument(invocation, "minutes", 1))
     groups = [session.call("Group", "status", name)[0] for name in invocation.words]
     if not groups or any(each["state"] != "Online" or each["instances"] for each in groups):
@@ -84,7 +84,7 @@ def _restart(session: Session, group: str) -> str:
     try:
         return _wait_for_success(session, "group offline", group)
     finally:
-        session.close()  # After Ctrl-C an answer may still be on its way.
+        session.close()  # After Ctrl-C an answer may still be in flight.
         session.change("Group", "online", group)
 
 

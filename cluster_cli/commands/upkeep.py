@@ -1,4 +1,4 @@
-"""``/hold``, ``/rotatekeys``, ``/backup``, ``/update`` and ``/outcome``."""
+"""Maintenance commands: ``/hold``, ``/rotatekeys``, ``/backup``, ``/recover``, ``/update`` and ``/outcome``."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ NOT_FOUND: Final = 1168
 
 
 def hold(invocation: Invocation, session: Session) -> Screen:
-    """Of the object of the command."""
+    """Start or end maintenance mode for the command's object."""
     text = (invocation.argument("hold") or "1h").casefold()
     if not re.fullmatch(f"off|0|(?:{_SPAN})+", text):
         raise Failed(87, f"/hold:{text} is no time such as 30m, 4h or 2d, nor 'off'.", "bad-argument")
@@ -29,7 +29,7 @@ def hold(invocation: Invocation, session: Session) -> Screen:
     session.change("Upkeep", "hold", invocation.object, invocation.name or "", seconds)
     not_held = [note for note in session.client.notes if note.endswith(NOT_IN_MAINTENANCE.rpartition("}")[2])]
     session.client.notes.clear()
-    session.call("Cluster", "version")  # Every answer says what is held.
+    session.call("Cluster", "version")  # Every answer has notes on what is in maintenance mode.
     if not_held:
         return common.done(not_held[0])
     return common.done(
@@ -41,7 +41,7 @@ def hold(invocation: Invocation, session: Session) -> Screen:
 
 
 def rotate_keys(invocation: Invocation, session: Session) -> Screen:
-    """With /whatif every node is asked, and none changes anything."""
+    """Rotate the keys. With /whatif, every node is queried but nothing changes."""
     if invocation.argument("changepassword"):
         session.note("The password is not used: nodes know each other by keys, which they make themselves.")
     reply = session.call("Upkeep", "rotate_keys", session.whatif, session.reason)
@@ -56,7 +56,7 @@ def rotate_keys(invocation: Invocation, session: Session) -> Screen:
 
 
 def backup(invocation: Invocation, session: Session) -> Screen:
-    """Into a file that nobody else may read, whole or not at all."""
+    """Write a backup atomically to a file that only its owner can read."""
     path, content, size = Path(invocation.argument("backup") or "").expanduser(), b"", 1
     while len(content) < size:
         reply = session.call("Upkeep", "backup", len(content))
@@ -70,14 +70,14 @@ def backup(invocation: Invocation, session: Session) -> Screen:
 
 
 def recover(invocation: Invocation, session: Session) -> Screen:
-    """On this machine."""
+    """Recreate a cluster from a backup on this machine (disaster recovery)."""
     named = [f"--cluster={invocation.cluster}"] if invocation.cluster else []
     reply = common.service_program(["recover", invocation.argument("recover") or "", *named], quiet=True)
     return common.done("\n".join(reply))
 
 
 def update(invocation: Invocation, session: Session) -> Screen:
-    """Changes nothing."""
+    """Show the nodes' releases and the next step of a rolling upgrade. Changes nothing."""
     reply = session.call("Upkeep", "update")
     rows = render.RELEASES.lines(
         (each["name"], each["runs"] or "?", each["installed"] or "?") for each in reply["nodes"]
@@ -88,7 +88,7 @@ def update(invocation: Invocation, session: Session) -> Screen:
 
 
 def outcome(invocation: Invocation, session: Session) -> Screen:
-    """Ends as the command would have whose answer was lost."""
+    """Look up a change whose answer was lost, and exit as its command would have."""
     reply = session.call("Upkeep", "outcome", invocation.argument("outcome"))
     if not reply["known"]:
         raise Failed(NOT_FOUND, f"It is not among the last {reply['among']} things that were decided.", "not-known")

@@ -1,6 +1,7 @@
-"""What the pages ask for. A change is a line of the command ``cluster``, so what is shown as the command is what runs.
+"""Request handlers of the web console.
 
-Roles are judged by the service. What is listed here are the commands that do nothing on this machine by themselves.
+Every change is run as a ``cluster`` command line, so the command that a page shows is exactly what runs. The service
+checks roles. The allow-lists here contain only commands that have no local effect on this machine.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ COMMANDS: Final = {
     "events": "object by since limit csv",
     "explain": "at last changes",
 }
-"""The options of each object; all have reason and wait."""
+"""The allowed options of each object, in addition to /reason and /wait."""
 QUERIES: Final = {
     "Cluster": "next_page overview",
     "Node": "status",
@@ -38,12 +39,11 @@ QUERIES: Final = {
 
 
 class _GuardedSession(Session):
-    """Private properties are changed only if they are still what the page has shown."""
+    """A session that changes private properties only if they still have the values that the page showed."""
 
     shown: Sequence[Mapping[str, Any]] = ()
 
     def change(self, object_: str, method: str, *args: Any, **kwargs: Any) -> None:
-        """See Session."""
         if (object_, method) == ("Resource", "set_private"):
             kwargs["expected"] = [_as_assignment(each) for each in self.shown if each["value"] is not None]
             kwargs["expected_absent"] = [each["name"] for each in self.shown if each["value"] is None]
@@ -56,13 +56,13 @@ def _as_assignment(shown: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def call_service(socket_path: str, method: str, *args: Any, **kwargs: Any) -> Any:
-    """Call a method of the object Upkeep as the console itself. Raises what commands raise."""
+    """Call a method of the object Upkeep as the console process itself. Raises the same errors as commands."""
     with connect(socket_path=socket_path, plain=True) as client:
         return client.call_once("Upkeep", method, *args, **kwargs)
 
 
 def answer(socket_path: str, session_id: str, address: str, asked: Mapping[str, Any]) -> Any:
-    """Raises what commands raise."""
+    """Answer a page's request on behalf of a session. Raises the same errors as commands."""
     session = _GuardedSession(socket_path=socket_path, json=True)
     try:
         session.client.always = {"behalf": [session_id, address]}

@@ -1,6 +1,6 @@
-"""Serves the console over HTTPS. It is started and told everything by :mod:`clussvc.service.workers.console`.
+"""The HTTPS server of the web console. :mod:`clussvc.service.workers.console` starts and configures it.
 
-A page proves who it is by a header that it sets itself, so no other site can act with a visitor's rights.
+Pages authenticate with a header that they set themselves, which prevents cross-site request forgery (CSRF).
 """
 
 from __future__ import annotations
@@ -43,28 +43,28 @@ HEADERS: Final = {
 }
 CONNECTIONS_MAX: Final = 128
 REQUESTS_MAX: Final = 20
-"""At once; each takes some of the connections that the service has for commands."""
+"""Limit of concurrent requests. Each uses some of the connections that the service has for commands."""
 REQUESTS_PER_USER_MAX: Final = 12
 BACKLOG: Final = 256
 RECHECK_S: Final = 30
-"""How often PAM is asked whether the account of a session may still be used."""
+"""How often PAM rechecks that the account of a session may still be used."""
 BODY_BYTES_MAX: Final = 1 << 20
 IDLE_TIMEOUT_S: Final = 20
 UNUSED_S: Final = 3_600
-"""One that was started for a link ends after that."""
+"""A console that was started for a link exits after being idle for this long."""
 
 REPORT_GAP_S: Final = 0.05
-ENDED: Final = "Your visit has ended."
+ENDED: Final = "Your session has ended."
 
 Answer = tuple[int, Mapping[str, Any]]
 Proof = Mapping[str, Any] | str
-"""The arguments of ``Upkeep.sign_in``, or why the caller is not let in."""
+"""The arguments of ``Upkeep.sign_in``, or the reason for refusing the caller."""
 
 _reporting: Final = threading.Lock()
 
 
 class Console:
-    """Raises OSError, ValueError or OverflowError when it cannot be served so."""
+    """The console server. The constructor raises OSError, ValueError or OverflowError for unusable settings."""
 
     def __init__(self, settings: Mapping[str, Any]) -> None:
         self._settings = settings
@@ -82,7 +82,7 @@ class Console:
 
     @property
     def port(self) -> int:
-        """The port at which it listens."""
+        """The listening port."""
         return int(self._listener.getsockname()[1])
 
     def close(self) -> None:
@@ -91,7 +91,7 @@ class Console:
         self._listener.close()
 
     def served(self) -> dict[str, str]:
-        """Where, and by what it is recognised."""
+        """Return the console's URL and its certificate fingerprint."""
         host, text = self._settings["host"], self._certificate.read_text()
         first = text.partition(ssl.PEM_HEADER)[2].partition(ssl.PEM_FOOTER)[0]
         digest = hashlib.sha256(ssl.PEM_cert_to_DER_cert(ssl.PEM_HEADER + first + ssl.PEM_FOOTER)).digest()
@@ -99,7 +99,7 @@ class Console:
         return {"address": f"https://{place}:{self._settings['port']}/", "fingerprint": digest.hex(":").upper()}
 
     def _context(self) -> ssl.SSLContext:
-        """For each connection, since certificates are renewed."""
+        """Build a TLS context. This is done for each connection, because certificates are renewed."""
         context, keys = server_context(require_client=False), self._settings["keys"]
         key = None if self._settings["ConsoleCertificate"] else Path(keys, "node.key")
         load_keys(context, Path(keys, "ca.pem"), self._certificate, key, for_people=True)
@@ -129,7 +129,7 @@ class Console:
                 self.connections.release(slot)
 
     def sign_in(self, body: Mapping[str, Any], connection: ssl.SSLSocket, address: str) -> Answer:
-        """Begin a session."""
+        """Open a session with a link, a password or a client certificate."""
         with_password = self._takes_passwords and "account" in body and "ticket" not in body
         try:
             if "ticket" in body:
@@ -142,7 +142,7 @@ class Console:
                 return self._unauthorized(proof)
             begun = self._call("sign_in", address, **proof)
         except TooManyAttempts:
-            return self._unauthorized("Too many sign-ins from your address are under way; try again in a moment.")
+            return self._unauthorized("Too many sign-in attempts from your address; try again in a moment.")
         except CommandRefused as refused:
             return self._unauthorized(refused.report.message)
         except ClusterError as error:
@@ -154,14 +154,14 @@ class Console:
         if link := self.links.lookup(ticket, use_up=True):
             return {"link": link.id}
         self._report_refusal(address, None)
-        return "This link was used, or is too old."
+        return "This link has expired or was already used."
 
     def _by_password(self, account: str, password: str, address: str) -> Proof:
         caller = by_password(account, password, address)
         if caller is not None and caller.role is not None:
             return {"who": caller.who, "role": caller.role.word}
         self._report_refusal(address, account[:256])
-        return "That does not let you in."
+        return "Sign-in failed."
 
     def _by_certificate(self, connection: ssl.SSLSocket) -> Proof:
         caller = caller_by_certificate(connection.getpeercert(), self._settings["cluster"])
@@ -173,7 +173,9 @@ class Console:
         return {"who": caller.who, "role": caller.role.word, "key": key_of(shown), "ends_ms": expiry_ms_of(shown)}
 
     def _report_refusal(self, address: str, account: str | None) -> None:
-        """Report one at a time, so that strangers cannot take the service's connections or its processor."""
+        """Report refusals one at a time, so that unauthenticated clients cannot use up the service's connections or
+        CPU.
+        """
         with _reporting:
             self._call("sign_in_refused", address, account)
             time.sleep(REPORT_GAP_S)
@@ -203,7 +205,7 @@ class Console:
             with self._request_slot(session.who):
                 answer = api.answer(self._settings["socket"], session.id, address, request)
         except (TimeoutError, TooManyAttempts):
-            return 503, {"error": "Too many pages are open on this node; use another."}
+            return 503, {"error": "Too many pages are open on this node; use another node."}
         except (CommandRefused, Failed) as refused:
             ended = refused.report.code == "session-ended" or "leave" in request
             return self._unauthorized(ENDED) if ended else (200, {"error": refused.report.message})
@@ -213,7 +215,7 @@ class Console:
 
     @contextlib.contextmanager
     def _request_slot(self, who: str) -> Iterator[None]:
-        """Wait until a further request may go to the service. Raises TimeoutError."""
+        """Wait until another request may be sent to the service. Raises TimeoutError."""
 
         def has_room() -> bool:
             return self._asking.total() < REQUESTS_MAX and self._asking[who] < REQUESTS_PER_USER_MAX
@@ -246,7 +248,7 @@ class _Request(BaseHTTPRequestHandler):
         try:
             status, answer = self._answer()
         except (ValueError, TypeError, KeyError, RecursionError):
-            status, answer = 400, {"error": "The request cannot be understood."}
+            status, answer = 400, {"error": "The request is malformed."}
         self.close_connection |= status != 200
         self._send(status, "application/json", json.dumps(answer).encode())
 
@@ -257,7 +259,7 @@ class _Request(BaseHTTPRequestHandler):
         console: Console = self.server
         body = {**json.loads(self.rfile.read(length))}
         if self.headers["Origin"] != f"https://{self.headers['Host']}":
-            return 403, {"error": "Only the pages of the console may ask it."}
+            return 403, {"error": "Only the console's own pages may send requests."}
         address, token = self.client_address[0], self.headers.get("Authorization", "").removeprefix("Bearer ")
         with console.connections.busy(self._slot):
             if self.path == "/enter":
@@ -278,12 +280,12 @@ class _Request(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def log_message(self, format: str, *args: Any) -> None:
-        """Changes stand in the history, and refusals in the log of the service."""
+        """Log nothing: changes are in the event history, and refusals in the service log."""
 
 
 def main() -> None:
-    """Until the service is gone."""
-    with contextlib.suppress(OSError):  # Nothing of what keeps the service on time.
+    """Serve until the service closes standard input, or an on-demand console has been idle for too long."""
+    with contextlib.suppress(OSError):  # Drop the service's scheduling priority and OOM protection.
         os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
         os.setpriority(os.PRIO_PROCESS, 0, 0)
         Path("/proc/self/oom_score_adj").write_text("0")

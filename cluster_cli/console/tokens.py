@@ -18,18 +18,18 @@ def _now_s() -> float:
 
 @dataclass(slots=True)
 class Grant:
-    """What a token stands for."""
+    """The session or link that a token stands for."""
 
     id: str
     """The id of the session or link in the service."""
     who: str
     by_password: bool = False
     checked_s: float = field(default_factory=time.monotonic)
-    """When PAM last admitted the account."""
+    """When PAM last accepted the account."""
 
 
 class TokenStore:
-    """Tokens that are valid for a limited time."""
+    """A table of tokens that expire."""
 
     def __init__(self, valid_s: float) -> None:
         self._valid_s = valid_s
@@ -37,7 +37,7 @@ class TokenStore:
         self._known: dict[str, tuple[float, Grant]] = {}
 
     def issue(self, grant: Grant, token: str = "") -> str:
-        """A new token. When there are too many, the oldest of the same person makes room."""
+        """Store a token and return it. If there are too many, the same user's oldest one is dropped."""
         token = token or secrets.token_urlsafe(32)
         with self._lock:
             own = [key for key, (_, each) in self._known.items() if each.who == grant.who]
@@ -47,7 +47,7 @@ class TokenStore:
         return token
 
     def lookup(self, token: str, *, use_up: bool = False) -> Grant | None:
-        """None: nobody's, or not any more."""
+        """Return the token's grant; None if the token is unknown or has expired."""
         with self._lock:
             found = self._known.pop(token, None) if use_up else self._known.get(token)
         return found[1] if found is not None and _now_s() < found[0] else None

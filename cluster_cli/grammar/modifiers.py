@@ -14,7 +14,7 @@ from cluster_cli.grammar.objects import ANY_ACTION, ANY_CHANGE, ObjectSpec, Opti
 
 
 class ModifierProblems(NamedTuple):
-    """What is wrong with the modifiers of one command, as sentences."""
+    """Error and warning messages about the modifiers of one command."""
 
     errors: tuple[str, ...]
     warnings: tuple[str, ...]
@@ -38,7 +38,7 @@ def check(spec: ObjectSpec, given: Mapping[str, bool]) -> ModifierProblems:
 
 
 def effective_action(spec: ObjectSpec, options: Iterable[OptionSpec]) -> str:
-    """The action of a command. Some modifiers, such as /drain, are an action themselves when no other is given."""
+    """Return the action of a command. Some modifiers, such as /drain, are the action if no other is given."""
     options = list(options)
     actions = [each.name for each in options if not each.modifier]
     if actions:
@@ -47,12 +47,12 @@ def effective_action(spec: ObjectSpec, options: Iterable[OptionSpec]) -> str:
 
 
 def belongs_to(option: OptionSpec, action: OptionSpec) -> bool:
-    """Whether the help of an action lists this modifier."""
+    """Return whether the help of an action lists this modifier."""
     return option.modifier and action.name in option.actions
 
 
 def _changes(spec: ObjectSpec, action: str, given: Mapping[str, bool]) -> bool:
-    """Whether the command changes the cluster. /prop without values only lists them, and so does a bare /quorum."""
+    """Return whether the command changes the cluster. /prop without values only lists, and so does a bare /quorum."""
     if action in ("properties", "privproperties"):
         return given[action] or "secret" in given or "secretfile" in given
     if action == "quorumresource":

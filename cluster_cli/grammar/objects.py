@@ -1,7 +1,7 @@
-"""The tables of the language of cluster.exe: the objects with their short forms, and the options of each.
+"""The grammar of ``cluster``: all objects with their abbreviations.
 
-Abbreviations are the *fixed* ones of the original: words of their own, not free prefixes. The help is made of these
-tables, and so is the understanding of a command line (:mod:`cluster_cli.grammar.syntax`).
+Abbreviations are the *fixed* ones of cluster.exe, not arbitrary prefixes. Both the help and the parser
+(:mod:`cluster_cli.grammar.syntax`) are driven by these tables.
 """
 
 from __future__ import annotations
@@ -14,51 +14,51 @@ from typing import Any, Final, NamedTuple
 
 @unique
 class Argument(Enum):
-    """What may follow an option."""
+    """The kind of argument that an option takes."""
 
     NONE = "none"
     OPTIONAL = "optional"
     REQUIRED = "required"
     PROPERTIES = "properties"
-    """``Name=Value[,Value...][:Format]`` in the words that follow, or attached."""
+    """``Name=Value[,Value...][:Format]``, attached or in the following words."""
     FILLED = "filled"
-    """One that is required, and then ``name=value`` in the words that follow."""
+    """A required argument, followed by ``name=value`` words."""
 
 
 class OptionSpec(NamedTuple):
-    """One option of one object."""
+    """The grammar of one option of one object."""
 
     name: str
     aliases: tuple[str, ...] = ()
     argument: Argument = Argument.NONE
     modifier: bool = False
-    """True: it refines another option and is nothing to do by itself."""
+    """The option modifies an action, and is not an action itself."""
     needs_name: bool = False
-    """True: the object's name must be given."""
+    """The object's name must be given."""
     argument_help: str = ""
-    """How the argument is written in the help, ``:GROUP``."""
+    """The argument as the help shows it, such as ``:GROUP``."""
     help: str = ""
     windows_only: bool = False
-    """It meant something on Windows alone; ``help`` says what takes its place."""
+    """The option has a meaning only on Windows; ``help`` names what replaces it."""
     read_only: bool = False
-    """Of an action: it changes nothing in the cluster."""
+    """For an action: it changes nothing in the cluster."""
     may_be_empty: bool = False
     """``/option:`` with nothing after the colon is meaningful. Otherwise it is taken for an unset shell variable."""
     actions: tuple[str, ...] = ()
-    """Of a modifier: the actions it belongs to. Its own name among them makes it an action when no other is given."""
+    """For a modifier: the actions it belongs to. If its own name is among them, it is the action when no other is."""
     harmless: bool = False
     """With other actions it causes a warning instead of an error, because ignoring it cannot widen the action."""
     harmless_with: tuple[str, ...] = ()
-    """The same, for these actions only."""
+    """Like ``harmless``, but for these actions only."""
     only_lists: tuple[str, ...] = ()
-    """Those of its actions to which it belongs only while they list values."""
+    """The actions that it belongs to only when they list values."""
     needs: Mapping[str, str] = MappingProxyType({})
     """For some of its actions, another option that must be given too."""
     excludes: tuple[str, ...] = ()
     """Options with which it cannot be combined."""
 
     def of(self, *actions: str, **rules: Any) -> OptionSpec:
-        """This modifier for these actions, with further fields set."""
+        """Return this modifier for the given actions, with further fields set."""
         return self._replace(actions=actions, **rules)
 
 
@@ -69,20 +69,20 @@ _LISTINGS: Final = ("properties", "privproperties")
 
 
 class ObjectSpec(NamedTuple):
-    """One kind of object that commands name."""
+    """The grammar of one kind of object."""
 
     name: str
     aliases: tuple[str, ...] = ()
     words: str = "[NAME]"
-    """The positional words, for the help."""
+    """The positional arguments, as the help shows them."""
     words_max: int = 1
     default: str = "status"
-    """The option that is meant when none is given."""
+    """The action that is used when none is given."""
     options: tuple[OptionSpec, ...] = ()
     help: str = ""
 
     def option(self, word: str) -> OptionSpec | None:
-        """The option of that name or abbreviation, whatever the case of its letters."""
+        """Return the option with that name or abbreviation, ignoring case."""
         wanted = word.casefold()
         return next((spec for spec in self.options if wanted == spec.name or wanted in spec.aliases), None)
 
@@ -146,7 +146,7 @@ def _status(help_: str) -> OptionSpec:
 
 
 def _modifier(name: str, argument_help: str, help_: str) -> OptionSpec:
-    """One that refines another; how it is shown says what argument it takes."""
+    """Declare a modifier. ``argument_help`` also determines whether it takes an argument."""
     argument = (
         Argument.OPTIONAL if argument_help.startswith("[") else Argument.REQUIRED if argument_help else Argument.NONE
     )
@@ -158,7 +158,7 @@ def _action(name: str, argument_help: str, help_: str, *aliases: str, needs_name
 
 
 def _secrets(*actions: str) -> tuple[OptionSpec, ...]:
-    """The options for secrets, which set private properties by themselves or together with these actions."""
+    """Return the options for secrets, which set private properties by themselves or together with these actions."""
     marks = _modifier("secret", ":NAME[,NAME...]", "Mark private properties as secret, so that they are never shown.")
     files = _modifier(
         "secretfile", ":NAME=FILE[,...]", "Set secret private properties from files; - is standard input."
@@ -205,7 +205,7 @@ _ON_NODE = OptionSpec(
 
 
 def _checkpoints(what: str, whose: str, kind: str) -> tuple[OptionSpec, ...]:
-    """The three options for what follows a resource."""
+    """Return the options that add, remove and list one kind of checkpoint."""
 
     def option(verb: str, shown: str, help_: str) -> OptionSpec:
         aliases = tuple(f"{verb}{kind}{short}" for short in ("chk", "check", "chkpoints"))
@@ -1016,10 +1016,10 @@ OBJECTS: Final[Mapping[str, ObjectSpec]] = {
 """All objects, by name."""
 
 LATER_OBJECTS: Final = ("import", "monitor", "validate", "diagnose", "stress", "log")
-"""A cluster may have been given such a name before the word meant anything."""
+"""Objects added in later releases. An existing cluster may have one of these words as its name."""
 
 OBJECT_WORDS: Final = {
     **{f"{spec.name}s": spec for spec in OBJECTS.values() if spec.name in ("node", "group", "resource", "network")},
     **{word: spec for spec in OBJECTS.values() for word in (spec.name, *spec.aliases)},
 }
-"""Whoever wants all of them may say so."""
+"""The objects by every accepted word: names, abbreviations and some plurals."""

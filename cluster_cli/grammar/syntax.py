@@ -1,13 +1,11 @@
-"""The language of cluster.exe: from the words of a command line to a typed :class:`Invocation`.
+"""Parser of the cluster.exe syntax: from command-line words to a typed :class:`Invocation`.
 
 ``cluster [[/cluster:]NAME] OBJECT [object-name] /option[:argument] ...``
 
-The objects and their options stand in the tables of :mod:`cluster_cli.grammar.objects`. Options may be written
-``/opt``, ``-opt`` or ``--opt``, in any case; the argument follows a ``:`` (or ``=``); in the ``--opt`` form it may also
-be the next word. This module only understands words; it decides nothing and touches nothing, so all of it is tested by
-tables.
-
-Mistakes are :class:`SyntaxProblem` with a sentence that names the word and the way out.
+:mod:`cluster_cli.grammar.objects` lists the objects and their options. An option may be written ``/opt``, ``-opt`` or
+``--opt``, in any case. Its argument follows a ``:`` or ``=``; in the ``--opt`` form it may also be the next word. This
+module only parses and has no side effects, so it is tested entirely with tables. Errors are raised as
+:class:`SyntaxProblem` with a message that names the offending word and the remedy.
 """
 
 from __future__ import annotations
@@ -24,7 +22,7 @@ from cluster_cli.grammar.objects import CLUSTER, LATER_OBJECTS, OBJECT_WORDS, OB
 
 
 class SyntaxProblem(Exception):
-    """The command line cannot be understood. ``object`` is the table whose help would show the way."""
+    """A syntax error in the command line. ``object`` names the object whose help applies."""
 
     def __init__(self, message: str, object_: str = "cluster") -> None:
         super().__init__(message)
@@ -38,16 +36,16 @@ class Assignment:
 
     name: str
     text: str
-    """The value as one text, quotes around the whole of it removed."""
+    """The value as one string, without enclosing quotes."""
     parts: tuple[str, ...]
-    """The value as a list, for properties that hold several texts."""
+    """The value as a list, for list properties."""
     format: str | None = None
     """The canonical name of the format if one was given."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Option:
-    """An option as it was used."""
+    """A parsed option."""
 
     name: str
     argument: str | None = None
@@ -58,17 +56,17 @@ class Option:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Invocation:
-    """One command, understood."""
+    """A parsed ``cluster`` command."""
 
     cluster: str | None
-    """The cluster that was named; None: the local one."""
+    """The named cluster; None for the local one."""
     object: str
     words: tuple[str, ...]
-    """The positional words after the object: usually its name alone."""
+    """The positional arguments after the object; usually only its name."""
     options: tuple[Option, ...]
     wants_help: bool = False
     warnings: tuple[str, ...] = ()
-    """Harmless parts of the command that have no effect."""
+    """Warnings about harmless parts of the command that have no effect."""
 
     @property
     def name(self) -> str | None:
@@ -76,21 +74,21 @@ class Invocation:
         return self.words[0] if self.words else None
 
     def find(self, name: str) -> Option | None:
-        """The option of that full name, if it was used."""
+        """Return the option with that full name, if it was given."""
         return next((option for option in self.options if option.name == name), None)
 
     def has(self, name: str) -> bool:
-        """Whether the option was used."""
+        """Return whether the option was given."""
         return self.find(name) is not None
 
     def argument(self, name: str) -> str | None:
-        """The argument of that option; None when either is missing."""
+        """Return the option's argument; None if the option or its argument is missing."""
         found = self.find(name)
         return found.argument if found else None
 
     @property
     def action(self) -> Option:
-        """The one thing to do, by the rules of :func:`parse`: never a modifier."""
+        """The command's single action. It is never a modifier."""
         spec = OBJECTS[self.object]
         doing = [option for option in self.options if not _spec_of(spec, option).modifier]
         creating = next((option for option in doing if option.name == "create"), None)
@@ -109,19 +107,16 @@ FORMATS: Final[Mapping[str, str]] = {
     "security": "security",
     "ularge": "ularge",
 }
-"""Value formats with their abbreviations (cluster.exe: fixed words)."""
+"""Value formats with their fixed cluster.exe abbreviations."""
 
 _ALL_OBJECTS: Final = f"the objects are: {', '.join(OBJECTS)}."
 
 WORDS_MAX: Final = 4_096
-"""The longest command line, in words; what the system lets pass is of the same order."""
+"""The maximum number of arguments. The operating system's own limit is of the same order."""
 
 
 def parse(words: Sequence[str]) -> Invocation:
-    """Understand a command line, without the program's name.
-
-    Raises SyntaxProblem.
-    """
+    """Parse a command line without the program name. Raises SyntaxProblem."""
     if len(words) > WORDS_MAX:
         raise SyntaxProblem(f"The command has {len(words)} words; {WORDS_MAX} are the maximum.")
     rest = list(words)
@@ -167,7 +162,7 @@ def parse(words: Sequence[str]) -> Invocation:
 
 
 def _read_options(spec: ObjectSpec, rest: list[str], cluster: str | None) -> tuple[str | None, list[Option]]:
-    """The cluster, which may also be named among the options, and the other options."""
+    """Parse the options. Returns the cluster, which may also be named among them, and the other options."""
     options = []
     while rest:
         if not is_option(rest[0]):
@@ -184,7 +179,7 @@ def _read_options(spec: ObjectSpec, rest: list[str], cluster: str | None) -> tup
 
 
 def suggestion(word: str, known: Iterable[str], sign: str = "") -> str:
-    """The end of a sentence that offers what may have been meant; empty: nothing is near."""
+    """Return "did you mean ...?" for the closest known word, or an empty string."""
     import difflib
 
     return "".join(
@@ -193,7 +188,7 @@ def suggestion(word: str, known: Iterable[str], sign: str = "") -> str:
 
 
 def _refuse_option_as_name(word: str) -> None:
-    """``cluster status`` means the option, and would otherwise ask a cluster of that name."""
+    """Refuse ``cluster status`` and the like, which would otherwise connect to a cluster of that name."""
     option = CLUSTER.option(word.casefold())
     if option is not None:
         sign = "/?" if option.name == "help" else f"/{option.name}"
@@ -201,7 +196,7 @@ def _refuse_option_as_name(word: str) -> None:
 
 
 def _is_legacy_cluster_name(words: Sequence[str]) -> bool:
-    """Whether the first word is that of a later object, and what follows fits only a cluster of that name."""
+    """Return whether the first word is one of LATER_OBJECTS, but the rest only fits a cluster with that name."""
     if len(words) < 2 or (first := words[0].casefold()) not in LATER_OBJECTS:
         return False
     if not is_option(words[1]):
@@ -235,7 +230,7 @@ def _take_object(rest: list[str]) -> ObjectSpec | None:
 
 
 def is_option(word: str) -> bool:
-    """Whether a word is meant as an option; a path has another slash before any argument could begin."""
+    """Return whether a word is an option. A path has a second slash before any ``:`` or ``=``."""
     return len(word) > 1 and word[0] in "/-" and not _PATH.match(word)
 
 
@@ -243,14 +238,14 @@ _PATH: Final = re.compile(r"/[^:=]*/")
 
 
 def _split_option(word: str) -> tuple[str, str | None]:
-    """``/moveto:NODE2`` is ``moveto`` and ``NODE2``; without a separator the argument is None."""
+    """Split ``/moveto:NODE2`` into ``moveto`` and ``NODE2``. Without a separator the argument is None."""
     match = re.match(r"(?:/|--?)([^:=]*)(?:[:=](.*))?\Z", word, re.DOTALL)
     assert match is not None
     return match[1].casefold(), match[2]
 
 
 def _read_option(spec: ObjectSpec, rest: Sequence[str]) -> tuple[Option, int]:
-    """The option at the head of ``rest``, and how many words it took."""
+    """Parse the option at the start of ``rest``, and return it with the number of words that it used."""
     word, argument = _split_option(rest[0])
     if word == "cluster" and argument:
         return Option(name="cluster", argument=argument), 1
@@ -270,7 +265,7 @@ def _read_option(spec: ObjectSpec, rest: Sequence[str]) -> tuple[Option, int]:
             return Option(name=found.name), 1
         case Argument.REQUIRED | Argument.OPTIONAL | Argument.FILLED:
             taken = 1
-            # As in the original, a blank may follow the colon; after a dash it may stand in its place.
+            # As in cluster.exe, a space may follow the colon. After a dash, a space may replace the colon.
             open_ended = argument == "" or (argument is None and rest[0].startswith("-"))
             if open_ended and len(rest) > 1 and (not is_option(rest[1]) or _is_path_argument(spec, found, rest[1])):
                 argument, taken = rest[1], 2
@@ -284,7 +279,7 @@ def _read_option(spec: ObjectSpec, rest: Sequence[str]) -> tuple[Option, int]:
 
 
 def _read_values(spec: ObjectSpec, rest: Sequence[str]) -> tuple[Assignment, ...]:
-    """The ``name=value`` at the head of ``rest``, whatever the values hold."""
+    """Parse the ``name=value`` words at the start of ``rest``. The values are not split."""
     found = []
     for word in itertools.takewhile(lambda each: not is_option(each) and "=" in each, rest):
         name, _, value = word.partition("=")
@@ -296,7 +291,7 @@ def _read_values(spec: ObjectSpec, rest: Sequence[str]) -> tuple[Assignment, ...
 
 
 def _is_path_argument(spec: ObjectSpec, found: OptionSpec, word: str) -> bool:
-    """Whether a word such as /srv is the argument that the option before it needs, since it is no option itself."""
+    """Return whether a word such as /srv is the previous option's required argument, since it is not a known option."""
     return found.argument is Argument.REQUIRED and word[0] == "/" and spec.option(_split_option(word)[0]) is None
 
 
@@ -319,7 +314,7 @@ def _read_properties(
 
 
 def _joined(words: Sequence[str]) -> list[str]:
-    """With what the shell has split at blanks around ``=`` and after commas; ``A= B=1`` stays two."""
+    """Rejoin words that the shell split at spaces around ``=`` and after commas. ``A= B=1`` stays two words."""
     found: list[str] = []
     for before, word, after in zip(["", *words], words, [*words[1:], ""], strict=False):
         last = found[-1] if found else ""
@@ -344,7 +339,7 @@ def _assignment(word: str, object_: str) -> Assignment:
 
 
 def split_list(text: str) -> tuple[str, ...]:
-    """Split at commas that are not inside double quotes, and take the quotes off each part; empty text: no parts."""
+    """Split at commas outside double quotes, and unquote each part. An empty text has no parts."""
     parts = []
     current = ""
     quoted = False
@@ -367,7 +362,7 @@ def _spec_of(spec: ObjectSpec, option: Option) -> OptionSpec:
 
 
 def _check(spec: ObjectSpec, invocation: Invocation) -> None:
-    """What goes together: one action, a name where one is needed, no option twice."""
+    """Check the combination of options: one action, a name where one is needed, and no option twice."""
     seen: set[str] = set()
     for option in invocation.options:
         if option.name in seen:
@@ -431,11 +426,13 @@ _WITH_CREATE: Final = {
     ("cluster", "quorumresource"),
     *itertools.product(("group", "resource", "fence"), ("properties", "privproperties")),
 }
-"""The actions that /create of an object takes along."""
+"""The actions that may be combined with an object's /create."""
 
 
 def usage(object_: str | None, only: Sequence[str] = ()) -> str:
-    """The help of one object, or of the whole program for None; ``only``: of these options and what goes with them."""
+    """Return the help of one object, or of the program for None. ``only`` limits it to these options and their
+    modifiers.
+    """
     if object_ is None:
         lines = [
             "The syntax of this command is:",

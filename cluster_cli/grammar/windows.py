@@ -1,4 +1,6 @@
-"""What meant something on Windows alone: it is left out of a command with a remark, so that an old script goes on."""
+"""Windows-only options and properties. They are dropped with a note, so that existing cluster.exe scripts
+keep working.
+"""
 
 from __future__ import annotations
 
@@ -21,11 +23,11 @@ PROPERTIES: Final = {
     r"(Enable)?ResourceDllDeadlock\w+|DeadlockTimeout": "PendingTimeout bounds every call",
     r"DllName": "a type is found by its name",
 }
-"""Common properties. Security is not among them: who takes a right away must learn that it was not done."""
+"""Ignored common properties. Security is not one of them: removing a permission must not fail silently."""
 
 
 def without_windows_options(invocation: Invocation, remark: Callable[[str], None]) -> Invocation | None:
-    """What is left to do; None: nothing."""
+    """Return the command without its Windows-only parts; None if nothing is left to do."""
     left = []
     for option in invocation.options:
         kept = _kept(invocation.object, option, remark)

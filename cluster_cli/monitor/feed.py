@@ -1,4 +1,4 @@
-"""Asks a node for the page when events tell that something has happened, and now and then whether it still answers."""
+"""Data source of ``cluster monitor``: fetches the overview after events, and periodically as a liveness check."""
 
 from __future__ import annotations
 
@@ -17,21 +17,21 @@ from cluster_cli.session import Session
 LINES = 200
 EVENTS_KEPT = 50
 WAIT_MS = 5_000
-"""A question for events is held open for so long."""
+"""Timeout of the long poll for events."""
 COALESCE_S = 0.1
-"""What happens together is shown together."""
+"""Wait this long after an event, so that related events are shown together."""
 PAUSE_FACTOR = 10
-"""In a large cluster the page takes long to make; it is asked for after so many times as long."""
+"""The overview of a large cluster is slow to compute, so pause this many times as long as the last one took."""
 RETRY_S = 1.0
 RENEW_S = 60.0
-"""Failback windows and failover periods change a page without any event."""
+"""Failback windows and failover periods change the overview without any event."""
 
 
 class Feed:
-    """The newest answer, kept by a thread with a connection of its own."""
+    """The latest overview, kept up to date by a thread with its own connection."""
 
     def __init__(self, session: Session) -> None:
-        """Ask for the first time. Raises ClusterError and CommandRefused."""
+        """Fetch the first overview. Raises ClusterError or CommandRefused."""
         self._session = session
         self._page: Mapping[str, Any] = {}
         self._paged_s = 0.0
@@ -48,23 +48,23 @@ class Feed:
         os.set_blocking(self._write, False)
 
     def start(self) -> None:
-        """Go on asking until the program ends."""
-        # A connection belongs to the thread that made it; the next one makes its own.
+        """Keep fetching in the background until the program exits."""
+        # A connection belongs to the thread that opened it; the new thread opens its own.
         self._session.close()
         threading.Thread(target=self._run, name="feed", daemon=True).start()
 
     def fileno(self) -> int:
-        """Becomes readable when there is something new."""
+        """Return a descriptor that becomes readable when there is new data."""
         return self._read
 
     def wake(self) -> None:
-        """Make it readable."""
-        with contextlib.suppress(BlockingIOError):  # It is already.
+        """Make the descriptor readable."""
+        with contextlib.suppress(BlockingIOError):  # It is already readable.
             os.write(self._write, b"!")
 
     def snapshot(self) -> MonitorData:
-        """The newest answer."""
-        with contextlib.suppress(BlockingIOError):  # Nobody called.
+        """Return the latest data."""
+        with contextlib.suppress(BlockingIOError):  # There was no wake-up.
             os.read(self._read, 4_096)
         with self._lock:
             age_s = time.monotonic() - self._answered_s
@@ -91,14 +91,14 @@ class Feed:
                 time.sleep(RETRY_S)
 
     def _refresh(self) -> bool:
-        """Whether something is not as it was."""
+        """Fetch the overview, and return whether anything changed."""
         due = time.monotonic() > self._paged_s + RENEW_S
         try:
             answer = self._session.call("Cluster", "overview", LINES, -1 if due else self._status["index"])
         except AttributeError as problem:
             raise ClusterError("older-release", f"The node has an earlier release: {problem}.") from problem
         page = answer.pop("page")
-        # The lease is another one every time.
+        # The lease differs every time, so do not compare it.
         shown = {key: value for key, value in answer.items() if key != "quorum_lease_ms"}
         with self._lock:
             changed = page is not None or shown != self._status or bool(self._problem)

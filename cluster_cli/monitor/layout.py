@@ -1,7 +1,7 @@
-"""The page as cells with their places, for a terminal of any size: no terminal is touched here.
+"""Layout of ``cluster monitor``: rows of positioned cells for a terminal of any size. Does no terminal I/O.
 
-Each cell has a column of its own. So a name whose letters a terminal draws wider or narrower than Unicode says, or from
-right to left, moves nothing beside it. Colours only repeat what words say.
+Each cell has its own column. So a name that a terminal draws wider or narrower than Unicode specifies, or from right to
+left, does not shift its neighbours. Colours only repeat what the text says.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import Any, Final
 from clussvc.model.user_input.text import sanitize, width
 
 FRESH_S = 8.0
-"""An answer is the present for so long: the next one is under way."""
+"""Data counts as current for this long, because the next poll is under way."""
 NAME_COLUMNS_MAX = 24
 PLACE_COLUMNS = 12
 EVENTS_SHOWN = 8
@@ -26,7 +26,7 @@ KEYS_OF_TEXT: Final = "q, Esc back   up, down read on"
 
 @unique
 class Style(Enum):
-    """How a cell looks where there are colours, or at least bold letters."""
+    """The appearance of a cell on a terminal with colours or bold text."""
 
     PLAIN = auto()
     HEAD = auto()
@@ -38,7 +38,7 @@ class Style(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Cell:
-    """Some text at its column."""
+    """A text at a column."""
 
     column: int
     text: str
@@ -50,35 +50,35 @@ Row = tuple[Cell, ...]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MonitorData:
-    """What a node has told."""
+    """The data that a node reported."""
 
     status: Mapping[str, Any]
     page: Mapping[str, Any]
     events: Sequence[Mapping[str, Any]] = ()
     age_s: float = 0.0
     problem: str = ""
-    """Why nothing newer came."""
+    """Why no newer data arrived."""
 
 
 @dataclass(slots=True)
 class Cursor:
-    """Where the reader is."""
+    """The user's selection and scroll position."""
 
     line: int = 0
     node: int = 0
-    """The first column of nodes that is shown."""
+    """The first node column that is shown."""
     text: list[str] = field(default_factory=list)
-    """An explanation that is read instead of the page."""
+    """An explanation that is shown instead of the overview."""
     text_line: int = 0
 
 
 def page(data: MonitorData, cursor: Cursor, *, columns: int, rows: int) -> list[Row]:
-    """The page within a terminal, with the keys in its last row."""
+    """Lay out the overview for a terminal, with the key help in the last row."""
     if cursor.text:
         shown = [line(each) for each in cursor.text[cursor.text_line : cursor.text_line + rows - 1]]
         return _filled(shown, rows, KEYS_OF_TEXT, columns)
     head = _head(data, columns, rows_max=2)
-    # A blank row, two for the nodes, a blank one, and the keys.
+    # Reserve a blank row, two rows for the nodes, another blank row, and the key help.
     left = rows - len(head) - 5
     lines = data.page["lines"]
     count = max(1, min(len(lines), max(GROUPS_SHOWN_MIN, left - min(EVENTS_SHOWN, len(data.events)))))
@@ -90,7 +90,7 @@ def page(data: MonitorData, cursor: Cursor, *, columns: int, rows: int) -> list[
 
 
 def plain(data: MonitorData) -> list[str]:
-    """The whole page as lines of text, for what is no terminal."""
+    """Return the whole overview as lines of text, for output that is not a terminal."""
     needed = _name_columns(data.page) + PLACE_COLUMNS * len(data.page["nodes"])
     columns = max(80, needed)
     matrix = _matrix(data.page, range(len(data.page["lines"])), Cursor(line=-1), columns)
@@ -99,17 +99,17 @@ def plain(data: MonitorData) -> list[str]:
 
 
 def line(text: str, style: Style = Style.PLAIN) -> Row:
-    """A row of one text."""
+    """Return a row with a single cell."""
     return (Cell(column=0, text=shown(text), style=style),)
 
 
 def shown(text: str) -> str:
-    """In one row, and without what would command the terminal."""
+    """Return the text on one line and without terminal control characters."""
     return sanitize(text.replace("\n", " ").replace("\t", " "), keep="")
 
 
 def cut(text: str, columns: int) -> str:
-    """As much of a text as fits, with a sign where something is missing."""
+    """Truncate a text to the width, with an ellipsis if anything was cut."""
     if width(text) <= columns:
         return text
     kept = ""
@@ -121,7 +121,7 @@ def cut(text: str, columns: int) -> str:
 
 
 def wrapped(text: str, columns: int, rows_max: int) -> list[str]:
-    """A sentence in a few rows, broken between words; the last row is cut."""
+    """Wrap a text between words into at most ``rows_max`` rows. The last row is truncated."""
     rows: list[str] = []
     rest = shown(text).split()
     while rest and len(rows) < rows_max - 1:
@@ -133,7 +133,7 @@ def wrapped(text: str, columns: int, rows_max: int) -> list[str]:
 
 
 def _filled(found: Sequence[Row], rows: int, keys: str, columns: int) -> list[Row]:
-    """Exactly so many rows, each no wider than the terminal."""
+    """Pad or cut to exactly ``rows`` rows, each no wider than the terminal."""
     kept = [*found[: max(0, rows - 1)], *([()] * (rows - 1 - len(found))), line(keys, Style.FAINT)]
     return [tuple(_within(row, columns)) for row in kept]
 
@@ -158,7 +158,7 @@ def _head(data: MonitorData, columns: int, *, rows_max: int) -> list[Row]:
 
 
 def _source_lines(data: MonitorData, columns: int) -> Iterator[tuple[str, Style]]:
-    """Whose view it is, how old, and whether it can be believed."""
+    """Yield lines that say which node reported the data, its age, and whether that node has quorum."""
     status = data.status
     age = "now" if data.age_s < FRESH_S else f"{data.age_s:.0f} s ago"
     sure = status["holds_quorum"] and status["phase"] == "member"
@@ -207,7 +207,7 @@ def _matrix(page: Mapping[str, Any], lines: Iterable[int], cursor: Cursor, colum
 
 
 def _place(word: str, column: int) -> Cell:
-    """The state of a group where it is stands out by its letters."""
+    """Return the cell of a group on a node. On the owner, the state is in capitals."""
     if word == "-" or word.islower():
         return Cell(column=column, text=word, style=Style.FAINT)
     text = "PARTLY" if word == "Partially Online" else word.upper()

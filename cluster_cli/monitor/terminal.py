@@ -1,4 +1,4 @@
-"""Shows the page with curses, which sends only what has changed, and waits for keys and news without doing anything."""
+"""The curses front end of ``cluster monitor``. It redraws only what changed, and sleeps until a key or new data."""
 
 from __future__ import annotations
 
@@ -14,15 +14,15 @@ from cluster_cli.monitor.feed import Feed
 from cluster_cli.monitor.layout import FRESH_S, Cursor, MonitorData, Row, Style, page
 
 TICK_S = 1.0
-"""How often the age of an old answer is told."""
+"""How often the age of stale data is redrawn."""
 ESCAPE_MS = 100
-"""A key that sends several characters has sent them by then, over a slow line as well."""
+"""Time for all characters of an escape sequence to arrive, even over a slow connection."""
 ESCAPE: Final = 27
 COLOURS: Final = {Style.GOOD: curses.COLOR_GREEN, Style.BAD: curses.COLOR_RED}
 
 
 class Terminal:
-    """The page, its keys, and the explanation of a group."""
+    """Draws the overview or a group's explanation, and handles keys."""
 
     def __init__(self, feed: Feed, explain: Callable[[str], str]) -> None:
         self._feed = feed
@@ -31,14 +31,14 @@ class Terminal:
         self._data: MonitorData = feed.snapshot()
 
     def run(self) -> None:
-        """Until somebody leaves. Raises curses.error where the terminal cannot do it."""
+        """Run until the user quits. Raises curses.error if the terminal is not supported."""
         curses.wrapper(self._loop)
 
     def _loop(self, window: curses.window) -> None:
         styles = _styles()
         curses.set_escdelay(ESCAPE_MS)
         window.nodelay(True)
-        # Without a handler of ours the size would be looked at with the next key only.
+        # Without this handler, a resize would be noticed only at the next key press.
         signal.signal(signal.SIGWINCH, lambda *_: self._feed.wake())
         while True:
             self._data = self._feed.snapshot()
@@ -54,13 +54,13 @@ class Terminal:
         if window.getmaxyx() != (rows, columns):
             curses.resizeterm(rows, columns)
         window.erase()
-        # The last column stays empty: behind its last row a terminal would scroll.
+        # Leave the last column empty: writing to its last row would scroll the terminal.
         for number, row in enumerate(page(self._data, self._cursor, columns=columns - 1, rows=rows)):
             _write(window, number, row, styles)
         window.refresh()
 
     def _press(self, key: int) -> bool:
-        """Whether to go on."""
+        """Handle a key. Returns False to quit."""
         cursor, lines = self._cursor, self._data.page["lines"]
         if key in (ord("q"), ESCAPE):
             leaving = not cursor.text
@@ -94,7 +94,7 @@ def _write(window: curses.window, number: int, row: Row, styles: Mapping[Style, 
         try:
             window.addstr(number, cell.column, cell.text, styles[cell.style])
         except curses.error:
-            continue  # The terminal became smaller at this moment; the next picture fits.
+            continue  # The terminal has just shrunk; the next redraw will fit.
 
 
 def _styles() -> dict[Style, int]:
@@ -108,7 +108,7 @@ def _styles() -> dict[Style, int]:
     }
     if not curses.has_colors():
         return found
-    # Else it would paint everything white on black.
+    # Otherwise curses draws everything white on black.
     curses.use_default_colors()
     if os.environ.get("NO_COLOR"):
         return found

@@ -1,6 +1,6 @@
-"""What the program ``nlb`` does: control, queries, and the work of the manager.
+"""The commands of ``nlb``: host control, queries, and the functions of NLB Manager.
 
-The screens have the forms of nlb.exe where these are known: a block for each cluster, headed ``Cluster a.b.c.d``.
+The output follows nlb.exe where its format is known: one block per cluster, headed ``Cluster a.b.c.d``.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ OK, ALREADY, DRAIN_STOP, BAD_PARAMS, NOT_FOUND = 1000, 1001, 1002, 1003, 1004
 STOPPED, CONVERGING, CONVERGED, DEFAULT, DRAINING, SUSPENDED = 1005, 1006, 1007, 1008, 1009, 1013
 DISCONNECTED = 1014
 ATTEMPTS_MAX: Final = 5
-"""How often a command is tried again that somebody else's command came in between."""
+"""How many times a command is tried if it conflicts with a concurrent one."""
 HOST_LIST_BYTES_MAX: Final = 1 << 20
 HOST_LIST_LINES_MAX: Final = 1_000
 
@@ -66,11 +66,11 @@ _QUERY_STATUS: Final = {
     "suspended": SUSPENDED,
     "disconnected": DISCONNECTED,
 }
-"""The published status for each state of a host; every other one is STOPPED."""
+"""The documented nlb.exe status for each host state. All other states are STOPPED."""
 
 
 def run(invocation: NlbInvocation, session: Session) -> Screen:
-    """Do what the command says."""
+    """Run the command."""
     command = invocation.command
     if command in ("start", "stop", "drainstop", "suspend", "resume", "enable", "disable", "drain"):
         return _control(invocation, session)
@@ -92,7 +92,7 @@ def _control(invocation: NlbInvocation, session: Session) -> Screen:
 
 
 def _command(invocation: NlbInvocation, session: Session, cluster: Mapping[str, Any]) -> list[dict[str, Any]]:
-    """What became of it on each host. Everything is decided on what was read; when that has changed, again."""
+    """Run a control command, and return the result for each host. Retries if the state changed after it was read."""
     words = (cluster["name"], invocation.command, _host(invocation, cluster), invocation.ports.text())
     attempt = 1
     while True:
@@ -116,7 +116,7 @@ def _done_line(command: str, answer: Mapping[str, Any]) -> str:
 
 
 def _host(invocation: NlbInvocation, cluster: Mapping[str, Any]) -> str:
-    """The host that a command is for; empty: all of the cluster."""
+    """Return the host that the command selects; empty for all hosts of the cluster."""
     scope = invocation.scope
     if scope.host is not None and "local" not in invocation.options:
         return scope.host
@@ -131,7 +131,7 @@ def _host(invocation: NlbInvocation, cluster: Mapping[str, Any]) -> str:
 
 
 def _clusters(invocation: NlbInvocation, session: Session) -> list[dict[str, Any]]:
-    """The clusters that are meant; with none in particular, those in which the answering node is a host."""
+    """Return the selected clusters; by default those in which the answering node is a host."""
     named = invocation.scope.cluster or (invocation.words[0] if invocation.words else None)
     found: list[dict[str, Any]] = session.call("Nlb", "clusters", named)
     if named is None:
@@ -225,12 +225,12 @@ def _query_port(invocation: NlbInvocation, session: Session) -> Screen:
 
 
 def _counted(packets: Mapping[str, Any]) -> str:
-    """In the form of the original."""
+    """Format packet counters as nlb.exe does."""
     return f"Accepted={packets['accepted']}, Dropped={packets['dropped']}"
 
 
 def _packet_lines(packets: Mapping[str, Any] | None) -> list[str]:
-    """By rule, and by reason where there are any."""
+    """Return a table of packet counters by rule, and one by reason if there are any."""
     if not packets:
         return ["Not known: the host does not run on this node."]
     rows = [*packets.get("by_rule", {}).items(), ("(all, those without a rule too)", packets)]
@@ -387,7 +387,7 @@ def _ip2mac(invocation: NlbInvocation, session: Session) -> Screen:
     return Screen(text="\n".join(lines), data={"cluster": str(address), **macs})
 
 
-# --- the manager ----------------------------------------------------------------------------------------------------
+# --- NLB Manager functions --------------------------------------------------------------------------------------------
 
 
 def _rule(invocation: NlbInvocation, session: Session) -> Screen:
@@ -407,7 +407,7 @@ def _rule(invocation: NlbInvocation, session: Session) -> Screen:
 
 
 def _as_probe(text: str) -> str:
-    """What a browser's address of a local server means as a probe: http://localhost:8080/health is http:8080/health."""
+    """Convert a local URL to a probe: http://localhost:8080/health becomes http:8080/health."""
     url = re.fullmatch(r"http://(localhost|127\.0\.0\.1|\[::1\])(?::(\d+))?(/.*)?", text, re.IGNORECASE)
     if url is not None:
         return f"http:{url[2] or ''}{url[3] or '/'}"
@@ -434,7 +434,7 @@ def _remove_host(invocation: NlbInvocation, session: Session) -> Screen:
 
 
 def _change_with_retry(session: Session, method: str, *words: str) -> None:
-    """A change that the service works out from what it reads; repeated when somebody else's change came between."""
+    """Make a read-modify-write change, and retry it if it conflicts with a concurrent one."""
     for attempt in range(1, ATTEMPTS_MAX + 1):
         try:
             session.change("Nlb", method, *words)
@@ -532,7 +532,7 @@ def _save_host_list(session: Session, path: Path) -> Screen:
 
 
 def _load_host_list(path: Path) -> Screen:
-    """Ask every host of the file; those that cannot be administered are shown with the reason."""
+    """Query every host in the file. Those that cannot be administered are shown with the reason."""
     try:
         with path.open("rb") as file:
             raw = file.read(HOST_LIST_BYTES_MAX + 1)

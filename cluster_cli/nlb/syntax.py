@@ -1,18 +1,16 @@
-"""The language of nlb.exe: from the words of a command line to a typed :class:`NlbInvocation`.
+"""Parser of the nlb.exe syntax: from command-line words to a typed :class:`NlbInvocation`.
 
 ``nlb COMMAND [port scope] [scope] [/option[:argument] ...]``
 
-=============  =====================================================================================
-scope          ``CLUSTER[:HOST]``, ``all local``, ``all global``, or nothing: the clusters of this node
-port scope     ``VIP[:PORT|:all]``, ``all[:PORT|:all]``, or ``PORT`` alone; nothing: every rule
-CLUSTER        the primary address of the cluster, its full Internet name, or the name of its resource
-HOST           the number of a host, its dedicated address, or the name of its node; 0: the default host
-=============  =====================================================================================
+- scope: ``CLUSTER[:HOST]``, ``all local``, ``all global``, or nothing for the clusters of this node.
+- port scope: ``VIP[:PORT|:all]``, ``all[:PORT|:all]``, ``PORT`` alone, or nothing for every rule.
+- CLUSTER: the cluster's primary address, its full Internet name, or the name of its resource.
+- HOST: a host's number, its dedicated address, or the name of its node; 0 is the default host.
 
-An IPv6 address stands in brackets where a colon may follow: ``[2001:db8::1]:2``. The options of remote control of the
-original (``/PASSW``, ``/PORT``, ``/DEST``) are understood and explained, since the certificate takes their place.
+An IPv6 address is put in brackets where a colon may follow: ``[2001:db8::1]:2``. The remote control options of nlb.exe
+(``/PASSW``, ``/PORT``, ``/DEST``) are accepted with a note, because certificates replace them.
 
-This module only understands words; it decides nothing and touches nothing. Mistakes are SyntaxProblem.
+This module only parses and has no side effects. Errors are raised as SyntaxProblem.
 """
 
 from __future__ import annotations
@@ -32,36 +30,36 @@ TIMEOUT_MS_MAX: Final = 600_000
 
 @unique
 class ArgumentShape(Enum):
-    """Which words follow a command."""
+    """The kind of arguments that a command takes."""
 
     NONE = "none"
     SCOPE = "scope"
     """``[scope]``"""
     LOCAL = "local"
-    """``[CLUSTER | all]``: answered by this node alone."""
+    """``[CLUSTER | all]``: answered by this node only."""
     PORT_SCOPE = "port scope"
     """``[port scope] [scope]``"""
     ONE_PORT = "one port"
     """``[VIP:]PORT [scope]``"""
     ADDRESS = "address"
     WORDS = "words"
-    """Words of its own, in the number that the command says."""
+    """Command-specific arguments, as many as its ``CommandSpec`` allows."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CommandSpec:
-    """One command."""
+    """The grammar of one command."""
 
     name: str
     aliases: tuple[str, ...] = ()
     shape: ArgumentShape
     words: str = ""
-    """How its words are shown in the help."""
+    """Its arguments, as the help shows them."""
     words_min: int = 0
     words_max: int = 0
-    """How many words of its own it takes."""
+    """The range for the number of command-specific arguments."""
     options: tuple[str, ...] = ()
-    """Options of this command alone."""
+    """Options that only this command has."""
     help: str = ""
 
 
@@ -229,21 +227,21 @@ _IGNORED_OPTION_NOTES: Final = {
     "port": "Remote control goes to the administration port of the service, not to port 2504.",
     "dest": "/dest only selects a host; the addresses of the nodes are taken from the certificate folder.",
 }
-"""Options of the original that mean nothing here, and why."""
+"""Notes on the nlb.exe options that are unnecessary here."""
 
 _GENERAL: Final = ("passw", "port", "dest", "timeout", "local", "cluster")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HostScope:
-    """Which hosts are meant."""
+    """The hosts that a command selects."""
 
     cluster: str | None = None
-    """Its address or name; None: all clusters."""
+    """The cluster's address or name; None for all clusters."""
     host: str | None = None
-    """A number, address or name; None: all hosts of a cluster that was named."""
+    """A host's number, address or name; None for all hosts of a named cluster."""
     everywhere: bool = False
-    """``all global``: all hosts of the clusters of this node; otherwise, without a cluster, this node alone."""
+    """``all global``: all hosts of this node's clusters. Without it and without a cluster, only this node."""
 
 
 EVERY_RULE: Final = RuleScope()
@@ -251,29 +249,29 @@ EVERY_RULE: Final = RuleScope()
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NlbInvocation:
-    """One command, understood."""
+    """A parsed ``nlb`` command."""
 
     command: str
     scope: HostScope = HostScope()
     ports: RuleScope = EVERY_RULE
-    """Which port rules are meant."""
+    """The selected port rules."""
     words: tuple[str, ...] = ()
     options: Mapping[str, str]
-    """By name in small letters; an option without an argument is an empty text."""
+    """Arguments by lower-case option name. An option without an argument has an empty string."""
     repeated: Mapping[str, tuple[str, ...]]
-    """All arguments of options that may come several times (``/rule``)."""
+    """All arguments of options that may be repeated (``/rule``)."""
     notes: tuple[str, ...] = ()
-    """What is to be said about options of the original."""
+    """Notes about nlb.exe options that are unnecessary here."""
 
     @property
     def target(self) -> str | None:
-        """The failover cluster to ask; None: this machine."""
+        """The failover cluster to connect to; None for the local one."""
         named = self.options.get("cluster")
         return None if named in (None, "", ".") else named
 
 
 def parse(words: Sequence[str]) -> NlbInvocation:
-    """Understand a command line, without the program's name. Raises SyntaxProblem."""
+    """Parse a command line without the program name. Raises SyntaxProblem."""
     if len(words) > WORDS_MAX:
         raise SyntaxProblem(f"The command has {len(words)} words; {WORDS_MAX} are the maximum.", "nlb")
     plain, options, repeated, notes = _split(words)
@@ -315,7 +313,7 @@ def parse(words: Sequence[str]) -> NlbInvocation:
             own = tuple(rest)
     _check_effects(spec, own, options)
     if options.get("dest") and spec.shape in (ArgumentShape.SCOPE, ArgumentShape.PORT_SCOPE) and scope.host is None:
-        # The original sends the command to that address, so only the host that has it acts.
+        # nlb.exe sends the command to that address, so only the host that has it acts.
         scope = scope if options["dest"] == scope.cluster else HostScope(cluster=scope.cluster, host=options["dest"])
     if "local" in options and scope.cluster is None:
         scope = HostScope()
@@ -347,7 +345,7 @@ def _check_effects(spec: CommandSpec, own: Sequence[str], options: Mapping[str, 
 def _split(
     words: Sequence[str],
 ) -> tuple[list[str], dict[str, str], dict[str, tuple[str, ...]], tuple[str, ...]]:
-    """Plain words, options, repeated ones, remarks."""
+    """Split into positional arguments, options, repeated options and notes."""
     plain: list[str] = []
     options: dict[str, str] = {}
     repeated: dict[str, tuple[str, ...]] = {}
@@ -369,7 +367,7 @@ def _split(
         if name in ("?", "h", "help"):
             name = "?"
         if name in ("passw", "port", "dest", "timeout") and not colon and rest and rest[0][:1] not in "/-":
-            # The original takes their argument as the next word.
+            # nlb.exe takes the next word as the argument of these options.
             argument = rest.pop(0)
         if name in options and name != "rule":
             raise SyntaxProblem(f"/{name} was given twice.", "nlb")
@@ -420,7 +418,7 @@ def _local(spec: CommandSpec, rest: Sequence[str]) -> HostScope:
 
 
 def parse_port_scope(word: str) -> RuleScope:
-    """Which rules a word means. Raises SyntaxProblem."""
+    """Parse a port rule selector. Raises SyntaxProblem."""
     scope = parse_scope(word)
     if scope is None:
         forms = "PORT, VIP, VIP:PORT, VIP:all, all:PORT or all:all; ports are 0 to 65535"
@@ -429,7 +427,7 @@ def parse_port_scope(word: str) -> RuleScope:
 
 
 def split_colon(word: str) -> tuple[str, str]:
-    """``A:B`` at its last colon; an IPv6 address is taken as a whole, or stands in brackets."""
+    """Split ``A:B`` at the colon. An IPv6 address is split only if it is in brackets."""
     if word.startswith("["):
         address, _, rest = word[1:].partition("]")
         return address, rest.removeprefix(":")
@@ -440,7 +438,7 @@ def split_colon(word: str) -> tuple[str, str]:
 
 
 def usage() -> str:
-    """The help of the program."""
+    """Return the help text."""
     lines = ["The syntax of this command is:", "", "NLB COMMAND [words] [/option[:argument] ...]", "", "Commands:"]
     for spec in _COMMANDS:
         also = f" ({', '.join(spec.aliases)})" if spec.aliases else ""

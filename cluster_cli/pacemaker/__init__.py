@@ -1,7 +1,7 @@
-"""A configuration of Pacemaker (CIB XML) as groups, resources and policies of this cluster.
+"""Import of a Pacemaker configuration (CIB XML) as groups, resources and policies.
 
-Agents stay what they are. What has no counterpart is said and left out, never passed over. Nothing here knows the
-cluster: out come the changes to ask for.
+Resource agents are used unchanged. Anything without an equivalent is reported, never dropped silently. This package
+does not contact the cluster; its result is a list of changes to request.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from cluster_cli.pacemaker.resources import translate_resources
 
 
 def translate(text: str) -> ImportPlan:
-    """Understand a CIB. Raises Failed."""
+    """Translate a CIB. Raises Failed."""
     cib, plan = read_cib(text), ImportPlan()
     translate_resources(cib, plan)
     translate_constraints(cib, plan)

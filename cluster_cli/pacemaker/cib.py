@@ -1,4 +1,4 @@
-"""How a CIB is written: references, sets of values, scores, times and truths."""
+"""Parsing of Pacemaker's CIB: references, attribute sets, scores, durations and booleans."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _UNITS_MS: Final = {
 _BOOKKEEPING: Final = frozenset(
     {"cluster-infrastructure", "cluster-name", "dc-version", "have-watchdog", "last-lrm-refresh", "symmetric-cluster"}
 )
-"""Properties of the cluster that nobody has set, and the one that is translated."""
+"""Cluster properties that Pacemaker maintains itself, and symmetric-cluster, which is translated."""
 _SECTIONS: Final = {
     "alerts": "set NotifyProgram or NotifyMail of the cluster",
     "acls": "roles come with certificates: cluster admincert NAME /role:ROLE",
@@ -28,7 +28,7 @@ _SECTIONS: Final = {
 
 
 class Cib:
-    """One configuration."""
+    """A parsed CIB."""
 
     def __init__(self, root: Element, resources: Element) -> None:
         self.root = next(root.iter("configuration"), root)
@@ -38,17 +38,17 @@ class Cib:
         self.properties = self.values(self.root.find("crm_config"), "cluster_property_set")
 
     def named(self, name: str | None) -> Element | None:
-        """What has that id."""
+        """Return the element with that id."""
         return self._named.get(name) if name else None
 
     def children(self, element: Element | None, tag: str) -> Iterator[Element]:
-        """Those of a kind; for one that only refers to another, that other one."""
+        """Yield the children with that tag, resolving ``id-ref``."""
         for each in () if element is None else element.iterfind(tag):
             target = self.named(each.get("id-ref"))
             yield each if target is None else target
 
     def values(self, element: Element | None, tag: str) -> dict[str, str]:
-        """What its sets of that kind say, but for those with a rule. The set with the highest score counts."""
+        """Merge the attribute sets with that tag, except those with a rule. The set with the highest score wins."""
         found: dict[str, str] = {}
         for one in sorted(self.children(element, tag), key=lambda each: -(score_of(each.get("score", "0")) or 0)):
             for pair in self.children(one, "nvpair") if one.find("rule") is None else ():
@@ -56,12 +56,12 @@ class Cib:
         return found
 
     def has_rules(self, element: Element | None) -> bool:
-        """Whether some of its values count only at times, or on some nodes."""
+        """Return whether some of the element's attributes depend on a rule (a time or a node)."""
         sets = (*self.children(element, "instance_attributes"), *self.children(element, "meta_attributes"))
         return any(each.find("rule") is not None for each in sets)
 
     def untranslated_sections(self) -> Iterator[str]:
-        """Sentences on what else it says."""
+        """Yield a message for each other section or setting that is not translated."""
         if settings := [f"{name}={text}" for name, text in self.properties.items() if name not in _BOOKKEEPING]:
             yield f"properties of the cluster ({' '.join(settings)}): see 'cluster /quorum' and 'cluster /prop'"
         for section, remedy in _SECTIONS.items():
@@ -73,7 +73,7 @@ class Cib:
 
 
 def read_cib(text: str) -> Cib:
-    """Raises Failed."""
+    """Parse CIB XML. Raises Failed."""
     try:
         if "<!ENTITY" in text:
             raise ValueError("it defines entities")
@@ -88,7 +88,7 @@ def read_cib(text: str) -> Cib:
 
 
 def score_of(text: str) -> int | None:
-    """None: that is no score."""
+    """Parse a score; None if it is invalid."""
     found = re.fullmatch(r"([+-]?)(infinity|[0-9]{1,18})", text.strip().casefold())
     if found is None:
         return None
@@ -97,16 +97,16 @@ def score_of(text: str) -> int | None:
 
 
 def add_scores(one: int, other: int) -> int:
-    """Two scores; "must not" wins over everything."""
+    """Add two scores. -INFINITY overrides everything."""
     return -INFINITY if -INFINITY in (one, other) else max(1 - INFINITY, min(one + other, INFINITY))
 
 
 def time_ms(text: str) -> int:
-    """0: none, or not understood."""
+    """Parse a duration to milliseconds; 0 if it is empty or invalid."""
     found = re.fullmatch(r"([0-9]{1,7}) *([a-z]*)", text.strip().casefold())
     return int(found[1]) * _UNITS_MS[found[2]] if found is not None and found[2] in _UNITS_MS else 0
 
 
 def is_true(text: str | None, *, default: bool = False) -> bool:
-    """In any of the words for it."""
+    """Parse a boolean in any of Pacemaker's spellings."""
     return default if text is None else text.strip().casefold() in ("true", "yes", "y", "on", "1")

@@ -1,7 +1,7 @@
-"""Pacemaker's constraints as groups, dependencies, owners and classes.
+"""Translation of Pacemaker constraints (location, colocation, order) to groups, dependencies, owners and classes.
 
-What must be together becomes one group, and an order within a group a dependency. Each function answers with why a
-constraint has no counterpart, or not a whole one; with nothing, if it has.
+Resources that must be colocated become one group, and an order within a group becomes a dependency. Each step raises
+``_Untranslated`` with the reason if a constraint has no equivalent, or only a partial one.
 """
 
 from __future__ import annotations
@@ -19,18 +19,18 @@ _BEFORE: Final = {"stop": "start", "demote": "promote"}
 
 
 class _Reference(NamedTuple):
-    """A resource in a constraint, with the role or the action that is meant."""
+    """A resource in a constraint, with its role or action."""
 
     name: str
     how: str
 
 
 class _Untranslated(Exception):
-    """Why."""
+    """A constraint cannot be translated fully; the message gives the reason."""
 
 
 def translate_constraints(cib: Cib, plan: ImportPlan) -> None:
-    """Places are wanted by what Pacemaker had, so they come before groups are joined; the rest needs the groups."""
+    """Translate all constraints. Locations refer to the original resources, so they come before groups are merged."""
     steps: tuple[tuple[str, Callable[[Element, Cib, ImportPlan], None]], ...] = (
         ("rsc_location", _locate),
         ("rsc_colocation", _join),
@@ -78,7 +78,9 @@ def _members(one: Element, how: str) -> list[_Reference]:
 
 
 def _pairs(constraint: Element, cib: Cib, how: str) -> Iterator[tuple[_Reference, _Reference]]:
-    """What its sets say, two by two: neighbours in a sequence, and the end of each set with the start of the next."""
+    """Yield the pairs in resource sets: neighbours in a sequence, and the end of each set with the start of
+    the next.
+    """
     ends: list[_Reference] = []
     for one in cib.children(constraint, "resource_set"):
         members, in_turn = _members(one, how), is_true(one.get("sequential"), default=True)
@@ -88,7 +90,7 @@ def _pairs(constraint: Element, cib: Cib, how: str) -> Iterator[tuple[_Reference
 
 
 def _each(pairs: Iterator[tuple[_Reference, _Reference]], take: Callable[[_Reference, _Reference], None]) -> None:
-    """One that cannot be taken keeps no other from it."""
+    """Translate every pair, even if some cannot be translated."""
     reasons = []
     for pair in pairs:
         try:
@@ -99,7 +101,7 @@ def _each(pairs: Iterator[tuple[_Reference, _Reference]], take: Callable[[_Refer
         raise _Untranslated("; ".join(dict.fromkeys(reasons)))
 
 
-# --- where ------------------------------------------------------------------------------------------------------------
+# --- location ---------------------------------------------------------------------------------------------------------
 
 
 def _locate(constraint: Element, cib: Cib, plan: ImportPlan) -> None:
@@ -122,7 +124,7 @@ def _locate(constraint: Element, cib: Cib, plan: ImportPlan) -> None:
 
 
 def _nodes(rule: Element, cib: Cib) -> list[str]:
-    """Those that a rule means, if it only asks for the name."""
+    """Return the nodes that a rule selects, if it tests only the node name."""
     expression = rule[0].attrib if len(rule) == 1 else {}
     if expression.get("attribute") == "#uname" and expression.get("operation") == "eq":
         return [expression.get("value", "")]
@@ -132,17 +134,17 @@ def _nodes(rule: Element, cib: Cib) -> list[str]:
 
 
 def _opt_in(cib: Cib, plan: ImportPlan) -> None:
-    """Nothing runs where no location lets it. A Leadership can be wherever its copies are."""
+    """Ban groups from nodes without a location constraint. A Leadership can run wherever its replicas do."""
     for group in plan.groups:
         if group.resources[0] not in plan.primaries.values():
             group.scores = dict.fromkeys(cib.nodes, -INFINITY) | group.scores
 
 
-# --- with whom --------------------------------------------------------------------------------------------------------
+# --- colocation -------------------------------------------------------------------------------------------------------
 
 
 def _colocated_pairs(constraint: Element, cib: Cib) -> Iterator[tuple[_Reference, _Reference]]:
-    """Who is placed first, and who with it."""
+    """Yield pairs of the resource that is placed first and the one that is placed with it."""
     get = constraint.get
     if get("node-attribute", "#uname") != "#uname":
         raise _Untranslated("nodes are not compared by their attributes here")
@@ -165,7 +167,7 @@ def _join(constraint: Element, cib: Cib, plan: ImportPlan) -> None:
         if group.instances != other.instances:
             raise _Untranslated(f"{group.name} and {other.name} do not run on equally many nodes")
         if len(group.resources) == 1 and (len(other.resources) > 1 or group.resources[0].type == "Leadership"):
-            group.name = other.name  # That of a group says more than that of a single resource.
+            group.name = other.name  # A group's name is more meaningful than a single resource's.
         group.resources += other.resources
         for node, score in other.scores.items():
             group.add_score(node, score)
@@ -175,7 +177,7 @@ def _join(constraint: Element, cib: Cib, plan: ImportPlan) -> None:
         _role_group(first, plan), _role_group(second, plan)
         if first.how.casefold() not in _PROMOTED or first.name not in plan.primaries:
             raise _Untranslated("what only should be together stays apart; give both the same preferred owners")
-        # Preferred owners cannot follow a takeover: the address of a database would stay behind.
+        # Preferred owners cannot follow a failover: a database's address would stay behind.
         join(first, second)
         raise _Untranslated(f"{second.name} always runs with the promoted {first.name} here, in the same group")
 
@@ -200,7 +202,7 @@ def _separate(constraint: Element, cib: Cib, plan: ImportPlan) -> None:
         raise _Untranslated("they avoid each other here, but share a node when no other is left")
 
 
-# --- after whom -------------------------------------------------------------------------------------------------------
+# --- order ------------------------------------------------------------------------------------------------------------
 
 
 def _order(constraint: Element, cib: Cib, plan: ImportPlan) -> None:
@@ -225,7 +227,7 @@ def _order(constraint: Element, cib: Cib, plan: ImportPlan) -> None:
 
 
 def _depend(first: list[ImportedResource], then: list[ImportedResource], plan: ImportPlan) -> None:
-    """Whatever starts first of the second needs whatever starts last of the first."""
+    """Make the resources that start first in ``then`` depend on those that start last in ``first``."""
     group, other = plan.group_of(first[0]), plan.group_of(then[0])
     if group is not other:
         raise _Untranslated(f"the groups {group.name} and {other.name} do not wait for each other here")

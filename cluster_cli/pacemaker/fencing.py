@@ -25,7 +25,7 @@ def translate_fencing(cib: Cib, plan: ImportPlan) -> None:
     topology = _topology(cib, plan)
     listed = [node for device in plan.stonith.values() for node in _hosts(device.parameters)]
     for node in dict.fromkeys(cib.nodes or [*topology, *listed]):
-        # Without a topology, Pacemaker tries the devices of a node until one succeeds: each is a level of its own.
+        # Without a topology, Pacemaker tries a node's devices until one succeeds, so each is its own level.
         levels = topology.get(node) or [[name] for name, each in plan.stonith.items() if _covers(each, node)]
         for number, names in enumerate(levels, 1):
             if bad := [name for name in names if not _is_usable(plan.stonith.get(name))]:
@@ -51,7 +51,7 @@ def translate_fencing(cib: Cib, plan: ImportPlan) -> None:
 
 
 def _topology(cib: Cib, plan: ImportPlan) -> dict[str, list[list[str]]]:
-    """The levels of each node in order. A level for its name beats one for a pattern, and that one for an attribute."""
+    """Return each node's levels in order. A target name takes precedence over a pattern, and that over an attribute."""
     found: dict[str, list[list[str]]] = {}
     entries = sorted(cib.root.iterfind("fencing-topology/*"), key=lambda each: score_of(each.get("index", "")) or 0)
     for kind in ("target", "target-pattern", "target-attribute"):
@@ -79,7 +79,7 @@ def _targets(cib: Cib, entry: Element, kind: str) -> list[str]:
 
 
 def _hosts(parameters: Mapping[str, str]) -> dict[str, str]:
-    """The nodes that a device is restricted to, each with its plug if the host map has one."""
+    """Return the nodes that a device is restricted to, each with its plug if the host map has one."""
     entries = (re.split(r"[:=]", each, maxsplit=1) for each in re.split(r"[;\s]+", parameters.get("pcmk_host_map", "")))
     listed = dict.fromkeys(filter(None, re.split(r"[,;\s]+", parameters.get("pcmk_host_list", ""))), "")
     return listed | {each[0]: each[1] for each in entries if len(each) == 2}
@@ -100,7 +100,7 @@ def _action(cib: Cib, device: Stonith) -> str:
 
 
 def _commands(cib: Cib, level: list[Stonith], node: str, number: int) -> Iterator[str]:
-    """One command for each device of a level; all get the same Order."""
+    """Yield one command for each device of a level, all with the same Order."""
     # Old configurations reboot a server with two feeds by a level of four devices: off, off, on, on.
     switching_off = [device for device in level if _action(cib, device) != "on"]
     for device in switching_off:

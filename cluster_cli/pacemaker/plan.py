@@ -1,4 +1,4 @@
-"""What is to be made of a configuration of Pacemaker: for the cluster as changes, for people as lines."""
+"""The result of translating a Pacemaker configuration, as changes for the cluster and as text for the user."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from cluster_cli.pacemaker.cib import INFINITY, add_scores
 
 @dataclass(slots=True, kw_only=True, eq=False)
 class ImportedResource:
-    """One resource."""
+    """A resource to create."""
 
     name: str
     type: str
@@ -22,7 +22,7 @@ class ImportedResource:
     stickiness: int = 0
 
     def depends_on(self, other: ImportedResource) -> bool:
-        """Whether it is that one, or needs it by way of whatever others."""
+        """Return whether this resource is ``other``, or depends on it directly or indirectly."""
         seen, waiting = set(), [self]
         while waiting:
             seen.add(resource := waiting.pop())
@@ -32,34 +32,34 @@ class ImportedResource:
 
 @dataclass(slots=True, kw_only=True, eq=False)
 class ImportedGroup:
-    """One group, with its resources in their order."""
+    """A group to create, with its resources in order."""
 
     name: str
     resources: list[ImportedResource]
     instances: int | None = None
-    """On how many nodes it runs at once; 0: on all. None: it is an ordinary group."""
+    """The number of nodes that run it at once: 0 for all, None for an ordinary group."""
     scores: dict[str, int] = field(default_factory=dict)
-    """How much it wants each node."""
+    """The location score of each node."""
     classes: list[str] = field(default_factory=list)
-    """It keeps away from other groups of these."""
+    """Its anti-affinity classes."""
 
     def add_score(self, node: str, score: int) -> None:
-        """Besides what it wants already."""
+        """Add to a node's location score."""
         self.scores[node] = add_scores(self.scores.get(node, 0), score)
 
     @property
     def preferred(self) -> list[str]:
-        """Best first."""
+        """The preferred owners, most preferred first."""
         return sorted((node for node, score in self.scores.items() if score > 0), key=lambda node: -self.scores[node])
 
     @property
     def banned(self) -> list[str]:
-        """Where it must not run."""
+        """The nodes on which it must not run."""
         return [node for node, score in self.scores.items() if score == -INFINITY]
 
     @property
     def common(self) -> dict[str, str]:
-        """Its properties. Pacemaker moves a group to a node that it wants more than it sticks to the present one."""
+        """The group's properties. Pacemaker fails back if a node's score advantage exceeds the stickiness."""
         found: dict[str, str] = {}
         if self.instances is not None:
             found |= {"GroupType": "parallel", "MaxInstances": str(self.instances)}
@@ -73,7 +73,7 @@ class ImportedGroup:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Stonith:
-    """A fence device of Pacemaker, which may serve several nodes."""
+    """A Pacemaker fence device, which may serve several nodes."""
 
     name: str
     agent: str
@@ -82,15 +82,15 @@ class Stonith:
 
 @dataclass(slots=True, kw_only=True)
 class ImportPlan:
-    """What it means here, and sentences on what it does not."""
+    """The translated groups and fencing, and messages about what was not translated."""
 
     groups: list[ImportedGroup] = field(default_factory=list)
     resources_by_id: dict[str, list[ImportedResource]] = field(default_factory=dict)
-    """What each name of Pacemaker's has become: of a group all its resources, in their order."""
+    """The resources that each Pacemaker id became. For a group, all its resources in order."""
     primaries: dict[str, ImportedResource] = field(default_factory=dict)
-    """What the promoted role of a clone has become."""
+    """The Leadership resource that each clone's promoted role became."""
     fences: set[str] = field(default_factory=set)
-    """Names of fence devices, which have no place of their own here."""
+    """The ids of fence devices, whose location constraints are ignored."""
     stonith: dict[str, Stonith] = field(default_factory=dict)
     fence_notes: list[str] = field(default_factory=list)
     fence_commands: list[str] = field(default_factory=list)
@@ -98,11 +98,11 @@ class ImportPlan:
     untranslated: list[str] = field(default_factory=list)
 
     def group_of(self, resource: ImportedResource) -> ImportedGroup:
-        """At present."""
+        """Return the group that currently contains the resource."""
         return next(group for group in self.groups if resource in group.resources)
 
     def changes(self) -> Iterator[Sequence[Any]]:
-        """What to ask the cluster for; everything is made offline. Copies stand before their Leadership."""
+        """Yield the changes to request. Everything is created offline, and replicas before their Leadership."""
         for group in sorted(self.groups, key=lambda each: each.instances is None):
             yield "Group", "create", group.name, None
             if group.common:
@@ -117,7 +117,7 @@ class ImportPlan:
                 yield "Group", "set_owners", group.name, group.preferred
 
     def lines(self) -> Iterator[str]:
-        """What would be made, for people."""
+        """Yield a description of what would be created."""
         for group in self.groups:
             places = (("preferably on", group.preferred), ("never on", group.banned))
             values = [f"{how} {' '.join(nodes)}" for how, nodes in places if nodes]
@@ -129,14 +129,14 @@ class ImportPlan:
             yield from ("", "Not translated:", *(f"  {sentence}" for sentence in self.untranslated))
 
     def fencing_lines(self) -> Iterator[str]:
-        """What the fencing of the configuration means here, for people."""
+        """Yield the notes and commands for fencing."""
         yield from ("", "Fencing:", *(f"  {line}" for line in self.fence_notes))
         if self.fence_commands:
             yield "  The import does not set up fencing. Run this once Pacemaker is stopped (replace any SECRET):"
             yield from (f"    {command}" for command in self.fence_commands)
 
     def data(self) -> dict[str, Any]:
-        """The same for programs."""
+        """Return the plan for JSON output."""
         groups = [
             {
                 "name": group.name,
@@ -173,7 +173,7 @@ def _shown(values: dict[str, str]) -> str:
 
 
 def _assigned(values: dict[str, str]) -> list[dict[str, Any]]:
-    """Properties as the service takes them."""
+    """Convert properties to the wire format of the API."""
     return [
         {"name": name, "text": text, "parts": text.split(",") if name == "AntiAffinityClassNames" else [text]}
         | {"format": None}

@@ -1,4 +1,4 @@
-"""What Pacemaker runs: a group stays one, a clone becomes a parallel group, and its promoted role a Leadership."""
+"""Translation of Pacemaker resources. A clone becomes a parallel group, and its promoted role a Leadership."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ _UNDERSTOOD: Final = frozenset(
         *(f"{what}-{bound}" for what in ("clone", "promoted", "master") for bound in ("max", "node-max")),
     }
 )
-"""Meta attributes that are translated, or of no concern here: everything is made offline, and always notified."""
+"""Meta attributes that are translated or irrelevant: everything is created offline, and agents are always notified."""
 _NO_FENCE: Final = (
     "it could switch off a machine that Pacemaker still uses; add it afterwards with 'cluster fence NAME /create'"
 )
 
 
 def translate_resources(cib: Cib, plan: ImportPlan) -> None:
-    """All of them, each in a group of its own so far."""
+    """Translate all top-level resources, each into its own group; constraints may merge the groups later."""
     defaults = cib.values(cib.root.find("rsc_defaults"), "meta_attributes")
     if unknown := sorted(defaults.keys() - _UNDERSTOOD):
         plan.untranslated.append(f"rsc_defaults: {', '.join(unknown)}")
@@ -53,7 +53,7 @@ class _ResourceTranslator:
         self._timeout = cib.values(cib.root.find("op_defaults"), "meta_attributes").get("timeout", "")
 
     def resources(self, element: Element, inherited: Meta) -> list[ImportedResource]:
-        """Of a primitive or a group."""
+        """Translate a primitive or a group to resources."""
         name = element.get("id", "")
         if element.tag == "primitive":
             resources = [*filter(None, [self._primitive(element, inherited)])]
@@ -70,7 +70,7 @@ class _ResourceTranslator:
         return resources
 
     def clone(self, element: Element, inherited: Meta) -> None:
-        """Copies, and who leads them."""
+        """Translate a clone to a parallel group, and add a Leadership if it is promotable."""
         name, meta, plan = element.get("id", ""), self._meta(element, inherited), self._plan
         inner = next((each for each in element if each.tag in ("primitive", "group")), None)
         promoted = element.tag == "master" or is_true(meta.get("promotable"))
@@ -127,7 +127,7 @@ class _ResourceTranslator:
         return resource
 
     def _translate_operations(self, layers: list[Element], resource: ImportedResource) -> None:
-        """How long it may take, and how often it is looked at."""
+        """Translate operation timeouts and monitor intervals."""
         lists = [each for layer in layers for each in self._cib.children(layer, "operations")]
         limits_ms = dict.fromkeys(("start", "stop"), time_ms(self._timeout))
         for operation in (each for one in lists for each in one.iterfind("op")):
@@ -150,11 +150,11 @@ class _ResourceTranslator:
                 if deep:
                     resource.private["CheckLevel"] = settings["OCF_CHECK_LEVEL"]
         if longest_ms := max(limits_ms.values()):
-            # The agent gets nine tenths of it.
+            # The agent gets nine tenths of PendingTimeout.
             resource.common["PendingTimeout"] = str(-(-longest_ms * 10 // 9))
 
     def _translate_restart_policy(self, meta: Meta, resource: ImportedResource) -> None:
-        """There the failure is counted that moves it, here the restarts before that one."""
+        """Pacemaker's migration-threshold counts the failure that causes the move; RestartThreshold does not."""
         failures = score_of(meta.get("migration-threshold", "0")) or 0
         if 0 < failures < INFINITY:
             resource.common["RestartThreshold"] = str(failures - 1)

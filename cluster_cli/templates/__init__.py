@@ -1,9 +1,11 @@
-"""Templates: whole services by one command, ``cluster group SQL /create /template:postgresql address=... disk=...``.
+"""Templates, which create a whole service with one command.
 
-A template is a file beside this one, or in ``/etc/clussvc/templates`` of the machine on which the command is typed; the
-latter take the place of shipped ones of the same name. ``application.toml`` says how one is written. It says which
-values it takes, and which resources with which properties they make. Nothing here knows the cluster: out come the
-changes to ask for, which are made all at once or not at all.
+An example is ``cluster group SQL /create /template:postgresql address=... disk=...``.
+
+A template is a TOML file in this directory, or in ``/etc/clussvc/templates`` on the machine where the command runs; the
+latter override shipped ones with the same name. It declares the values that it takes and the resources to create from
+them. ``application.toml`` documents the format. This module does not contact the cluster; its result is a list of
+changes, which are made atomically.
 """
 
 from __future__ import annotations
@@ -27,26 +29,26 @@ ADDED: Final = Path("/etc/clussvc/templates")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TemplateValue:
-    """Something that the administrator says."""
+    """A parameter of a template."""
 
     help: str
     default: str | None = None
-    """What counts when it is not said; None: it must be said."""
+    """The default; None if the value is required."""
     kind: str = "text"
-    """``text``; ``address``: an address with the length of its prefix; ``secret``: made up if it is not said."""
+    """``text``; ``address``: an address with a prefix length; ``secret``: generated if it is not given."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TemplateResource:
-    """One resource."""
+    """A resource that a template creates."""
 
     name: str
     type: str
     private: Mapping[str, str | int]
     needs: tuple[str, ...] = ()
-    """Names of resources on which it depends; of these only those that are made."""
+    """The names of its dependencies. Those that are not created are skipped."""
     when: str = ""
-    """It is made only if this value is not empty."""
+    """The resource is created only if this value is not empty."""
     common: Mapping[str, str | int] = field(default_factory=dict)
     """Its common properties, such as RestartThreshold."""
     group: str = "{group}"
@@ -54,19 +56,19 @@ class TemplateResource:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TemplateGroup:
-    """A group beside the one that the administrator names, or the properties of that one."""
+    """An additional group, or properties of the group that the administrator names."""
 
     name: str
     common: Mapping[str, str | int]
     """Its common properties, such as GroupType."""
     online: bool = False
-    """It comes online at once, since it serves nobody by itself."""
+    """The group is brought online at once, because it serves no clients by itself."""
     when: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Template:
-    """What stands in one file."""
+    """A parsed template file."""
 
     name: str
     description: str
@@ -75,9 +77,9 @@ class Template:
     groups: tuple[TemplateGroup, ...] = ()
 
     def resources_for(self, group: str, given: Mapping[str, str]) -> list[tuple[Any, ...]]:
-        """The changes that fill the new group of that name, and make those that it needs beside it.
+        """Return the changes that fill the new group and create any additional groups.
 
-        Raises Failed with all that is wrong with the values.
+        Raises Failed with a list of all problems in the values.
         """
         known = self._complete(group, given)
         groups: list[tuple[Any, ...]] = []
@@ -103,7 +105,7 @@ class Template:
         return groups + made + links + wanted
 
     def _complete(self, group: str, given: Mapping[str, str]) -> dict[str, str]:
-        """All values, and what follows from them."""
+        """Return all values, with defaults and derived values filled in."""
         problems = [f"it knows no value {name!r}" for name in given if name not in self.values]
         known = {"group": group, "scripts": str(SCRIPTS)}
         for name, value in self.values.items():
@@ -129,7 +131,7 @@ T = TypeVar("T", TemplateValue, TemplateResource, TemplateGroup)
 
 
 def find(name: str) -> Template:
-    """The template of that name. Raises Failed."""
+    """Return the template with that name. Raises Failed."""
     paths = _paths()
     if name.casefold() not in paths:
         listed = ", ".join(paths)
@@ -140,7 +142,7 @@ def find(name: str) -> Template:
 
 
 def all_templates() -> Iterator[Template]:
-    """All templates in the order of their names."""
+    """Yield all templates, sorted by name."""
     return (_read(path) for _, path in sorted(_paths().items()))
 
 
@@ -149,7 +151,7 @@ def _paths() -> dict[str, Path]:
 
 
 def _read(path: Path) -> Template:
-    """What the file says. Raises Failed that names the file."""
+    """Parse a template file. Raises Failed with the file name."""
     try:
         content = _content(path)
         template = Template(
@@ -168,7 +170,7 @@ def _read(path: Path) -> Template:
 
 
 def _content(path: Path) -> dict[str, Any]:
-    """With the values and resources of the template on which it builds, if it names one."""
+    """Load a template file, merged with the values and resources of its base template (``upon``) if it has one."""
     content = tomllib.loads(path.read_text(encoding="utf-8-sig"))
     if name := content.get("upon"):
         base = tomllib.loads(_paths()[name].read_text(encoding="utf-8-sig")) if name in _paths() else None
@@ -187,7 +189,7 @@ def _from_table(of: type[T], given: Mapping[str, Any]) -> T:
 
 
 def _check(template: Template) -> None:
-    """Every value that is used is known."""
+    """Check that every placeholder refers to a declared value."""
     known = {"group", "scripts", *template.values}
     for name, value in template.values.items():
         if value.kind == "address":
@@ -210,7 +212,7 @@ def _substituted(text: str, known: Mapping[str, str]) -> str:
 
 
 def _address_values(name: str, text: str) -> dict[str, str]:
-    """The host, the length of the prefix, and which of the two kinds it is; all empty for no address."""
+    """Return the values derived from an address: host, prefix length, IPv4 and IPv6. All are empty for no address."""
     if not text:
         return {f"{name}.{part}": "" for part in ("host", "prefix", "ipv4", "ipv6")} | {f"{name}.given": "0"}
     interface = ipaddress.ip_interface(text)
@@ -228,5 +230,5 @@ def _address_values(name: str, text: str) -> dict[str, str]:
 
 
 def _assigned(name: str, text: str) -> dict[str, Any]:
-    """A private property as the service takes it."""
+    """Convert a property to the wire format of the API."""
     return {"name": name, "text": text, "parts": list(split_list(text)), "format": None}

@@ -1,4 +1,4 @@
-"""A node of an earlier release, as far as commands can tell: it lacks questions that today's nodes answer."""
+"""Simulates a node of an earlier release by removing API methods that it lacks."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from clussvc.admin.handlers.cluster import ClusterServant
 
 
 class EarlierCluster(ClusterServant):
-    """It cannot say how far an operation is."""
+    """The Cluster object without ``progress``."""
 
     progress = None  # type: ignore[assignment]
 
 
 def earlier_release() -> AbstractContextManager[object]:
-    """Nodes that are asked meanwhile are of an earlier release."""
+    """Return a context in which new connections reach a node of an earlier release."""
     return patch.dict(registry.HANDLERS, {"Cluster": EarlierCluster})  # type: ignore[arg-type]

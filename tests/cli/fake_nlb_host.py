@@ -1,4 +1,4 @@
-"""What the host of a load-balanced cluster on NODE1 answers, for the stories of ``nlb``."""
+"""Canned replies of the NLB host on NODE1, for the ``nlb`` screen tests."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What of the console needs no browser."""
+"""Tests of the web console that need no browser."""
 
 import pytest
 
@@ -11,12 +11,12 @@ from cluster_cli.session import Failed
 ANN = Caller(who="ann", role=Role.OPERATOR, local=True)
 
 
-def test_it_is_small():
+def test_the_pages_are_small():
     assert sum(each.stat().st_size for each in PAGES.iterdir()) < 300_000
 
 
 @pytest.mark.parametrize("valid_s", [LINK_S, SESSION_S])
-def test_links_and_visits_end(valid_s, monkeypatch):
+def test_link_and_session_tokens_expire(valid_s, monkeypatch):
     passes, given = tokens.TokenStore(valid_s), tokens.Grant("1", "ann")
     word, later_s = passes.issue(given), tokens._now_s() + valid_s
     assert passes.lookup(word) == given
@@ -25,7 +25,7 @@ def test_links_and_visits_end(valid_s, monkeypatch):
 
 
 @pytest.mark.parametrize("caller", [ANN, Caller(who="far", role=Role.ADMINISTRATOR)])
-def test_only_the_node_itself_speaks_for_others(caller):
+def test_only_a_local_administrator_can_call_on_behalf_of_others(caller):
     assert on_behalf(caller, ["1", ""], lambda _: Caller(who="boss", role=Role.ADMINISTRATOR)).role is None
 
 
@@ -33,10 +33,10 @@ def test_only_the_node_itself_speaks_for_others(caller):
     ("line", "cluster", "thing"),
     [("LOG node", "LOG", "node"), ("LOG /quorum", "LOG", "cluster"), ("log /node:A", None, "log")],
 )
-def test_a_cluster_may_be_called_as_a_later_object_is(line, cluster, thing):
+def test_a_cluster_may_have_the_name_of_a_newer_object(line, cluster, thing):
     assert (parse(line.split()).cluster, parse(line.split()).object) == (cluster, thing)
 
 
-def test_no_file_of_the_node_is_read_for_a_page():
+def test_the_console_does_not_read_files_on_the_node():
     with pytest.raises(Failed, match="reads no files"):
         api._command(None, ["/restore:/srv/backup.zip"], whatif=True)

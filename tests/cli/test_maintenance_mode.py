@@ -1,4 +1,4 @@
-"""Commands during a hold."""
+"""Commands in maintenance mode."""
 
 import pytest
 
@@ -10,7 +10,7 @@ from tests.cli.fake_access import FakeAccess
 
 
 @pytest.mark.parametrize("online", [("group", "G", "/online"), ("res", "R", "/online")])
-def test_a_held_group_whose_node_died_can_be_brought_online(online, tmp_path):
+def test_a_group_in_maintenance_mode_can_be_brought_online_after_its_node_died(online, tmp_path):
     access, socket = FakeAccess(), tmp_path / "admin.sock"
     with AdminServer(access, str(socket)):
         for words in (

@@ -49,7 +49,7 @@ def online(run):
 def test_every_modifier_declares_its_actions(spec):
     known = {spec.default, *(option.name for option in spec.options)}
     for option in spec.options:
-        if option.modifier and not option.idle and option.actions not in (ANY_ACTION, ANY_CHANGE):
+        if option.modifier and not option.windows_only and option.actions not in (ANY_ACTION, ANY_CHANGE):
             assert option.actions, f'/{option.name} needs .of("ACTION", ...) in cluster_cli/grammar/objects.py'
             assert {*option.actions, *option.harmless_with, *option.needs.values(), *option.excludes} <= known
 
@@ -133,7 +133,7 @@ def test_correct_commands_cause_no_warning(run):
         assert "Warning" not in run(line)[2], line
 
 
-def test_all_groups_of_one_node(run):
+def test_node_limits_all_groups_to_one_node(run):
     before = online(run)
 
     assert run("cluster group * /offline /node:NODE2")[0] == 0
@@ -168,7 +168,7 @@ def test_dest_limits_a_command_to_one_host(run):
     assert [host["node"] for host in run("nlb stop FARM /dest:NODE2", data=True)[1][0]["hosts"]] == ["NODE2"]
 
 
-def test_ending_a_hold_that_does_not_exist_is_reported(run):
+def test_ending_maintenance_mode_that_is_not_on_is_reported(run):
     run("cluster group WEB /hold")
 
     assert "has no hold of its own" in run("cluster /hold:off")[1]

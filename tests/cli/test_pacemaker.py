@@ -1,4 +1,4 @@
-"""Configurations of Pacemaker in the words of this cluster."""
+"""Translation of Pacemaker configurations."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def test_a_service_on_a_promoted_clone():
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_the_cluster_takes_it(tmp_path, encoding):
+def test_the_cluster_accepts_the_import(tmp_path, encoding):
     access, file = FakeAccess(), tmp_path / "cib.xml"
     access.value_problems = lambda *_: ()
     file.write_text(MIRRORED, encoding=encoding)
@@ -75,7 +75,7 @@ def test_the_cluster_takes_it(tmp_path, encoding):
     assert {*config.resource_named("disk").possible_owners} == {1, 2}
 
 
-def test_operations_and_failures():
+def test_operations_and_failure_settings_become_properties():
     operations = """<operations><op name="monitor" interval="10s"/><op name="start" timeout="90s"/>
     <op name="monitor" interval="1s" enabled="false"/><op name="monitor" interval="1m">
     <instance_attributes><nvpair name="OCF_CHECK_LEVEL" value="10"/></instance_attributes></op></operations>"""
@@ -96,7 +96,7 @@ def test_operations_and_failures():
     assert b.common == {"PendingTimeout": "10000", "RestartPeriod": "120000"}
 
 
-def test_templates_and_references():
+def test_templates_and_references_are_resolved():
     shared = values("instance_attributes", x=1, y=1).replace(">", ' id="shared">', 1)
     resources = f"""<template id="t" class="ocf" provider="own" type="app">{shared}</template>
     <primitive id="a" template="t">{values("instance_attributes", y=2)}</primitive>"""
@@ -119,7 +119,7 @@ def test_templates_and_references():
         ('<rsc_order first="a" then="b" kind="Optional"/>', {}),
     ],
 )
-def test_orders(order, expected):
+def test_order_constraints_become_dependencies(order, expected):
     plan = translate(cib(ABC, order + TOGETHER))
 
     assert len(plan.groups) == 1
@@ -127,7 +127,7 @@ def test_orders(order, expected):
 
 
 @pytest.mark.parametrize(("stickiness", "goes_home"), [(0, True), (49, True), (50, False), ("INFINITY", False)])
-def test_a_group_goes_home_unless_it_sticks(stickiness, goes_home):
+def test_a_group_fails_back_unless_stickiness_prevents_it(stickiness, goes_home):
     defaults = f"<rsc_defaults>{values(resource_stickiness=stickiness)}</rsc_defaults>"
 
     (home,) = translate(cib(WEB, '<rsc_location rsc="web" node="NODE1" score="100"/>', defaults)).groups
@@ -135,7 +135,7 @@ def test_a_group_goes_home_unless_it_sticks(stickiness, goes_home):
     assert ("AutoFailbackType" in home.common) == goes_home
 
 
-def test_nodes_that_are_not_allowed():
+def test_location_constraints_ban_nodes():
     other = '<expression attribute="#uname" operation="ne" value="NODE1"/>'
     located = f"""<rsc_location rsc="a" node="NODE2" score="0"/><rsc_location rsc="a" node="NODE1" score="9"/>
     <rsc_location rsc="b"><rule score="-INFINITY">{other}</rule></rsc_location>
@@ -149,7 +149,7 @@ def test_nodes_that_are_not_allowed():
     assert plan.untranslated == ["c: it may run on no node there, and on every one here"]
 
 
-def test_groups_that_avoid_each_other():
+def test_negative_colocation_becomes_anti_affinity():
     plan = translate(cib(ABC, '<rsc_colocation id="apart" rsc="a" with-rsc="c" score="-100"/>'))
 
     assert [home.common.get("AntiAffinityClassNames") for home in plan.groups] == ["apart", None, "apart"]
@@ -180,14 +180,14 @@ def test_groups_that_avoid_each_other():
     ],
     ids=lambda each: "" if each.startswith("<") else each,
 )
-def test_what_has_no_counterpart_is_named(said, words):
+def test_untranslated_parts_are_reported(said, words):
     (sentence,) = translate(said).untranslated
 
     assert words in sentence
 
 
 @pytest.mark.parametrize("text", ["", "no XML", "<a/>", '<!DOCTYPE a [<!ENTITY b "c">]><cib><resources/></cib>'])
-def test_what_is_no_configuration_is_refused(text):
+def test_invalid_input_is_refused(text):
     with pytest.raises(Failed):
         translate(text)
 

@@ -1,4 +1,4 @@
-"""Mistakes in properties are refused when they are typed, and validation names those that are stored."""
+"""Mistakes in properties are refused when they are typed, and validation reports those that are stored."""
 
 import pytest
 
@@ -61,7 +61,7 @@ def test_mistakes_are_refused_and_change_nothing(run, access):
     assert access.config() is before
 
 
-def test_correct_values_and_own_properties_are_accepted_silently(run):
+def test_correct_values_and_custom_properties_are_accepted_silently(run):
     for words in (
         ("/priv", "NotifyEvents=error,node.*,1641", "NotifyMail=Ops <ops@example.com>; root", "EventLog=none"),
         ("/priv", "NotifyWebhook=https://u:p@[::1]:8443/a?b=c", "NotifyMailServer=relay:587", "MetricsPort=0"),
@@ -98,7 +98,7 @@ def test_validate_names_stored_mistakes_and_they_can_be_removed(run, access):
     assert "NotifyMial" not in run("validate").stdout
 
 
-def test_a_restore_brings_back_even_a_mistake(run, access):
+def test_a_restore_accepts_a_stored_mistake(run, access):
     access.execute(SetClusterProperties(private={"ConsolePasswords": "yes"}), author=Author(who="an older release"))
     cursor = access.history(after=0, limit=1_000)[-1].cursor
     assert run("/priv", "ConsolePasswords=0").returncode == 0

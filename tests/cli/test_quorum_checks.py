@@ -1,4 +1,4 @@
-"""Changes of the timing and the quorum that are refused before anything happens, and access problems in reports."""
+"""Early refusals of timing and quorum changes, and reports of witness access problems."""
 
 from dataclasses import replace
 
@@ -49,7 +49,7 @@ def test_without_quorum_no_storage_is_prepared(monkeypatch):
         assert "'clussvc run /forcequorum:NODE1'" in answer["report"]["message"]
 
 
-def test_a_finished_refusal_is_not_wrapped_again(monkeypatch):
+def test_a_complete_refusal_message_is_not_wrapped_again(monkeypatch):
     access, message = FakeAccess(), "The majority node set cannot become a quorum disk now: it has a witness."
 
     def refuse(**_):
@@ -60,7 +60,7 @@ def test_a_finished_refusal_is_not_wrapped_again(monkeypatch):
     assert servant(access).set_quorum("request-1", "", 0, 0, "/srv/q")["report"]["message"] == message
 
 
-def test_below_level_2_the_nodes_are_asked_about_the_witness(monkeypatch):
+def test_below_level_2_the_nodes_are_queried_about_the_witness(monkeypatch):
     access = FakeAccess()
     assert access.execute(SetWitness(path="/mnt/w", token="0" * 16)) is None
     config = access.config()

@@ -1,4 +1,4 @@
-"""A backup or an export can be applied whichever nodes remain, whatever its size and whatever the clocks showed."""
+"""Restoring backups and exports after nodes have left, at any size, and despite wrong clocks."""
 
 from __future__ import annotations
 
@@ -145,7 +145,7 @@ def test_a_configuration_larger_than_a_message_is_exported_and_restored(cluster)
                 library.call("Configuration", "export", **keywords)
 
 
-def test_steps_are_cut_by_size(cluster):
+def test_steps_are_split_by_size(cluster):
     groups = {f"G{number}": {"Parameters": {"Text": "x" * 50_000}} for number in range(12)}
 
     cluster(f"/apply:{cluster.file(documents.to_yaml({'groups': groups}))} /yes")
@@ -163,7 +163,7 @@ def test_a_parallel_group_is_removed(cluster):
     assert not [each for each in cluster.access.config().groups.values() if each.name.startswith("PAR")]
 
 
-def test_a_failure_after_the_first_step_reports_how_far_it_came(cluster, monkeypatch):
+def test_a_failure_after_the_first_step_reports_the_completed_steps(cluster, monkeypatch):
     path = cluster.file(documents.to_yaml({"groups": {f"G{number}": {} for number in range(501)}}))
     change = Session.change
 
@@ -180,7 +180,7 @@ def test_a_failure_after_the_first_step_reports_how_far_it_came(cluster, monkeyp
     assert cluster.group("G499")
 
 
-def test_prune_leaves_sections_alone_that_the_file_does_not_have(cluster):
+def test_prune_ignores_sections_that_the_file_lacks(cluster):
     cluster("/priv MetricsPort=9343")
 
     cluster(f"/apply:{cluster.file('groups: {}')} /prune /yes")
@@ -189,7 +189,7 @@ def test_prune_leaves_sections_alone_that_the_file_does_not_have(cluster):
     assert cluster.group("WEB") is None
 
 
-def test_files_as_people_write_them(cluster):
+def test_hand_written_variants_are_accepted(cluster):
     cluster("res APP /removeowner:NODE2")
     text = """```yaml
 Groups:

@@ -1,8 +1,8 @@
-"""Commands with their expected screens and exit codes, as an administrator sees them.
+"""Snapshot tests of the commands' output and exit codes.
 
-Each file in ``screens/`` is a story on a fresh cluster of three nodes. A line ``$ ...`` is a command as typed into a
-shell, what follows is its screen, ``=> N`` its exit code. A line ``% ...`` makes something happen in the cluster. Run
-pytest with ``--rewrite`` to write what was observed, and review the difference as a change of the product.
+Each file in ``screens/`` is a scenario on a fresh cluster of three nodes. A line ``$ ...`` is a shell command, followed
+by its output and by ``=> N``, its exit code. A line ``% ...`` injects an event into the cluster. Run pytest with
+``--rewrite`` to record the actual output, and review the difference as a change of the product.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ SCENARIOS = sorted(path.stem for path in SCREENS.glob("*.txt"))
 
 
 def happen(access: FakeAccess, words: list[str]) -> None:
-    """Something outside the command line."""
+    """Inject the event of a ``%`` line."""
     match words:
         case ["hold"]:
             access.hold = True
@@ -67,7 +67,7 @@ def happen(access: FakeAccess, words: list[str]) -> None:
 
 
 def shown(output: str, folder: Path) -> list[str]:
-    """The screen without what differs from run to run: identifiers and the folder of the test."""
+    """Return the output lines without what varies between runs: ids, the user name and the test's directory."""
     text = output.replace(str(folder), "FOLDER").replace(f"{getpass.getuser()} moved it", "root moved it")
     text = text.replace(f"({getpass.getuser()}", "(root").replace(f"{getpass.getuser()} asked", "root asked")
     text = re.sub(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}", "IDENTIFIER", text)
@@ -76,13 +76,13 @@ def shown(output: str, folder: Path) -> list[str]:
 
 
 def play(story: list[str], access: FakeAccess, socket: Path, folder: Path) -> Iterator[str]:
-    """Carry a story out; the lines of the story as observed."""
+    """Run a scenario, and yield its lines with the actual output."""
     runner = click.testing.CliRunner(
         env={
             "CLUSSVC_SOCKET": str(socket),
             "XDG_CONFIG_HOME": str(folder),
             "CLUSSVC_CERTS": None,
-            # So that no story can ever do anything to a node that this machine really is.
+            # Ensure that no scenario can touch a real node on this machine.
             "CLUSSVC_CONFIG": str(folder / "node.toml"),
         }
     )
@@ -108,8 +108,7 @@ LISTS_TYPES = ("refusals", "status", "types")
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
-def test_story(name: str, rewrite: bool, tmp_path: Path) -> None:
-    """The screens of one story."""
+def test_scenario_output_matches(name: str, rewrite: bool, tmp_path: Path) -> None:
     path = SCREENS / f"{name}.txt"
     story = path.read_text().rstrip("\n").split("\n")
     access = FakeAccess(types=FIRST_TYPES if name in LISTS_TYPES else None)
@@ -123,14 +122,13 @@ def test_story(name: str, rewrite: bool, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["waiting", "every-group", "group-life", "nodes", "parallel"])
-def test_a_node_of_an_earlier_release(name: str, tmp_path: Path) -> None:
-    """It cannot be asked whether something is finished; the screens are the same."""
+def test_output_is_the_same_with_a_node_of_an_earlier_release(name: str, tmp_path: Path) -> None:
+    """Such a node lacks ``Cluster.progress``, so the commands poll instead."""
     story = (SCREENS / f"{name}.txt").read_text().rstrip("\n").split("\n")
     access, socket = FakeAccess(), tmp_path / "admin.sock"
     with earlier_release(), AdminServer(access, socket):
         assert story == list(play(story, access, socket, tmp_path))
 
 
-def test_there_are_stories() -> None:
-    """A wrong path would make all of them pass."""
+def test_scenario_files_are_found() -> None:
     assert len(SCENARIOS) >= 12

@@ -41,7 +41,7 @@ def test_state_is_not_exported_applied_or_pruned(type_name, private, name):
     assert said_of(document) == said_of(with_secrets(access.config())) == private
     resource_sets(access, **{name: RAN_AGAIN})
     assert changes_to(access.config(), document, prune=True) == []
-    said_of(document)[name] = RAN  # As an export of 0.2.0 has it.
+    said_of(document)[name] = RAN  # An export of 0.2.0 contains the value.
     assert changes_to(access.config(), document, prune=True) == []
 
 
@@ -53,7 +53,7 @@ def test_a_learned_value_is_exported_and_an_older_file_does_not_remove_it():
     assert said_of(document_of(access.config()))["Signature"] == "1234"
 
 
-def test_a_file_does_not_renew_a_permission_to_initialize_that_was_used():
+def test_a_file_does_not_reenable_a_used_initialize_flag():
     access = cluster_with("PostgreSQL", {"Initialize": 1})
     first = document_of(access.config())
     resource_sets(access, Initialize=0)

@@ -1,4 +1,4 @@
-"""What people type, paste and save is understood, or refused with the way out; nothing is taken for something else."""
+"""Typed, pasted and saved input is either understood or refused with a remedy, but never misread."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ from tests.cli.fake_access import FakeAccess
 
 @pytest.fixture
 def place(tmp_path: Path) -> Iterator[str]:
-    """Where a cluster of three nodes answers."""
+    """The socket of a fake cluster with three nodes."""
     socket = str(tmp_path / "admin.sock")
     with AdminServer(FakeAccess(), socket):
         yield socket
 
 
 def typed(place: str, *words: str, json: bool = False) -> int:
-    """The exit code of ``cluster`` with these words."""
+    """Run ``cluster`` with these arguments, and return the exit code."""
     return execute(words, json=json, socket_path=place)
 
 
@@ -49,7 +49,7 @@ def typed(place: str, *words: str, json: bool = False) -> int:
     ],
     ids=lambda each: " ".join(each) if isinstance(each, tuple) else "",
 )
-def test_refused_with_the_reason(
+def test_bad_input_is_refused_with_the_reason(
     place: str, words: tuple[str, ...], said: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert typed(place, "group", "SC", "/create") == 0
@@ -72,7 +72,7 @@ def test_refused_with_the_reason(
         ("Web – intern", "Web – intern"),
     ],
 )
-def test_names_that_look_alike_are_one(place: str, made: str, asked: str) -> None:
+def test_names_that_look_alike_are_the_same_name(place: str, made: str, asked: str) -> None:
     assert typed(place, "group", made, "/create") == 0
     assert typed(place, "group", asked, "/status") == 0
     assert typed(place, "group", asked, "/create") == 5010 & 0xFF
@@ -87,7 +87,7 @@ def test_names_that_look_alike_are_one(place: str, made: str, asked: str) -> Non
     ],
     ids=" ".join,
 )
-def test_understood_as_meant(place: str, words: tuple[str, ...]) -> None:
+def test_stray_spaces_and_boolean_words_are_accepted(place: str, words: tuple[str, ...]) -> None:
     assert typed(place, "group", "SC", "/create") == 0
     assert typed(place, *words) == 0
 
@@ -104,14 +104,14 @@ def test_understood_as_meant(place: str, words: tuple[str, ...]) -> None:
     ],
     ids=lambda each: " ".join(each) if isinstance(each, tuple) else "",
 )
-def test_nlb_takes_nothing_for_something_else(
+def test_nlb_refuses_ambiguous_input(
     place: str, words: tuple[str, ...], said: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert execute_nlb(words, json=False, socket_path=place) == 87
     assert said in capsys.readouterr().err
 
 
-def test_a_browsers_address_and_brackets_are_understood(place: str, tmp_path: Path) -> None:
+def test_nlb_accepts_a_probe_url_and_a_bracketed_address(place: str, tmp_path: Path) -> None:
     def nlb(*words: str) -> int:
         return execute_nlb(words, json=False, socket_path=place)
 
@@ -136,7 +136,7 @@ def test_a_browsers_address_and_brackets_are_understood(place: str, tmp_path: Pa
         ("", ""),
     ],
 )
-def test_lists_of_hosts(line: str, target: str) -> None:
+def test_host_list_lines_are_parsed(line: str, target: str) -> None:
     assert listed_target(line) == target
 
 
@@ -149,7 +149,7 @@ addresses = ["10.77.0.11"]
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_node_files_as_editors_save_them(tmp_path: Path, encoding: str) -> None:
+def test_configuration_files_are_read_in_common_encodings(tmp_path: Path, encoding: str) -> None:
     path = tmp_path / "node.toml"
     path.write_bytes(NODE_FILE.encode(encoding))
     assert read_node_config(path).cluster == "PAYROLL"
@@ -166,7 +166,7 @@ def test_node_files_as_editors_save_them(tmp_path: Path, encoding: str) -> None:
         ((NODE_FILE + 'socket = "admin.sock"\n').encode(), "socket is 'admin.sock'; it must be an absolute path"),
     ],
 )
-def test_mistakes_in_node_files_are_named(tmp_path: Path, text: bytes, why: str) -> None:
+def test_mistakes_in_configuration_files_are_named(tmp_path: Path, text: bytes, why: str) -> None:
     path = tmp_path / "node.toml"
     path.write_bytes(text)
     with pytest.raises(ClusterError, match=r"node\.toml") as refused:
@@ -174,12 +174,12 @@ def test_mistakes_in_node_files_are_named(tmp_path: Path, text: bytes, why: str)
     assert why in refused.value.message
 
 
-def test_a_text_says_in_which_line_it_cannot_be_read() -> None:
+def test_an_encoding_error_names_the_line() -> None:
     with pytest.raises(ValueError, match="line 2 is not UTF-8"):
         read_text("eins\nzwölf\n".encode("latin-1"))
 
 
-def test_a_terminal_that_lacks_a_letter_shows_a_question_mark(place: str) -> None:
+def test_an_unencodable_character_is_shown_as_a_question_mark(place: str) -> None:
     assert typed(place, "group", "Web – 10 €", "/create") == 0
     done = subprocess.run(
         [sys.executable, "-m", "cluster_cli.main", "group", "--socket", place],
@@ -191,8 +191,8 @@ def test_a_terminal_that_lacks_a_letter_shows_a_question_mark(place: str) -> Non
     assert b"Web ? 10 ?" in done.stdout
 
 
-def test_text_stays_text(place: str, capsys: pytest.CaptureFixture[str]) -> None:
-    """A description cannot forge a row, shift a column or command a terminal; and what people write is shown."""
+def test_descriptions_are_escaped_but_not_altered(place: str, capsys: pytest.CaptureFixture[str]) -> None:
+    """A description cannot forge a row, shift a column or control the terminal, and ordinary text is shown as it is."""
     assert typed(place, "group", "営業部", "/create") == 0
     forged = "x\nD  営業部                  FailoverThreshold              99 (0x63)"
     assert typed(place, "group", "営業部", "/prop", f"Description={forged}") == 0

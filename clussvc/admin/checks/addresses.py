@@ -1,7 +1,7 @@
-"""Whether the address that an administrator gives a resource can be one, by what the cluster knows.
+"""Validation of the IP addresses that an administrator gives to resources and nodes.
 
-What is wrong here would show only when the resource is brought online, as an error of one node after the other. The log
-takes such values all the same: earlier releases did, and all nodes must agree about every entry.
+These mistakes would otherwise show only when the resource is brought online, as a failure on one node after another.
+``apply`` accepts such values, because earlier releases did and all nodes must agree on every log entry.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _STATUS_ADDRESS_IN_USE = 5057
 
 
 def address_refusal(config: Config, resource: Resource) -> Report | None:
-    """Why the resource, as it is to be, cannot have its address; None: it can, or it has none yet."""
+    """Return a refusal if the resource, with its new values, cannot have its address. None if it can or has none."""
     address = _address(resource)
     if address is None:
         return None
@@ -49,7 +49,7 @@ def address_refusal(config: Config, resource: Resource) -> Report | None:
 
 
 def _routing_refusal(config: Config, resource: Resource, address: IPv4Address | IPv6Address) -> Report | None:
-    """Refuse to force an address onto a node outside its subnet if other nodes live in that subnet."""
+    """Refuse to force an address onto a node outside its subnet if other nodes are in that subnet."""
     prefix = _configured_prefix(resource) or (64 if address.version == 6 else None)
     if not resource.private.get("Network") or prefix is None or prefix > address.max_prefixlen:
         return None
@@ -73,7 +73,7 @@ def _routing_refusal(config: Config, resource: Resource, address: IPv4Address | 
 
 
 def node_refusal(config: Config, name: str, addresses: tuple[str, ...], port: int) -> str:
-    """Why a node cannot listen there, as the end of a sentence; empty: it can, as far as the cluster knows."""
+    """Return why a node cannot listen on these addresses, as a clause. Empty if no conflict is known."""
     for address in addresses:
         for node in config.nodes.values():
             if node.name.casefold() != name.casefold() and address in node.addresses and port == node.port:
@@ -85,7 +85,7 @@ def node_refusal(config: Config, name: str, addresses: tuple[str, ...], port: in
 
 
 def address_notes(config: Config, resource: Resource) -> list[str]:
-    """What the administrator should know of an address that can be."""
+    """Return warnings about an address that is acceptable."""
     address = _address(resource)
     subnet = _subnet(config, address) if address is not None else None
     if subnet is None or _configured_prefix(resource) in (None, subnet.prefixlen):
@@ -110,7 +110,7 @@ def _parse_address(text: str) -> IPv4Address | IPv6Address | None:
 
 
 def _configured_prefix(resource: Resource) -> int | None:
-    """The length of the prefix that was typed."""
+    """Return the prefix length that is set in the resource's properties."""
     if _VERSIONS[resource.type] == 4:
         return prefix_length(str(resource.private.get("SubnetMask", "")))
     length = resource.private.get("PrefixLength")
@@ -118,7 +118,7 @@ def _configured_prefix(resource: Resource) -> int | None:
 
 
 def _subnet(config: Config, address: IPv4Address | IPv6Address) -> IPv4Network | IPv6Network | None:
-    """The narrowest subnet of the nodes in which the address lies, as far as they have told."""
+    """Return the narrowest subnet reported by the nodes that contains the address."""
     known = (subnet for network in config.all_networks for subnet in subnets(config, network))
     fitting = [subnet for subnet in known if address in subnet and subnet.prefixlen < subnet.max_prefixlen]
     return max(fitting, key=lambda each: each.prefixlen, default=None)

@@ -1,4 +1,4 @@
-"""Checks the paths that an administrator adds as checkpoints, before the change is proposed."""
+"""Validation of the paths that an administrator adds as checkpoints, before the change is proposed."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from clussvc.resources.checkpoints import PATHS_TOPIC, checkpoint_id, path_probl
 def path_refusal(
     access: ClusterAccess, resource: Resource, paths: Sequence[str], notes: list[str], *, secret: bool
 ) -> Report | None:
-    """Why one of the paths cannot be added; None if all can. A restore is only warned."""
+    """Return a refusal if one of the paths cannot be added. A restore only gets warnings."""
     config = access.config()
     known = {path: config.checkpoints.get(checkpoint_id(resource.id, path)) for path in paths if not path_problem(path)}
     new = [path for path, old in known.items() if old is None]
@@ -42,7 +42,10 @@ def path_refusal(
 def _inspect_on_owner(
     access: ClusterAccess, config: Config, resource: Resource, paths: Sequence[str]
 ) -> Mapping[str, Any]:
-    """See ``archives.describe``. Empty if the owner cannot tell; its monitor then warns when it tries to save."""
+    """Have the owner describe the paths (``archives.describe``).
+
+    The result is empty if the owner cannot be queried; its resource monitor then warns when it tries to save.
+    """
     owner = config.groups[resource.group].owned
     name = config.node_name(access.node_id() if owner is None else owner)
     try:

@@ -1,4 +1,4 @@
-"""Commands about a group that a hold keeps waiting for an owner that is down."""
+"""Bringing a group online that is in maintenance mode (``/hold``) and whose owner is down."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from clussvc.model.states import MoveCause
 
 
 def online_during_maintenance(config: Config, group: Group, online: Update) -> Update:
-    """The update ``online``, together with a move to any node if the group would otherwise wait for its owner.
+    """Return the update ``online``, together with a move to any node if the group would otherwise wait for its owner.
 
-    A hold stops only what the cluster does by itself, and this is a command.
+    Maintenance mode suspends only automatic actions, not an administrator's commands.
     """
     if (
         group.owned is not None

@@ -1,4 +1,4 @@
-"""Names as people type them: what looks alike names one thing, and no new name is one that commands cannot say."""
+"""Object names: tolerant look-up of typed names, and validation of new names."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _QUOTE_MARKS = "".join({mark for pair in QUOTES for mark in pair})
 
 
 def resolve_name(name: str, lookup: Callable[[str], T | None], objects: Iterable[T]) -> T | None:
-    """What a name means: exactly that, else what looks the same; ``look`` knows identifiers as well."""
+    """Find an object by its exact name, or else by a name that looks the same. ``lookup`` also accepts ids."""
     found = lookup(name)
     if found is not None:
         return found
@@ -36,7 +36,10 @@ def resolve_name(name: str, lookup: Callable[[str], T | None], objects: Iterable
 
 
 def new_name(kind: str, name: str) -> str | Report:
-    """A new name as it is to be stored, or why commands could not say it; whether it is free, the log decides."""
+    """Return a new name in its stored form, or a refusal if commands could not express it.
+
+    Whether the name is free is decided by ``apply``.
+    """
     stored = normalize_name(name)
     why = ""
     if "*" in stored:

@@ -1,4 +1,4 @@
-"""Whether the name that an administrator gives a virtual server can be one, by what the cluster knows."""
+"""Validation of the host names that an administrator gives to Network Name resources."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ NETBIOS_MAX = 15
 
 
 def name_refusal(config: Config, resource: Resource) -> Report | None:
-    """Why the resource, as it is to be, cannot have its names; None: it can, or it has none."""
+    """Return a refusal if one of the resource's names is the name of a node."""
     for name in _names(resource):
         for node in config.nodes.values():
             if name.casefold() == node.name.casefold():
@@ -20,7 +20,7 @@ def name_refusal(config: Config, resource: Resource) -> Report | None:
 
 
 def name_notes(resource: Resource) -> list[str]:
-    """What the administrator should know of names that can be."""
+    """Return warnings about a name that is acceptable."""
     return [
         f"{name} is longer than {NETBIOS_MAX} characters: clients that use NetBIOS know it as"
         f" {name[:NETBIOS_MAX].upper()}."

@@ -16,9 +16,9 @@ Changes = Mapping[str, PropertyValue | None]
 
 
 def with_instance(config: Config, resource: Resource, private: Changes) -> Changes:
-    """The private properties of a new resource, with its name as the identity unless one was given.
+    """Return the private properties of a new resource, with its name as the identity unless one was given.
 
-    Below functional level 2 nothing is added: an older node would take the property for a parameter of the agent.
+    Below functional level 2 nothing is added: an older node would pass the property to the agent as a parameter.
     """
     if resource.type != OCF_TYPE or config.level < 2 or _identity_in(private):
         return private

@@ -1,4 +1,4 @@
-"""Renaming and deleting a resource that port rules of load balancing follow by its name."""
+"""Renaming and deleting a resource that NLB port rules refer to by name."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Probes the possible owners before a change starts resources, and during validation."""
+"""Probes for services that already run outside the cluster, before resources start and during validation."""
 
 from __future__ import annotations
 
@@ -22,21 +22,21 @@ from clussvc.model.security.redaction import Redactor
 from clussvc.ports import ClusterAccess
 
 REQUEST_BYTES_MAX: Final = 1 << 20
-"""Larger sets of probes are split over several questions."""
+"""Larger sets of probes are split over several requests."""
 TIMEOUT_S: Final = 20.0
-"""No further question is sent after this time, so that the client gets its answer."""
+"""No further request is sent after this time, so that the client gets its answer."""
 SHOWN_MAX: Final = 5
 _STATUS_ALREADY_RUNNING: Final = 1056
 """ERROR_SERVICE_ALREADY_RUNNING."""
 
 
 def start_refusal(access: ClusterAccess, update: updates.Update, notes: list[str]) -> Report | None:
-    """Refuse an update that would start a service that is active outside the cluster. Warnings go to ``remarks``."""
+    """Refuse an update that would start a service that is active outside the cluster. Warnings go to ``notes``."""
     if not _may_start(update):
         return None
     before, at_ms = access.config(), time.time_ns() // 1_000_000
     proposal = updates.Proposal(request=RequestId("probe"), proposer=access.node_id(), at_ms=at_ms, update=update)
-    # A batch below functional level 1 takes partial effect even when it is refused, so the result is what counts.
+    # Below functional level 1 a refused batch takes partial effect, so use the result regardless.
     after = apply(replace(before, recent={}), proposal).config
     found, unprobed = _probe(access, after, probing.being_started(before, after))
     if blocking := [each for each in found if each.blocks]:
@@ -73,7 +73,7 @@ def with_probes(access: ClusterAccess, groups: Collection[GroupId], others: Sequ
 def _probe(
     access: ClusterAccess, config: Config, resources: Sequence[Resource]
 ) -> tuple[list[Conflict], list[Conflict]]:
-    """What the nodes have found, and a warning for each node that did not answer."""
+    """Return the conflicts that the nodes found, and a warning for each node that did not answer."""
     probes = [probe for each in resources if (probe := probing.probe_for(config, each, access.node_id()))]
     found: list[Conflict] = []
     unreachable: dict[str, str] = {}
@@ -102,14 +102,14 @@ def _probe(
 
 
 def _activities(config: Config, plain: object) -> dict[ResourceId, Activity]:
-    """One node's answer without secrets. Agents may quote their parameters, including those that are not stored yet."""
+    """Parse one node's answer and redact it. Agents may print their parameters, including those not stored yet."""
     found = codec.from_plain(dict[ResourceId, Activity], plain)
     redactor = Redactor(secret_texts(config) if found else ())
     return {resource: replace(each, text=redactor.redact(each.text)) for resource, each in found.items()}
 
 
 def _no_answer_reason(answer: str) -> str:
-    """Release 0.2.0 fails with a KeyError on a topic that it does not know."""
+    """Explain a missing answer. Release 0.2.0 fails with a KeyError on an unknown topic."""
     return "it runs an older release" if f"KeyError: {PROBE_TOPIC!r}" in answer else answer
 
 

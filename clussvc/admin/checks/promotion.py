@@ -1,4 +1,4 @@
-"""Checks and choices made before a command about a group with a Leadership is proposed."""
+"""Checks and placement for commands on a group with a Leadership resource (a primary), before they are proposed."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from clussvc.model.states import MoveCause, ResourceState
 
 
 def possible_owners(config: Config, resource: Resource) -> list[NodeId]:
-    """The possible owners of a resource; for a leader, only those that may also run its copies."""
+    """Return the possible owners of a resource. For a primary, only those that may also run its replicas."""
     nodes = sorted(config.nodes) if resource.possible_owners is None else list(resource.possible_owners)
     for replica in replicas_of(config, resource)[:1]:
         return [node for node in nodes if node in possible_nodes(config, replica.group)]
@@ -25,7 +25,7 @@ def possible_owners(config: Config, resource: Resource) -> list[NodeId]:
 
 
 def force_refusal(config: Config, primary: Resource) -> Report | None:
-    """Below functional level 2 the Raft log cannot record that a promotion score is to be ignored."""
+    """Refuse a forced promotion below functional level 2, where the log cannot record that a score is ignored."""
     if config.level >= 2 or not uses_scores(config, primary):
         return None
     return bad_argument(
@@ -35,9 +35,9 @@ def force_refusal(config: Config, primary: Resource) -> Report | None:
 
 
 def target_refusal(config: Config, group: Group, node: NodeId, *, online: bool = False) -> Report | None:
-    """Refuse to send a group to a node where its leader cannot promote a copy; the move would only demote the primary.
+    """Refuse to move a group to a node whose replica cannot be promoted: the move would only demote the primary.
 
-    ``online``: the same command brings the group online.
+    ``online`` is true if the same command brings the group online.
     """
     for resource in config.resources_of(group.id):
         wanted = replace(resource, persistent_state=True) if online else resource
@@ -51,9 +51,9 @@ def target_refusal(config: Config, group: Group, node: NodeId, *, online: bool =
 
 
 def with_best_placement(config: Config, group: Group, online: Update) -> Update:
-    """The update ``online``, preceded by a move if the group is idle and another node has a better copy.
+    """Return the update ``online``, preceded by a move if the group is idle and another node has a better replica.
 
-    An idle group was placed before anything was known of the copies. One that an administrator moved stays there.
+    An idle group was placed before the replicas reported their status. A group that an administrator moved stays.
     """
     resources = list(config.resources_of(group.id))
     idle = all(each.state is ResourceState.OFFLINE and not each.persistent_state for each in resources)

@@ -17,7 +17,7 @@ from clussvc.resources.mistakes import mistakes_of
 
 
 def mistake_refusal(config: Config, update: updates.Update, notes: list[str]) -> Report | None:
-    """The first certain mistake in the values that an update changes. Doubtful ones are added to ``remarks``."""
+    """Refuse the first certain mistake in the values that an update changes. Doubtful ones are added to ``notes``."""
     for before, after, names in _changes(config, update):
         owner = f"{kind_of(after)} {after.name!r}"
         if needed := _cleared_required_property(config, before, after):
@@ -27,7 +27,7 @@ def mistake_refusal(config: Config, update: updates.Update, notes: list[str]) ->
         wanted = {name.casefold(): value for name, value in after.private.items()}
         for mistake in mistakes_of(after if isinstance(after, Config) else config, after, names):
             key = mistake.name.casefold()
-            # A script that sets the same value again worked before; validation reports the value.
+            # Setting the same value again used to work, so scripts may rely on it. Validation reports the value.
             if mistake.certain and stored.get(key) != wanted.get(key):
                 return bad_property(owner, mistake.name, mistake.why)
             notes.append(f"Property {mistake.name} of {owner}: {mistake.why}.")
@@ -35,7 +35,9 @@ def mistake_refusal(config: Config, update: updates.Update, notes: list[str]) ->
 
 
 def _cleared_required_property(config: Config, before: PropertyOwner, after: PropertyOwner) -> str:
-    """A required property that a resource would lose while it is wanted online: its next start would fail."""
+    """Return a required property that would be cleared while the resource should be online; its next start
+    would fail.
+    """
     if not (isinstance(after, Resource) and after.persistent_state and (info := find_type(config, after.type))):
         return ""
     old, new = complete_private(info, before.private), complete_private(info, after.private)
@@ -44,7 +46,7 @@ def _cleared_required_property(config: Config, before: PropertyOwner, after: Pro
 
 
 def _changes(config: Config, update: updates.Update) -> Iterator[tuple[PropertyOwner, PropertyOwner, list[str]]]:
-    """Each object whose properties are set, before and after, with the names. Invalid ones are left to ``apply``."""
+    """Yield each changed object, before and after, with the property names. Invalid changes are left to ``apply``."""
     before: Any
     match update:
         case updates.Batch():

@@ -20,7 +20,7 @@ from clussvc.model.witness import Witness
 from clussvc.ports import ClusterAccess
 
 Problems = dict[str, str | None]
-"""By node name: why it cannot use the disk or witness; empty if it can; None if that is not known."""
+"""By node name: why it cannot use the disk or witness; empty if it can; None if unknown."""
 
 
 def _query_nodes(access: ClusterAccess, question: Mapping[str, Any], *nodes: str) -> Problems:
@@ -28,7 +28,7 @@ def _query_nodes(access: ClusterAccess, question: Mapping[str, Any], *nodes: str
 
 
 def device_access(access: ClusterAccess) -> Problems:
-    """Whether each node can use the quorum disk or the witness. From functional level 2 on the log has the answer."""
+    """Return whether each node can use the quorum disk or witness. From functional level 2 on, this is replicated."""
     config, view = access.config(), access.view()
     if not config.quorum_device_description:
         return {}
@@ -39,7 +39,7 @@ def device_access(access: ClusterAccess) -> Problems:
 
 
 def config_with_access(access: ClusterAccess) -> Config:
-    """The configuration for simulations, with what the nodes report about the disk or witness at any level."""
+    """Return the configuration for simulations, including each node's access to the disk or witness at any level."""
     config = access.config()
     if config.level >= 2 or not config.quorum_device_description:
         return config
@@ -49,7 +49,7 @@ def config_with_access(access: ClusterAccess) -> Config:
 
 
 def device_findings(access: ClusterAccess, *, may_write: bool) -> Iterator[Finding]:
-    """The part of validation about the disk or witness. ``may_write``: a marker file may be put on the witness."""
+    """Validate access to the quorum disk or witness. ``may_write`` allows writing a marker file to the witness."""
     config = access.config()
     device = config.quorum_device_description
     if not device:
@@ -72,7 +72,7 @@ def device_findings(access: ClusterAccess, *, may_write: bool) -> Iterator[Findi
 
 
 def _share_marker(access: ClusterAccess, witness: Witness) -> Problems:
-    """Have every node look for a file that this one has just written. A copy of the directory does not show it."""
+    """Write a marker file and have every node look for it. A node that sees only a copy of the directory fails."""
     me = access.config().node_name(access.node_id())
     request = {"topic": "witness-marker", "path": witness.path, "token": witness.token, "marker": secrets.randbits(48)}
     written = _query_nodes(access, {**request, "step": "write"}, me)
@@ -85,7 +85,7 @@ def _share_marker(access: ClusterAccess, witness: Witness) -> Problems:
 
 
 def disk_warnings(access: ClusterAccess, quorum: Quorum) -> list[str]:
-    """A warning for each node that cannot use a disk which has just been prepared."""
+    """Return a warning for each node that cannot use a newly prepared quorum disk."""
     return [
         f"{node} cannot use the new quorum disk, so it cannot take over when the owner fails: {problem}."
         for node, problem in _query_nodes(access, {"topic": "quorum-disk", "quorum": to_plain(quorum)}).items()
@@ -94,7 +94,7 @@ def disk_warnings(access: ClusterAccess, quorum: Quorum) -> list[str]:
 
 
 def witness_warnings(access: ClusterAccess, witness: Witness) -> list[str]:
-    """A warning for each node that cannot use a witness which has just been prepared."""
+    """Return a warning for each node that cannot use a newly prepared witness."""
     return [
         f"{node} cannot use the new witness, so it cannot break a tie: {problem}."
         for node, problem in _share_marker(access, witness).items()
@@ -103,7 +103,7 @@ def witness_warnings(access: ClusterAccess, witness: Witness) -> list[str]:
 
 
 def refusal_without_quorum(access: ClusterAccess) -> Report | None:
-    """The refusal that a change would meet on this node, for commands that write to storage before they propose."""
+    """Return a refusal if this node has no quorum. For commands that write to storage before they propose."""
     view = access.view()
     if view.holds_quorum and view.phase in (NodePhase.MEMBER, NodePhase.STOPPING):
         return None
@@ -111,7 +111,7 @@ def refusal_without_quorum(access: ClusterAccess) -> Report | None:
 
 
 def unreachable_node(access: ClusterAccess) -> str:
-    """The name of a node that is up according to the log but has been silent for a lease; empty if there is none."""
+    """Return the name of a node that is recorded as up but has sent no heartbeat for a lease, or an empty string."""
     config = access.config()
     for node, peer in access.view().peers.items():
         silent = peer.silent_ms is None or peer.silent_ms > config.timing.lease_ms
@@ -121,7 +121,7 @@ def unreachable_node(access: ClusterAccess) -> str:
 
 
 def timing_refusal(access: ClusterAccess, wanted: Timing) -> Report | None:
-    """Refuse shorter leases that the round trip between any two nodes rules out."""
+    """Refuse shorter leases if the round-trip time between any two nodes is too long for them."""
     config = access.config()
     if not wanted.faster_than(config.timing) or not (why := ruled_out(wanted, access.round_trips_ms())):
         return None

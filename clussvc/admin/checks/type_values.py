@@ -1,8 +1,8 @@
-"""Asks resource types about the values that a change would give their resources, before it is proposed.
+"""Validation of property values by the resource type's own code, before a change is proposed.
 
-What a declaration says is judged by every node that applies the change. What needs the type's own code cannot be: so it
-is asked here, of the node that takes the command, and again before the resource comes online. The server's own checker
-runs last, on the node that runs the resource or could run it.
+Every node checks a change against the type's declaration when it applies it. Checks that need the type's code cannot
+run there, so they run here, on the node that receives the command, and again before the resource comes online. The
+server's own configuration checker runs last, on a node that runs the resource or could run it.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ from clussvc.resources.known_types import check_private, find_type
 
 
 def type_refusal(access: ClusterAccess, config: Config, update: Update, notes: list[str]) -> Report | None:
-    """The first thing that a type says against the update; None: nothing. What could not be asked is remarked.
+    """Return the first objection of a type to the update, or None. Checks that could not run are added to ``notes``.
 
-    A restore is never refused for these reasons: the cluster has accepted its values once.
+    A restore is never refused for these reasons, because the cluster has accepted its values before.
     """
     refusal = mistake_refusal(config, update, notes) or _first_objection(access, config, update, notes)
     if refusal is not None and isinstance(access, DryRun) and access.restoring:
@@ -42,11 +42,11 @@ def type_refusal(access: ClusterAccess, config: Config, update: Update, notes: l
 
 def _first_objection(access: ClusterAccess, config: Config, update: Update, notes: list[str]) -> Report | None:
     if not config.types:
-        return None  # Then every node judges as the first release did.
+        return None  # Functional level 0: every node validates as release 0.1.0 did.
     for resource, names in _changed_resources(config, update):
         info, owner = find_type(config, resource.type), f"resource {resource.name!r}"
         if info is None or check_private(config, info, resource.private):
-            continue  # Incomplete, or refused by all nodes with better words.
+            continue  # Incomplete, or ``apply`` will refuse it with a better message.
         try:
             problems = access.value_problems(info.name, complete_private(info, resource.private))
         except ClusterError as error:
@@ -60,7 +60,7 @@ def _first_objection(access: ClusterAccess, config: Config, update: Update, note
 
 
 def _quoting_hint(resource: Resource, names: tuple[str, ...]) -> str:
-    """How to write a comma, if a list of several items was refused."""
+    """Return a hint on quoting commas, if a list with several items was refused."""
     lists = (name for name in names if isinstance(value := resource.private.get(name), tuple) and len(value) > 1)
     name = next((each for each in lists if each in FREE_TEXT_LISTS), None)
     return f". {how_to_quote(name)}" if name else ""
@@ -69,7 +69,7 @@ def _quoting_hint(resource: Resource, names: tuple[str, ...]) -> str:
 def _server_problems(
     access: ClusterAccess, config: Config, resource: Resource, names: tuple[str, ...], notes: list[str]
 ) -> Sequence[str]:
-    """The objections of the server's own checker, without the secrets that it may quote."""
+    """Return the objections of the server's own checker, with secrets redacted."""
     if resource.group not in config.groups:
         return ()
     desired = with_resources(config, [resource])
@@ -82,7 +82,7 @@ def _server_problems(
 def _interface_problems(
     access: ClusterAccess, desired: Config, resource: Resource, names: tuple[str, ...], notes: list[str]
 ) -> Sequence[str]:
-    """An interface must exist on every node that runs the resource; if none does, on at least one possible owner."""
+    """Check that the interface exists on every node that runs the resource, or else on at least one possible owner."""
     nodes, running = interface_nodes(desired, resource)
     found: list[str] = []
     for node in nodes:
@@ -110,7 +110,7 @@ def _problems_on(
 
 
 def _changed_resources(config: Config, update: Update) -> Iterator[tuple[Resource, tuple[str, ...]]]:
-    """Each resource that gets private values, as it would be afterwards, with the names of those values."""
+    """Yield each resource whose private properties are set, with its new values, and the names of those properties."""
     if isinstance(update, Batch):
         for each in update.updates:
             yield from _changed_resources(config, each)

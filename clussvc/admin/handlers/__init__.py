@@ -1,1 +1,1 @@
-"""The objects of remote administration, one module for each kind of thing in the cluster."""
+"""Request handlers of the administration API, with one module per Pyro5 object, and their helpers."""

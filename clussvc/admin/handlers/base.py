@@ -1,20 +1,19 @@
-"""What the objects of remote administration share: methods that look something up, or make names one typed update.
+"""Base class of the API request handlers: authorization, argument checks, retries and name look-up.
 
-An object serves one connection and knows its caller. Every exposed method is made by :func:`query` or :func:`change`,
-which name the role it needs, check the types of what arrived, and turn every outcome into a plain mapping
-(see :mod:`clussvc.admin.wire`): no exception leaves a servant. A test walks all methods and finds their roles.
+A handler serves one connection and knows its caller. Every exposed method is decorated with :func:`query` or
+:func:`change`. These check the required role and the argument types, and turn every outcome into a plain mapping (see
+:mod:`clussvc.admin.wire`), so no exception leaves a handler. A test checks that every method has a role.
 
-A change begins with a request id *made by the client*, so that repeating it after a lost connection is safe:
-identifiers of new objects are derived from it, and a request that the cluster has already seen gets its former outcome,
-even if the name it was about is gone by now.
+The first argument of a change is a request id *made by the client*, which makes a retry after a lost connection safe.
+The ids of new objects are derived from it, and a request that the cluster has already seen gets its first outcome, even
+if the object that it named no longer exists.
 
-The keyword ``reason`` of every change says why it is wanted. It stands in the event history with the caller's name,
-from functional level 1 on.
+Every change accepts the keyword ``reason``. From functional level 1 on, the event history records it with the caller's
+name.
 
-A query answers at once from the configuration that this node has applied, which may be behind. With the keyword
-``fresh=True`` it first takes its place in the log, by an update that changes nothing, and answers when that has come
-back: then it sees every change that anybody was told of before the question. It costs as much as a change, and is
-refused like one where a change would be.
+A query is answered at once from the configuration that this node has applied, which may be stale. With ``fresh=True``
+the node first commits an empty update and waits for it, so the query sees every change that was acknowledged before the
+call. That costs as much as a change, and is refused whenever a change would be.
 """
 
 from __future__ import annotations
@@ -65,18 +64,18 @@ REASON_LENGTH_MAX = 500
 WHO_LENGTH_MAX = 100
 EXECUTE_TIMEOUT_MS = 10_000
 CLOCKS_AGE_MS, CLOCKS_RECENT_MS = 60_000, 2_000
-"""How old the readings of the nodes' clocks may be: in general, and when one of them says that a certificate ended."""
+"""Maximum age of the readings of the nodes' clocks: normally, and when one of them shows a certificate as expired."""
 _IDENTIFIERS: Final = uuid.UUID("6f0c8b1e-6a0f-4b0e-9d55-2f1d7a6f3b10")
-"""The name space in which identifiers of new objects are derived from request ids."""
+"""The UUID namespace for deriving the ids of new objects from request ids."""
 
 _BATCH_METHODS: Final = ("change_many", "apply")
-"""Changes that are made of others, and never stand among them."""
+"""Methods that consist of other changes, and so cannot be part of a batch."""
 
 F = TypeVar("F", bound=Callable[..., Any])
 
 
 class Refused(Exception):
-    """A report on its way to the client."""
+    """Raised in a handler to send a report to the client."""
 
     def __init__(self, report: Report) -> None:
         super().__init__(report.message)
@@ -84,12 +83,14 @@ class Refused(Exception):
 
 
 def query(role: Role = Role.READ_ONLY) -> Callable[[F], F]:
-    """Expose a method that changes nothing of the replicated configuration."""
+    """Expose a method that does not change the replicated configuration."""
     return _exposed(role, changes=False)
 
 
 def change(role: Role) -> Callable[[F], F]:
-    """Expose a method that returns an update; it is executed under the request id that precedes its arguments."""
+    """Expose a method that returns an update. The update is executed with the request id that precedes the
+    arguments.
+    """
     return _exposed(role, changes=True)
 
 
@@ -140,7 +141,7 @@ def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
             except ClusterError as error:
                 return {"report": dto.error_of(error)}
             except Exception:
-                # A defect of ours: the whole story goes into the log, the client learns where to look.
+                # A bug. Log the traceback, and tell the client only where to find it.
                 log.exception("admin.defect in %s", method.__qualname__)
                 name = method.__qualname__
                 message = f"An internal error occurred in {name}; the log of the cluster service has the details."
@@ -171,7 +172,7 @@ def _with_chunking(servant: Servant, respond: Callable[..., Plain], args: tuple[
 
 
 def _log_refusal(caller: Caller, method: str, about: tuple[Any, ...], report: Plain) -> None:
-    """For ``cluster explain /refusals``."""
+    """Log a refusal for ``cluster explain /refusals``."""
     what = " ".join([method.replace("Servant", ""), *(repr(each[:100]) for each in about if isinstance(each, str))])
     if structlog.is_configured():
         message = f"{caller.who} asked for {what}: {report['message']}"
@@ -184,7 +185,7 @@ _hints_of = functools.cache(get_type_hints)
 def _checked(
     signature: inspect.Signature, method: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]
 ) -> dict[str, Any]:
-    """The arguments by name, each of the type that the method declares."""
+    """Return the arguments by name, each converted to the type that the method declares."""
     try:
         bound = signature.bind(None, *args, **kwargs)
     except TypeError as problem:
@@ -202,31 +203,33 @@ def _checked(
 
 
 def is_locked_out(config: Config, caller: Caller) -> bool:
-    """Whether the caller's certificate was revoked, or claims more than was noted of it."""
+    """Return whether the caller's certificate is revoked, or claims a higher role than the cluster recorded for it."""
     noted = (find_role(each.role) for each in config.certificates if each.key == caller.key)
     claims_more = any(role is not None and caller.role is not None and role < caller.role for role in noted)
     return claims_more or is_revoked(config, caller.who, caller.key)
 
 
 class Servant:
-    """What all objects share: the way into the cluster, the caller, and looking names up."""
+    """Base class of the API objects. Holds the cluster access and the caller, and looks up names."""
 
     def __init__(self, access: ClusterAccess, caller: Caller, kinds: Mapping[str, type[Servant]]) -> None:
-        """``kinds``: all objects by the names under which they are registered, for changes of several of them."""
+        """``kinds`` has all handler classes by object name, for batches that span several objects."""
         self.access = access
         self.caller = caller
         self.kinds = kinds
         self.transfers = Transfers()
         self.notes: list[str] = []
-        """What the administrator should know of the change that is being made; they go with its answer."""
+        """Notes about the current change, which are sent with its answer."""
         self.reason = ""
-        """Why the change that is being made is wanted."""
+        """The caller's reason for the current change."""
         self.types_checked = False
-        """The types have been asked about everything in the change."""
+        """The resource types have already validated every value in the change."""
         self.in_batch = False
-        """Its change is one of several, or only supposed."""
+        """The change is part of a batch or a preview."""
         self._redacts_output = False
-        """The call is a query whose answer must not quote secrets, and not one that needs the exact configuration."""
+        """The call is a query whose answer must not contain secrets, and which does not need the exact
+        configuration.
+        """
 
     @property
     def config(self) -> Config:
@@ -235,14 +238,14 @@ class Servant:
         return without_printed_secrets(config, self.access.redactor()) if self._redacts_output else config
 
     def require(self, role: Role) -> None:
-        """Refuse a caller of a smaller role."""
+        """Refuse a caller that has a lower role or whose certificate or session is no longer valid."""
         if self.caller.key and is_locked_out(self.config, self.caller):
             message = (
                 f"This certificate of {self.caller.who} was revoked; 'cluster admincert' on a node makes a new one."
             )
             raise Refused(Report(code="access-denied", status=5, message=message))
         if self.caller.session and self.caller.role is None:
-            raise Refused(Report(code="session-ended", status=5, message="Your visit has ended."))
+            raise Refused(Report(code="session-ended", status=5, message="Your session has ended."))
         if self.caller.role is None or self.caller.role < role:
             raise Refused(reports.access_denied(self.caller.who, role.word))
         if self.caller.ends_ms and not self.in_batch:
@@ -277,20 +280,20 @@ class Servant:
             self._require_unexpired(1)
 
     def request_id(self, given: object) -> RequestId:
-        """A request id of a client, as far as it can be one."""
+        """Validate a client's request id."""
         if not isinstance(given, str) or not 8 <= len(given) <= REQUEST_ID_LENGTH_MAX or not given.isascii():
             raise Refused(reports.bad_argument("A request id is an ASCII text of 8 to 64 characters."))
         return RequestId(given)
 
     def bound_request_id(self, request: RequestId, method: str, arguments: Mapping[str, Any]) -> RequestId:
-        """The id of a change in the Raft log. Refuses an id that was used for a different change."""
+        """Return the id of a change in the Raft log. Refuses an id that was used for a different change."""
         found = request if self.in_batch else bind_request(self.config, request, method, arguments)
         if isinstance(found, Report):
             raise Refused(found)
         return found
 
     def checked_reason(self, given: object, arguments: object = ()) -> str:
-        """What somebody said with /reason, without known secrets and those among the ``arguments`` of the change."""
+        """Return the text of /reason, without known secrets and those among the change's ``arguments``."""
         if not isinstance(given, str) or len(given) > REASON_LENGTH_MAX:
             raise Refused(reports.bad_argument(f"A reason is a text of at most {REASON_LENGTH_MAX} characters."))
         if not given:
@@ -301,18 +304,18 @@ class Servant:
 
     @property
     def author(self) -> Author:
-        """The caller, for the history."""
+        """The caller, as the event history records it."""
         place = self.caller.address or self.config.node_name(self.access.node_id())
         return Author(who=self.caller.who[:WHO_LENGTH_MAX], place=place, why=self.reason)
 
     def execute(self, update: object, request: RequestId | None) -> Report | None:
-        """Let the cluster decide."""
+        """Validate an update and propose it to the cluster."""
         if isinstance(update, DeferredUpdate):
             assert request is not None
             try:
                 update = update.build(str(uuid.uuid5(_IDENTIFIERS, request)))
             except Refused:
-                # An earlier attempt of the same request may have come true at this moment, which is why.
+                # The refusal may be due to an earlier attempt of this request that has just been applied.
                 if request not in self.config.recent:
                     raise
                 return self.config.recent[request]
@@ -325,7 +328,9 @@ class Servant:
         return self.access.execute(proposed, request=request, author=self.author, timeout_ms=EXECUTE_TIMEOUT_MS)
 
     def change_method(self, access: ClusterAccess, object_: str, method: str) -> Any:
-        """A change of any object, bound to that way into the cluster and to this caller; None: there is none."""
+        """Return a change method of any object, bound to that access and this caller; None if there is no
+        such method.
+        """
         kind = self.kinds.get(object_)
         known = getattr(kind, method, None)
         if kind is None or not getattr(known, "_changes", False) or method in _BATCH_METHODS:
@@ -335,13 +340,13 @@ class Servant:
         return getattr(servant, method)
 
     def catch_up(self) -> None:
-        """Wait until this node has applied everything that was acknowledged before now, here or elsewhere."""
+        """Wait until this node has applied every change that any node has acknowledged so far."""
         refusal = self.access.execute(updates.Batch(updates=()), timeout_ms=EXECUTE_TIMEOUT_MS)
         if refusal is not None:
             raise Refused(refusal)
 
     def answer(self, refusal: Report | None) -> Plain:
-        """The outcome of a change."""
+        """Build the answer to a change."""
         notes, self.notes = self.notes, []
         if refusal is not None:
             return {"report": dto.report_of(refusal)}
@@ -350,7 +355,7 @@ class Servant:
     # --- names ----------------------------------------------------------------------------------------------------
 
     def node(self, name: str | None) -> Node:
-        """The node of that name; the one that answers for None."""
+        """Return the node with that name, or the local node for None."""
         config = self.config
         nodes = config.nodes
         found = (
@@ -361,35 +366,35 @@ class Servant:
         return found
 
     def group(self, name: str) -> Group:
-        """The group of that name."""
+        """Return the group with that name."""
         found = resolve_name(name, self.config.group_named, self.config.groups.values())
         if found is None:
             raise Refused(reports.group_not_found(name))
         return found
 
     def resource(self, name: str) -> Resource:
-        """The resource of that name."""
+        """Return the resource with that name."""
         found = resolve_name(name, self.config.resource_named, self.config.resources.values())
         if found is None:
             raise Refused(reports.resource_not_found(name))
         return found
 
     def network(self, name: str) -> Network:
-        """The network of that name."""
+        """Return the network with that name."""
         found = resolve_name(name, self.config.network_named, self.config.all_networks)
         if found is None:
             raise Refused(reports.network_not_found(name))
         return found
 
     def new_name(self, kind: str, name: str) -> str:
-        """A name that somebody gives, as it is to be stored."""
+        """Validate a new name, and return it in its stored form."""
         found = new_name(kind, name)
         if isinstance(found, Report):
             raise Refused(found)
         return found
 
     def type_info(self, name: str) -> TypeDeclaration:
-        """The resource type of that name."""
+        """Return the resource type with that name."""
         found = find_type(self.config, name)
         if found is None:
             installed = any(each.name.casefold() == name.casefold() for each in self.access.installed_types())
@@ -398,7 +403,7 @@ class Servant:
 
 
 class DeferredUpdate:
-    """An update that needs the identifier of a new object, derived from the request id."""
+    """An update that is built once the id of its new object has been derived from the request id."""
 
     def __init__(self, build: Callable[[str], Update]) -> None:
         self.build = build

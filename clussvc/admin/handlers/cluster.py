@@ -1,4 +1,4 @@
-"""The object Cluster: the cluster as a whole, its quorum, its certificates, and what would happen if."""
+"""The API object Cluster: status, properties, quorum, certificates and simulations."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ LINES_MAX = 1_000
 PAGE_LINES, PAGE_WAIT_MS, PAGE_POLL_MS = 50, 5_000, 100
 
 _OUTLOOK = ResilienceCache(time.monotonic)
-"""One for everybody who looks on; servants live as long as a connection."""
+"""Shared by all clients, because a handler lives only as long as its connection."""
 
 
 def _check(refusal: Report | None) -> None:
@@ -71,7 +71,7 @@ class ClusterServant(Servant):
 
     @query()
     def status(self) -> Plain:
-        """Name, quorum and membership as this node sees them."""
+        """Return the name, quorum and membership as this node sees them."""
         return {
             **dto.cluster_of(self.config, self.access.view()),
             "certificate_ends": dict(self.access.certificate_ends()),
@@ -79,7 +79,7 @@ class ClusterServant(Servant):
 
     @query()
     def version(self) -> Plain:
-        """What runs here."""
+        """Return the release of this node and the functional level."""
         return {
             "cluster": self.config.name,
             "version": __version__,
@@ -90,16 +90,18 @@ class ClusterServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def upgrade(self) -> Update:
-        """Raise the functional level to the newest that this release knows. Every node must run such a release and be
-        up; nodes of older releases can no longer take part afterwards."""
+        """Raise the functional level to the highest that this release supports. Every node must be up and run such a
+        release. Nodes of older releases can no longer join afterwards.
+        """
         built_in = tuple(each for each in self.access.installed_types() if not each.package)
         return updates.SetLevel(level=LEVEL_MAX, types=built_in)
 
     @query()
     def progress(self, operation: str, names: list[str] | None = None, wait_ms: int = 0) -> Plain:
-        """How far an operation is with these groups, resources or nodes: ``done``, ``pending`` or ``failed``, and why;
-        see :mod:`clussvc.groups.progress` for the operations. Held open for ``wait_ms`` (at most 30 s) until the
-        answer is ``final``."""
+        """Return the progress of an operation on these groups, resources or nodes: ``done``, ``pending`` or ``failed``,
+        with the reason. :mod:`clussvc.groups.progress` lists the operations. The call waits up to ``wait_ms`` (at most
+        30 s) for an answer that is ``final``.
+        """
         known = {each.value: each for each in Operation}
         wanted = known.get(operation)
         if wanted is None:
@@ -113,7 +115,7 @@ class ClusterServant(Servant):
         )
 
     def _progress(self, operation: Operation, names: list[str]) -> dict[str, Progress]:
-        """Of each. What was deleted meanwhile is left out, unless nothing else is left."""
+        """Return the progress of each object. Deleted objects are skipped, unless only one object was named."""
         config, view = self.config, self.access.view()
         match operation.kind:
             case "group":
@@ -132,23 +134,24 @@ class ClusterServant(Servant):
 
     @query()
     def quorum(self) -> Plain:
-        """The quorum and who votes. ``seen_by`` has, for each node, why it cannot use the quorum disk or the witness:
-        empty if it can, None if that is not known."""
+        """Return the quorum and the voters. For each node, ``seen_by`` has the reason why it cannot use the quorum disk
+        or witness: empty if it can, None if unknown.
+        """
         return {**dto.quorum_of(self.config, self.access.view()), "seen_by": quorum_checks.device_access(self.access)}
 
     @query()
     def properties(self) -> list[Plain]:
-        """Common properties."""
+        """Return the common properties."""
         return [dto.property_of(*pair) for pair in common_values(self.config)]
 
     @query()
     def private(self) -> list[Plain]:
-        """Private properties."""
+        """Return the private properties."""
         return private_rows(self.config, self.config)
 
     @change(Role.ADMINISTRATOR)
     def set_properties(self, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Change common properties; ``reset`` ones go back to their defaults."""
+        """Set common properties. Those in ``reset`` return to their defaults."""
         update = updates.SetClusterProperties(common=common_changes(self.config, assigned, reset), quicker=True)
         if isinstance(preview := set_cluster_properties(self.config, update), Accepted):
             _check(quorum_checks.timing_refusal(self.access, preview.config.timing))
@@ -156,12 +159,13 @@ class ClusterServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def set_quorum(self, kind: str, max_log_kb: int, hold_ms: int = 0, place: str = "", force: bool = False) -> Update:
-        """Choose another quorum (``majority node set``, ``local quorum`` or ``quorum disk``), how long the log on a
-        quorum disk may grow, and how long writing its slot keeps the owner of the disk in office (-1: as the timing
-        profile says); an empty text and 0 leave things as they are.
+        """Change the quorum: its ``kind`` (``majority node set``, ``local quorum`` or ``quorum disk``), the maximum log
+        size on a quorum disk, and the disk lease ``hold_ms`` (-1: from the timing profile). An empty string or 0 leaves
+        a setting unchanged.
 
-        ``place``: where a quorum disk is found (empty with ``quorum disk``: the smallest suitable one). It is prepared
-        by this node; ``force``: whatever lies on it."""
+        ``place`` is the path or URL of a quorum disk; if it is empty, the smallest suitable disk is used. This node
+        prepares the disk; ``force`` overwrites existing data.
+        """
         known = {each.value: each for each in QuorumKind}
         if kind and kind not in known:
             raise Refused(reports.bad_argument(f"{kind!r} is no quorum; choose one of {', '.join(known)}."))
@@ -188,7 +192,7 @@ class ClusterServant(Servant):
         return updates.SetQuorum(quorum=quorum, voters_version=self.config.voters_version)
 
     def _check_before_preparing(self, wanted: Quorum) -> None:
-        """Refuse now what would be refused after a disk has been written."""
+        """Refuse now what would otherwise be refused after the disk has been written."""
         _check(quorum_checks.refusal_without_quorum(self.access))
         if node := quorum_checks.unreachable_node(self.access):
             why = f"{node} is unreachable; wait until it answers or has been declared down"
@@ -200,7 +204,7 @@ class ClusterServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def renew_log(self) -> Update:
-        """Have the log among the nodes begin anew, so that a node can take part again that has lost its part of it."""
+        """Start a new Raft log, so that a node that has lost its log can rejoin."""
         present = self.config.quorum
         if not present.replicated:
             raise Refused(reports.bad_argument(f"The log of a {present.kind.value} is not among the nodes."))
@@ -209,9 +213,10 @@ class ClusterServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def set_witness(self, path: str, force: bool = False) -> Any:
-        """Choose a file share witness: a folder on a share that every node finds under this path, and that no node
-        serves; an empty path: none. The folder is prepared by the node that is asked. ``force``: also where it cannot
-        be told who serves it."""
+        """Set the file share witness: a directory on a share that every node mounts at this path and that no node
+        serves. An empty path removes the witness. This node prepares the directory. ``force`` accepts a share whose
+        server cannot be determined.
+        """
         if not path:
             return updates.SetWitness(path="", token="")
 
@@ -229,17 +234,17 @@ class ClusterServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def set_private(self, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Change private properties; ``reset`` ones are removed."""
+        """Set private properties. Those in ``reset`` are removed."""
         return updates.SetClusterProperties(private=private_changes_of(self.config, assigned, reset))
 
     @change(Role.ADMINISTRATOR)
     def rename(self, new_name: str) -> Update:
-        """Give the cluster another name."""
+        """Rename the cluster."""
         return updates.Rename(kind="cluster", id="", name=self.new_name("cluster", new_name))
 
     @change(Role.OPERATOR)
     def change_many(self, changes: list[Change]) -> Any:
-        """All of these in one step of the log, or none; see :mod:`clussvc.admin.many`. Each also needs its own role."""
+        """Make all changes in one log entry, or none; see :mod:`clussvc.admin.many`. Each also needs its own role."""
         return DeferredUpdate(lambda identifier: self._batch(changes, identifier))
 
     def _batch(self, changes: list[Change], identifier: str) -> Update:
@@ -251,7 +256,7 @@ class ClusterServant(Servant):
 
     @query(Role.ADMINISTRATOR)
     def make_join_token(self, node_name: str, valid_s: int) -> str:
-        """A one-time token for a new node; only a hash of it is kept."""
+        """Create a one-time join token for a new node. Only its hash is stored."""
         if not 1 <= valid_s <= TOKEN_VALID_S_MAX:
             raise Refused(reports.bad_argument(f"A token can be valid for 1 to {TOKEN_VALID_S_MAX} seconds."))
         self.require_quorum_if_remote("A join token")
@@ -263,7 +268,7 @@ class ClusterServant(Servant):
 
     @query(Role.ADMINISTRATOR)
     def make_admin_certificate(self, name: str, role: str) -> Plain:
-        """A certificate with a role, and where the nodes listen for its holder."""
+        """Issue a client certificate with a role, and return it with the nodes' administration addresses."""
         found = find_role(role)
         if found is None:
             known = ", ".join(each.word for each in Role)
@@ -293,7 +298,7 @@ class ClusterServant(Servant):
 
     @query()
     def renew_certificate(self) -> Plain:
-        """A later certificate for the caller, with the same key and the same role."""
+        """Issue a renewed certificate to the caller, with the same key and role."""
         if not self.caller.certificate:
             raise Refused(reports.bad_argument("Who calls on the node itself is known without a certificate."))
         self.require_quorum_if_remote("A renewed certificate")
@@ -303,27 +308,30 @@ class ClusterServant(Servant):
 
     @query()
     def what_if(self, kind: str, event: str, name: str, to: str | None = None) -> Any:
-        """What the production planner would do; changes nothing. See :meth:`_hypothesis`."""
+        """Simulate an event with the real planner, without changing anything. The arguments are those of ``cluster
+        simulate``.
+        """
         config = quorum_checks.config_with_access(self.access)
         return simulate(config, self._hypothesis(kind, event, name, to), now_ms=self._wall_ms())
 
     @query()
     def any_node_may_fail(self) -> Any:
-        """Whether everything would be online again whichever node died now, and what speaks against it."""
+        """Return whether the cluster tolerates the failure of any one node (N+1), and if not, why."""
         return tolerates_node_failure(quorum_checks.config_with_access(self.access), now_ms=self._wall_ms())
 
     @query()
     def any_may_fail(self, kind: str) -> Any:
-        """The same for any ``node``, ``network`` or ``site``."""
+        """Return whether the cluster tolerates the failure of any one ``node``, ``network`` or ``site``."""
         if kind not in ("node", "network", "site"):
             raise Refused(reports.bad_argument("Ask about any node, any network or any site."))
         return tolerates_failure(quorum_checks.config_with_access(self.access), kind, now_ms=self._wall_ms())
 
     @query()
     def next_page(self, index: int, holds_quorum: bool, matching: str = "") -> Plain:
-        """The first page, as soon as these two are not so any more, at the latest after some seconds.
+        """Return the overview as soon as ``index`` or ``holds_quorum`` changes, or after a few seconds.
 
-        It has the groups whose names contain ``matching``, and not what may take long: whether any node may fail."""
+        It lists the groups whose names contain ``matching``, and omits the failure tolerance, which can be slow.
+        """
         for _ in range(PAGE_WAIT_MS // PAGE_POLL_MS):
             view = self.access.view()
             if (view.index, view.holds_quorum) != (index, holds_quorum):
@@ -335,8 +343,9 @@ class ClusterServant(Servant):
 
     @query()
     def overview(self, lines: int = 200, unless: int = -1) -> Plain:
-        """The first page: which node says this and whether it can act, who runs what, and whether any one node may
-        fail. ``page`` is None while the log is still at the index ``unless``, so that who looks on may ask often."""
+        """Return the overview: the answering node and its quorum, the owner of each group, and whether any one node can
+        fail. ``page`` is None while the log index equals ``unless``, which makes polling cheap.
+        """
         if not 0 <= lines <= LINES_MAX:
             raise Refused(reports.bad_argument(f"Ask for 0 to {LINES_MAX} lines."))
         view, config = self.access.view(), self.config
@@ -376,16 +385,17 @@ class ClusterServant(Servant):
 
     @query()
     def fingerprint(self) -> Plain:
-        """How far this node has applied the log, and a hash of the whole configuration.
+        """Return this node's applied log index and a hash of the whole configuration.
 
-        Nodes that stand still at one index must show one hash. (While changes arrive the hash may be of a later index.)
+        Idle nodes at the same index must have the same hash. While changes arrive, the hash may be of a later index.
         """
         return {"index": self.access.view().index, "sha256": config_digest(self.config)}
 
     @query()
     def measure_timing(self) -> Plain:
-        """How late heartbeats and this node's service were at most since the last call, and which timing profiles bear
-        that; ask once to begin, and again after a while."""
+        """Return the worst heartbeat and service delays since the last call, and the timing profiles that tolerate
+        them. Call it once to start measuring, and again for the result.
+        """
         measured = self.access.measure_timing()
         advice = advise(measured)
         return {
@@ -402,5 +412,5 @@ class ClusterServant(Servant):
 
     @query()
     def statistics(self) -> Plain:
-        """Counters of the adapters."""
+        """Return the counters of the adapters."""
         return dict(self.access.statistics())

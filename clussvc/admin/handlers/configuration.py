@@ -1,4 +1,4 @@
-"""The object Configuration: all of it as one document, and what a change would mean."""
+"""The API object Configuration: export, compare, apply and restore, and previews of changes (dry runs)."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from clussvc.model.reports import Report, bad_argument
 from clussvc.ports import ClusterAccess
 
 HISTORY_TIMEOUT_S = 3.0
-"""How long to wait for what was changed last to stand in the history."""
+"""How long to wait for the latest change to appear in the event history."""
 _CHANGED: Final = Report(
     code="configuration-changed",
     status=5023,
@@ -43,22 +43,23 @@ class ConfigurationServant(Servant):
 
     @query()
     def export(self) -> Plain:
-        """Everything that administrators have said, without secrets; see :mod:`clussvc.admin.document`."""
+        """Return everything that administrators have configured, without secrets; see :mod:`clussvc.admin.document`."""
         return document_of(self.config)
 
     @query()
     def suppose(self, changes: list[Change]) -> Plain:
-        """What such changes as ``Cluster.change_many`` takes would change, and what would follow; none is made."""
+        """Preview changes (in the format of ``Cluster.change_many``) and their consequences, without making them."""
         return self._previewer()._preview(changes)
 
     @query()
     def compare(
         self, document: dict[str, Any], prune: bool = False, cursor: int | None = None, brief: bool = False
     ) -> Plain:
-        """What :meth:`apply` would change, with the ``digest`` that it takes. ``steps``: how often it must be called,
-        as one step of the log holds a limited number of changes. With ``cursor`` the document is left empty: wanted is
-        what the configuration was at that event. With ``brief`` only ``changed``, ``digest`` and ``steps`` are
-        computed."""
+        """Return what :meth:`apply` would change, and the ``digest`` to pass to it. ``steps`` is how often it must be
+        called, because one log entry holds a limited number of changes. With ``cursor``, pass an empty document: the
+        target is the configuration at that event. With ``brief``, only ``changed``, ``digest`` and ``steps`` are
+        computed.
+        """
         previewer = self._previewer()
         changes, notes = previewer._changes(document, prune=prune, cursor=cursor)
         now, waiting = _split(self.config, changes)
@@ -76,10 +77,10 @@ class ConfigurationServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def apply(self, document: dict[str, Any], digest: str, prune: bool = False, cursor: int | None = None) -> Any:
-        """Make the configuration what the document says, if the difference is still the one that was shown."""
+        """Make the configuration match the document, provided that the difference still has that ``digest``."""
 
         def build(identifier: str) -> Update:
-            # Here, so that a repeated request whose first attempt has come true is not told of its own change.
+            # Compare only here, so that a retry whose first attempt succeeded does not conflict with itself.
             changes, _ = self._changes(document, prune=prune, cursor=cursor)
             if _digest(changes) != digest:
                 raise Refused(_CHANGED)
@@ -94,7 +95,7 @@ class ConfigurationServant(Servant):
         return DeferredUpdate(build)
 
     def _previewer(self) -> ConfigurationServant:
-        """The object that computes previews. For a lower role it may suppose any change, but knows no secret."""
+        """Return the handler for previews. For a lower role, it can preview any change but knows no secrets."""
         if self.caller.role is Role.ADMINISTRATOR:
             return self
         access = cast("ClusterAccess", UnprivilegedAccess(self.access))
@@ -120,7 +121,7 @@ class ConfigurationServant(Servant):
         return {"changed": True, "values": values, "notes": notes, "what_if": to_plain(what_if)}
 
     def _changes(self, document: Plain, *, prune: bool, cursor: int | None) -> tuple[list[Change], list[str]]:
-        """What has to be changed, and what should be known of it."""
+        """Return the necessary changes, and notes about them."""
         try:
             if cursor is None and restoring.IDENTIFIERS in document:
                 return self._changes_to_backup(document, prune=prune)
@@ -140,7 +141,7 @@ class ConfigurationServant(Servant):
         return named + changes_to(config, document, prune=prune), notes
 
     def _renamed(self, renames: list[Change]) -> Config:
-        """The configuration as it would be after these changes of names."""
+        """Return the configuration as it would be after these renames."""
         dry_run = WhatIfRun(self.access)
         for some in steps_of(renames):
             step = prepare(self.access, some, "former names", self.change_method, dry_run)
@@ -173,14 +174,14 @@ class ConfigurationServant(Servant):
         return named + changes, notes
 
     def _history_complete_since(self, cursor: int) -> bool:
-        """Whether every change since then would have a number. Below functional level 1 none has."""
+        """Return whether every change since the cursor is numbered. Below functional level 1 none is."""
         oldest = self.access.history(after=0, limit=1)
         reaches = bool(oldest) and (oldest[0].cursor <= cursor or oldest[0].record.name == "cluster.formed")
         raised = self.access.history(after=cursor, limit=1, only=Selection(kind="cluster.level"))
         return self.config.level > 0 and reaches and not raised
 
     def _wait_for_history(self, number: int) -> None:
-        """What has just been changed is written a moment later."""
+        """Wait for the latest change, which is written to the event history shortly after it is applied."""
         until_s = time.monotonic() + HISTORY_TIMEOUT_S
         while time.monotonic() < until_s:
             newest = self.access.history(after=0, limit=1, only=Selection(numbered=True, newest=True))
@@ -194,7 +195,7 @@ def _restores(document: Plain, cursor: int | None) -> bool:
 
 
 def _place_new_groups(dry_run: WhatIfRun, before: Config) -> None:
-    """Give each group that was created on a node that owner, as the coordinator will between two steps."""
+    """Assign each newly created group to its requested node, as the coordinator will between two steps."""
     for group in dry_run.config().groups.values():
         if group.id not in before.groups and group.owner is None and group.move and group.move.to is not None:
             dry_run.execute(
@@ -203,7 +204,7 @@ def _place_new_groups(dry_run: WhatIfRun, before: Config) -> None:
 
 
 def _split(config: Config, changes: list[Change]) -> tuple[list[Change], list[Change]]:
-    """The changes that can be made now, and the deletions of parallel groups, which wait until no instance is left."""
+    """Split off the deletions of parallel groups, which must wait until no instance is left."""
     parallel = {config.groups[each.instance_of].name for each in config.groups.values() if each.instance_of is not None}
     now: list[Change] = []
     waiting: list[Change] = []

@@ -1,4 +1,4 @@
-"""The methods of the object Upkeep for console sessions: signing in and out, listing, and ending them."""
+"""The console session methods of the API object Upkeep: sign in, sign out, list and end sessions."""
 
 from __future__ import annotations
 
@@ -13,17 +13,17 @@ from clussvc.admin.views.dto import Plain
 from clussvc.model.records import Author
 from clussvc.model.reports import Report, bad_argument
 
-_USED_LINK: Final = Report(code="access-denied", status=5, message="This link was used, or is too old.")
+_USED_LINK: Final = Report(code="access-denied", status=5, message="This link has expired or was already used.")
 
 
 class ConsoleAccess(Servant):
-    """The base of UpkeepServant."""
+    """Base class of the Upkeep handler, with the methods for console sessions."""
 
     @query(Role.ADMINISTRATOR)
     def sign_in(
         self, address: str, link: str = "", who: str = "", role: str = "", key: str = "", ends_ms: int = 0
     ) -> Plain:
-        """For the console process: begin a ``session`` for a link, a certificate, or a password that it has checked."""
+        """Console process only: open a ``session`` for a link, a certificate, or a password that it has checked."""
         self._require_console()
         sessions = self.access.console_sessions()
         method = "link" if link else "certificate" if key else "password"
@@ -47,28 +47,29 @@ class ConsoleAccess(Servant):
 
     @query(Role.ADMINISTRATOR)
     def sign_in_refused(self, address: str, account: str | None = None) -> None:
-        """For the console process: record a refused password, or without an account a refused link."""
+        """Console process only: record a refused password, or a refused link if there is no account."""
         self._require_console()
         try:
             what = "an unknown link" if account is None else f"a password for {pwd.getpwnam(account).pw_name}"
         except (KeyError, ValueError):
-            what = "a password for an unknown account"  # People type their password into the wrong field.
+            # Do not log the name: it may be a password typed into the wrong field.
+            what = "a password for an unknown account"
         self._refused_sign_in(what, address)
 
     @query()
     def sign_out(self) -> None:
-        """End the console session in which this is called."""
+        """End the caller's console session."""
         if self.access.console_sessions().end(self.caller.session):
             self.access.audit("sign_out", f"Console session {self.caller.session} ended.", self.author)
 
     @query(Role.ADMINISTRATOR)
     def sessions(self) -> Plain:
-        """The console ``sessions`` and unused links on all nodes, and the nodes that are ``unreachable``."""
+        """Return the console ``sessions`` and unused links on all nodes, and the nodes that are ``unreachable``."""
         return self._query_all_nodes({})
 
     @query(Role.ADMINISTRATOR)
     def end_sessions(self, which: str, why: str = "") -> Plain:
-        """End the console session with this id, or all sessions and links of this name; the answer lists them."""
+        """End the console session with this id, or all sessions and links of this user, and return them."""
         self.reason = self.checked_reason(why)
         if not which:
             raise Refused(bad_argument("Name a session or a person; 'cluster /sessions' lists them."))

@@ -1,4 +1,4 @@
-"""The object EventStream: the history of the cluster, read with a cursor."""
+"""The API object EventStream: the event history (audit trail), read with a cursor."""
 
 from __future__ import annotations
 
@@ -15,18 +15,18 @@ from clussvc.model.records import EVERYTHING, GAP, HistoryEntry, Selection
 
 
 class EventStreamServant(Servant):
-    """The event history, read with a cursor, so that nothing is lost or seen twice across reconnects."""
+    """The event history. A cursor ensures that no event is lost or repeated across reconnects."""
 
     @query()
     def poll(self, cursor: int, limit: int, wait_ms: int, only: Selection = EVERYTHING) -> Plain:
-        """Events after ``cursor``, oldest first; held open for ``wait_ms`` (at most 30 s) while there are none.
+        """Return the events after ``cursor``, oldest first, waiting up to ``wait_ms`` (at most 30 s) if there are none.
 
-        The answer's ``cursor`` is the one to ask with next. ``only``: see :class:`~clussvc.model.records.Selection`.
-        What this node has missed is fetched from others; ``lost`` says that there are events which nobody has any more.
+        Pass the answer's ``cursor`` to the next call. ``only`` is a :class:`~clussvc.model.records.Selection`. Events
+        that this node missed are fetched from other nodes; ``lost`` is true if no node has them any more.
         """
         if not 1 <= limit <= POLL_EVENTS_MAX or cursor < 0 or wait_ms < 0:
             raise Refused(reports.bad_argument(f"Ask for 1 to {POLL_EVENTS_MAX} events after a cursor of 0 or more."))
-        # What is not wanted is passed over, or the next question would be answered at once, and so for ever.
+        # Move the cursor past filtered events, or every later poll would return at once.
         known = self.access.history(after=cursor, limit=1, only=Selection(newest=True)) if only != EVERYTHING else []
         entries = self.access.history(after=cursor, limit=limit, wait_ms=min(wait_ms, POLL_WAIT_MS_MAX), only=only)
         reached = (entries or known)[-1].cursor if entries or known else cursor
@@ -40,7 +40,9 @@ class EventStreamServant(Servant):
     def _read_across_gap(
         self, gap: int, cursor: int, limit: int, only: Selection
     ) -> tuple[list[HistoryEntry], int, bool]:
-        """What this node has before a gap, or else what another has in it; the cursor; whether nobody has it."""
+        """Return the local events before a gap, or else another node's events within it; the next cursor; and
+        ``lost``.
+        """
         found, lost = self.access.history(after=cursor, limit=limit, only=Selection(before=gap)), False
         if not found:
             answers = [
@@ -56,7 +58,7 @@ class EventStreamServant(Servant):
 
     @query()
     def newest(self, limit: int, only: Selection = EVERYTHING) -> Plain:
-        """The newest events, oldest of them first, with the cursor to go on from."""
+        """Return the newest events, oldest first, and the cursor to continue from."""
         if not 1 <= limit <= POLL_EVENTS_MAX:
             raise Refused(reports.bad_argument(f"Ask for 1 to {POLL_EVENTS_MAX} events."))
         shown = self.access.history(after=0, limit=limit, only=replace(only, newest=True))

@@ -1,4 +1,4 @@
-"""Gathers what :mod:`clussvc.insight` needs to tell of the past: events from the history, lines from all logs."""
+"""Collects the input of :mod:`clussvc.insight`: events from the history, and lines from all service logs."""
 
 from __future__ import annotations
 
@@ -16,21 +16,21 @@ from clussvc.ports import ClusterAccess
 
 PAGES_MAX: Final = 3
 NEAR_MS: Final = 60_000
-"""Who names a minute means what happened in it."""
+"""A time given to the minute also covers the outages that began within that minute."""
 
 Sections = list[tuple[str, list[str]]]
-"""Sentences under titles."""
+"""Lists of sentences, each with a title."""
 
 
 class Evidence:
-    """For one question."""
+    """Collects the evidence for one request."""
 
     def __init__(self, access: ClusterAccess, now_ms: int) -> None:
         self._access = access
         self._now_ms = now_ms
 
     def newest(self, only: Selection, pages: int = PAGES_MAX) -> list[HistoryEntry]:
-        """Oldest first."""
+        """Return the newest matching events, oldest first."""
         found: list[HistoryEntry] = []
         for _ in range(pages):
             before = found[0].cursor if found else only.before
@@ -41,7 +41,7 @@ class Evidence:
         return found
 
     def names(self, kind: str, present: Iterable[str]) -> tuple[str, ...]:
-        """With those that they had before."""
+        """Return the given names together with the objects' former names."""
         names = set(present)
         for entry in reversed(self.newest(Selection(names=(f"{kind}.renamed",)), 1)):
             if entry.record.object in names:
@@ -49,13 +49,13 @@ class Evidence:
         return tuple(names)
 
     def logs(self, since_ms: int, until_ms: int, cursors: Collection[int] = ()) -> dict[str, list[LogLine]]:
-        """Notable lines, of the nodes that answer."""
+        """Return the notable service log lines of each node that answers."""
         request = {"topic": "log", "since_ms": since_ms, "until_ms": until_ms, "cursors": list(cursors)}
         answers = self._access.inquire(request)
         return {node: list(parse_log_lines(node, said)) for node, said in answers.items() if "silent" not in said}
 
     def group_history(self, group: Group, at_ms: int = 0) -> tuple[GroupHistory, GroupHistory, list[HistoryEntry]]:
-        """Its course up to that moment and somewhat beyond, and its own events."""
+        """Return the group's history up to that time, the same with some later events, and the group's own events."""
         config = self._access.config()
         names = self.names("group", [group.name])
         resources = self.names("resource", (each.name for each in config.resources_of(group.id)))
@@ -66,7 +66,7 @@ class Evidence:
         return GroupHistory(names, resources, before), GroupHistory(names, resources, before + later), own
 
     def explain_group(self, group: Group, at_ms: int) -> Sections:
-        """The outage around that moment, or how it stood; 0: the last outage."""
+        """Explain the outage around that time, or the group's state then. 0 selects the last outage."""
         then, later, own = self.group_history(group, at_ms)
         said = list(past.describe_moment(group.name, then, at_ms)) if at_ms else []
         outages = later.outages[::-1]
@@ -92,7 +92,7 @@ class Evidence:
         return sentences, past.outage_steps(outage, self.newest(nets, 1), lines)
 
     def explain_node(self, name: str, at_ms: int) -> list[str]:
-        """Its last loss up to that moment, and whether it has come back."""
+        """Explain the node's last loss up to that time, and whether it has rejoined."""
         kinds = ("node.up", "node.down", "node.stopped")
         events = self.newest(Selection(objects=(name,), names=kinds, until_ms=at_ms), 1)
         ups = [each.record.name == "node.up" for each in events]

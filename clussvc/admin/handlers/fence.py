@@ -1,4 +1,4 @@
-"""The object Fence: the devices that cut nodes off."""
+"""The API object Fence: fence devices (STONITH)."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ from clussvc.model.monitor_messages import PropertyValue
 
 
 class FenceServant(Servant):
-    """The fence devices: what can switch nodes off."""
+    """Fence devices, which power nodes off."""
 
     @query()
     def status(self, name: str | None = None) -> list[Plain]:
-        """One device or all of them, in the order in which they are tried."""
+        """Return one device or all, in the order in which they are tried."""
         config = self.config
         devices = [self.device(name)] if name else config.fence_devices.values()
         ordered = sorted(devices, key=lambda one: (one.node, one.order))
@@ -36,12 +36,12 @@ class FenceServant(Servant):
 
     @query()
     def properties(self, name: str | None = None) -> list[Plain]:
-        """Common properties of one device or of all."""
+        """Return the common properties of one device or of all."""
         return common_rows([self.device(name)] if name else self.config.fence_devices.values())
 
     @query()
     def private(self, name: str | None = None) -> list[Plain]:
-        """The parameters of the agents; secrets are not shown."""
+        """Return the agent parameters, with secrets masked."""
         devices = [self.device(name)] if name else self.config.fence_devices.values()
         return [line for device in devices for line in private_rows(self.config, device, device.name)]
 
@@ -54,7 +54,7 @@ class FenceServant(Servant):
         common: list[Assigned] | None = None,
         private: list[Assigned] | None = None,
     ) -> Any:
-        """A device for a node. The agent must be on this node, and its metadata must know the parameters."""
+        """Create a fence device for a node. The agent must be installed on this node and accept the parameters."""
         target, name = self.node(node), self.new_name("fence device", name)
         owner = target.id
         blank = FenceDevice(id=FenceDeviceId(""), name=name, node=owner, agent=agent)
@@ -85,12 +85,12 @@ class FenceServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def delete(self, name: str) -> Update:
-        """The device is not used any more."""
+        """Delete the device."""
         return updates.DeleteFenceDevice(device=self.device(name).id)
 
     @change(Role.ADMINISTRATOR)
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Change common properties."""
+        """Set common properties."""
         device = self.device(name)
         changes = common_changes(device, assigned, reset)
         if _verifies(changes, device) and not device.verify:
@@ -103,7 +103,7 @@ class FenceServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def set_private(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Change parameters of the agent, whose metadata must know them."""
+        """Set agent parameters, which must be listed in the agent's metadata."""
         device = self.device(name)
         owner, node = f"fence device {device.name!r}", self.config.node_name(device.node)
         hidden = {name.casefold() for name in wholly_secret(self.config, device)}
@@ -111,14 +111,14 @@ class FenceServant(Servant):
         known = self.access.fence_agent(device.agent)
         parameters = raise_if_refused(fencing.canonical_parameters(known, owner, device.agent, node, parameters))
         bad = fencing.check_parameters(self.access, known, device, {**device.private, **parameters})
-        # What was wrong before may be mended one by one.
+        # Parameters that were already invalid may be fixed one at a time.
         if bad is not None and fencing.check_parameters(self.access, known, device, device.private) is None:
             raise Refused(bad)
         return updates.SetFenceDeviceProperties(device=device.id, private=parameters)
 
     @query(Role.OPERATOR)
     def test(self, name: str) -> Plain:
-        """Whether the device answers to this node and knows the machine; nothing is switched."""
+        """Check that the device answers this node and knows the machine. Nothing is powered off."""
         device = self.device(name)
         node = self.config.nodes[device.node]
         problem = ""
@@ -131,7 +131,7 @@ class FenceServant(Servant):
         return {**fencing.device_of(self.config, device), "from": self.node(None).name, "problem": problem}
 
     def device(self, name: str) -> FenceDevice:
-        """The device of that name."""
+        """Return the device with that name."""
         found = resolve_name(name, self.config.fence_device_named, self.config.fence_devices.values())
         if found is None:
             raise Refused(reports.fence_device_not_found(name))
@@ -139,7 +139,7 @@ class FenceServant(Servant):
 
 
 def _with_order(device: FenceDevice, changes: Mapping[str, PropertyValue | None]) -> FenceDevice:
-    """The device with the Order that these changes give it; a value that is no number is for ``apply`` to refuse."""
+    """Return the device with its Order after these changes. ``apply`` refuses a value that is not a number."""
     for name, value in changes.items():
         if name.casefold() == "order":
             default = FenceDevice(id=device.id, name="", node=device.node, agent="").order
@@ -148,6 +148,6 @@ def _with_order(device: FenceDevice, changes: Mapping[str, PropertyValue | None]
 
 
 def _verifies(changes: Mapping[str, PropertyValue | None], device: FenceDevice) -> bool:
-    """Whether the device verifies after these changes; a value that is none is for ``apply`` to refuse."""
+    """Return the device's Verify setting after these changes. ``apply`` refuses an invalid value."""
     given = [value for name, value in changes.items() if name.casefold() == "verify"]
     return bool(device.verify if not given else given[-1] is None or given[-1])

@@ -1,4 +1,4 @@
-"""The object Group."""
+"""The API object Group."""
 
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ from clussvc.resources.checkpoints import unsaved_warnings
 
 
 class GroupServant(Servant):
-    """The groups."""
+    """Resource groups."""
 
     @query()
     def status(self, name: str | None = None, node: str | None = None) -> list[Plain]:
-        """One group or all of them; only those that ``node`` owns, if given. Instances stand inside their group."""
+        """Return one group or all, limited to those that ``node`` owns if it is given. Instances are nested."""
         config = self.config
         owner = self.node(node).id if node else None
         groups = [self.group(name)] if name else without_instances(config.groups.values())
@@ -37,7 +37,7 @@ class GroupServant(Servant):
 
     @query()
     def instance(self, name: str, node: str) -> str:
-        """The name of the instance of a parallel group that the node has."""
+        """Return the name of a parallel group's instance on the node."""
         found = instances.instance_on(self.config, self.group(name), self.node(node))
         if isinstance(found, Report):
             raise Refused(found)
@@ -45,29 +45,29 @@ class GroupServant(Servant):
 
     @query()
     def properties(self, name: str | None = None) -> list[Plain]:
-        """Common properties of one group or of all."""
+        """Return the common properties of one group or of all."""
         return common_rows([self.group(name)] if name else without_instances(self.config.groups.values()))
 
     @query()
     def private(self, name: str | None = None) -> list[Plain]:
-        """Private properties of one group or of all."""
+        """Return the private properties of one group or of all."""
         groups = [self.group(name)] if name else without_instances(self.config.groups.values())
         return [line for group in groups for line in private_rows(self.config, group, group.name)]
 
     @query()
     def owners(self, name: str) -> list[str]:
-        """Preferred owners, best first."""
+        """Return the preferred owners, most preferred first."""
         return dto.names_of(self.config, self.group(name).preferred_owners)
 
     @query()
     def explain(self, name: str) -> Any:
-        """Why the group is where it is, and where else it could be."""
+        """Explain why the group is on its node, and which other nodes could run it."""
         now_ms, trials = time.time_ns() // 1_000_000, self.access.view().trials
         return explain_group(self.config, self.group(name).id, now_ms=now_ms, uptimes=trials)
 
     @change(Role.ADMINISTRATOR)
     def create(self, name: str, on: str | None = None) -> Any:
-        """A new empty group."""
+        """Create an empty group."""
         node, stored = self.node(on).id if on else None, self.new_name("group", name)
         return DeferredUpdate(lambda identifier: updates.CreateGroup(group=GroupId(identifier), name=stored, on=node))
 
@@ -78,12 +78,12 @@ class GroupServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def rename(self, name: str, new_name: str) -> Update:
-        """Give the group another name."""
+        """Rename the group."""
         return updates.Rename(kind="group", id=self.group(name).id, name=self.new_name("group", new_name))
 
     @change(Role.OPERATOR)
     def move(self, name: str, to: str | None = None) -> Update:
-        """Change the owner; without ``to``, to the best possible node."""
+        """Move the group (switchover) to the node ``to``, or to the best available node."""
         group = self.group(name)
         target = self.node(to).id if to else None
         if target is not None and (refusal := target_refusal(self.config, group, target)) is not None:
@@ -95,7 +95,7 @@ class GroupServant(Servant):
 
     @change(Role.OPERATOR)
     def online(self, name: str, to: str | None = None) -> Update:
-        """Want all its resources online; of a parallel group, those of the instance on ``to`` if that is given."""
+        """Bring all resources of the group online. For a parallel group, ``to`` selects one instance."""
         group, node = self.group(name), self.node(to) if to else None
         if group.parallel and node is not None:
             found = instances.instance_on(self.config, group, node)
@@ -112,12 +112,12 @@ class GroupServant(Servant):
 
     @change(Role.OPERATOR)
     def offline(self, name: str) -> Update:
-        """Want all its resources offline."""
+        """Take all resources of the group offline."""
         return updates.OfflineGroup(group=self.group(name).id)
 
     @change(Role.OPERATOR)
     def clear_failures(self, name: str) -> Update:
-        """Forget how often it has failed, and try again what has given up; needs functional level 1."""
+        """Reset the fail counts, and retry resources that exceeded their limits. Needs functional level 1."""
         return updates.ClearFailures(group=self.group(name).id)
 
     @change(Role.ADMINISTRATOR)
@@ -135,7 +135,7 @@ class GroupServant(Servant):
         expected: list[Assigned] | None = None,
         expected_default: list[str] | None = None,
     ) -> Update:
-        """Change common properties, if these are as expected; else the refusal is ``property-changed``."""
+        """Set common properties. Refused with ``property-changed`` if the ``expected`` values do not match."""
         group = self.group(name)
         named = {each.casefold() for each in (*(one.name for one in assigned), *reset)}
         return updates.SetGroupProperties(
@@ -154,7 +154,7 @@ class GroupServant(Servant):
         expected: list[Assigned] | None = None,
         expected_absent: list[str] | None = None,
     ) -> Update:
-        """Change private properties, if these are as expected; else the refusal is ``property-changed``."""
+        """Set private properties. Refused with ``property-changed`` if the ``expected`` values do not match."""
         group = self.group(name)
         return updates.SetGroupProperties(
             group=group.id,

@@ -1,4 +1,4 @@
-"""The object Insight: explanations, validation, diagnosis, and the logs of all nodes."""
+"""The API object Insight: explanations, validation, diagnosis, and the service logs of all nodes."""
 
 from __future__ import annotations
 
@@ -36,13 +36,15 @@ ABOUT: Final = ("", "outage", "changes", "refusals")
 
 
 class InsightServant(Servant):
-    """What people ask."""
+    """Explanations and troubleshooting."""
 
     @query()
     def explain(self, name: str = "", about: str = "", at_ms: int = 0, node: str = "", kind: str = "") -> Plain:
-        """Sentences under titles (``parts``) about a group, resource, node or network, or without a name the cluster.
+        """Explain a group, resource, node or network, or without a name the cluster, as titled lists (``parts``).
 
-        ``about``: ``outage``, ``changes``, ``refusals``, or how it stands; ``at_ms``: then; ``node``: why not there."""
+        ``about`` is ``outage``, ``changes``, ``refusals``, or empty for the state. ``at_ms`` selects an earlier time.
+        With ``node``, explain why the group is not on that node.
+        """
         if about not in ABOUT or at_ms < 0:
             raise Refused(reports.bad_argument(f"Ask about {', '.join(ABOUT[1:])} or nothing, after 1970."))
         target = self._find_object(name, kind) if name else None
@@ -127,9 +129,11 @@ class InsightServant(Servant):
 
     @query()
     def validate(self, groups: list[str] | None = None) -> list[Finding]:
-        """What is wrong or weak, the worst first; with ``groups`` only whether every possible owner could run these.
+        """Validate the cluster and return the findings, worst first. With ``groups``, check only whether every possible
+        owner can run them.
 
-        Nothing is moved or changed. For an administrator fence devices are asked, and the networks measured."""
+        Nothing is moved or changed. For an administrator, fence devices are also tested and the networks measured.
+        """
         measures = not groups and self.caller.role is Role.ADMINISTRATOR
         return findings.worst_first([*self._findings(groups or []), *(self._network_findings() if measures else ())])
 
@@ -156,7 +160,9 @@ class InsightServant(Servant):
 
     @query()
     def diagnose(self, since_ms: int = 0) -> list[Finding]:
-        """Known patterns in the history and in the logs of all nodes; of the last week unless said."""
+        """Search the event history and all service logs for known failure patterns; by default those of the
+        last week.
+        """
         since_ms = since_ms or _now_ms() - 7 * DAY_MS
         history = self._evidence.newest(Selection(names=tuple(patterns.KNOWN_PATTERNS), since_ms=since_ms))
         lines = (line for log in self._evidence.logs(since_ms, _now_ms()).values() for line in log)
@@ -164,12 +170,14 @@ class InsightServant(Servant):
 
     @query()
     def outages(self, since_ms: int = 0) -> list[TimelineRow]:
-        """The nodes and groups that were away at some time since then, with these times and their causes."""
+        """Return the nodes and groups that have had downtime since then, with the times and causes."""
         return timeline_rows(self.config, self._evidence.newest(Selection()), since_ms)
 
     @query()
     def dependencies(self, group: str | None = None) -> list[Plain]:
-        """The resources of a group or of all, each with those that it ``needs`` and the ``disks`` that it claims."""
+        """Return the resources of one group or of all, each with the resources it ``needs`` and the ``disks`` it
+        claims.
+        """
         config = self.config
         found = config.resources_of(self.group(group).id) if group else config.resources.values()
         return [
@@ -189,18 +197,18 @@ class InsightServant(Servant):
 
     @query(Role.OPERATOR)
     def log(self, node: str, since_ms: int, until_ms: int, skip: int = 0) -> Plain:
-        """``lines`` of that node's log without secrets, and whether there are ``more``; or why it is ``silent``."""
+        """Return redacted ``lines`` of a node's service log and whether there are ``more``, or why it is ``silent``."""
         request = {"topic": "log", "since_ms": since_ms, "until_ms": until_ms, "skip": max(skip, 0)}
         return dict(*self.access.inquire(request, [self.node(node).name]).values())
 
     @query(Role.ADMINISTRATOR)
     def without_secrets(self, text: str) -> str:
-        """The text without anything that is a password or a key in this cluster, or looks like one."""
+        """Redact this cluster's passwords and keys in the text, and anything that looks like one."""
         return self.access.redactor().redact(text)
 
     @query()
     def console_link(self) -> Plain:
-        """A ``link`` into the web console of this node, for the caller and one use."""
+        """Create a one-time ``link`` with which the caller can sign in to this node's web console."""
         assert self.caller.role is not None
         sessions = self.access.console_sessions()
         link = sessions.begin(self.caller, LINK)

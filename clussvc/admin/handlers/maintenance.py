@@ -1,4 +1,4 @@
-"""The object Upkeep: holds, revocation, keys, backups, the releases of the nodes."""
+"""The API object Upkeep: maintenance mode, certificate revocation, key rotation, backups and rolling upgrades."""
 
 from __future__ import annotations
 
@@ -22,18 +22,18 @@ from clussvc.model.maintenance_mode import MAINTENANCE_S_MAX, NOT_IN_MAINTENANCE
 from clussvc.model.reports import Report, bad_argument
 
 ROUNDS_MAX: Final = 12
-"""An exchange of the keys takes four."""
+"""A key rotation takes four rounds."""
 PIECE_BYTES: Final = 1 << 20
 
 
 class UpkeepServant(ConsoleAccess):
-    """What is done to a cluster now and then."""
+    """Maintenance operations."""
 
     _backup = b""
 
     @change(Role.OPERATOR)
     def hold(self, kind: str, name: str, seconds: int) -> Update:
-        """Nothing is done by itself to a ``group``, a ``node`` or the ``cluster`` for so long; 0 ends that."""
+        """Put a ``group``, a ``node`` or the ``cluster`` into maintenance mode for ``seconds``; 0 ends it."""
         if kind not in ("cluster", "node", "group") or not 0 <= seconds <= MAINTENANCE_S_MAX:
             raise Refused(bad_argument("A hold is on the cluster, a node or a group, and lasts at most 7 days."))
         target = self.config if kind == "cluster" else self.node(name or None) if kind == "node" else self.group(name)
@@ -46,12 +46,12 @@ class UpkeepServant(ConsoleAccess):
 
     @query(Role.ADMINISTRATOR)
     def certificates(self) -> list[Certificate]:
-        """Those that were noted; an empty ``key`` stands for all others of that name."""
+        """Return the recorded certificates. An empty ``key`` stands for all other certificates with that name."""
         return list(self.config.certificates)
 
     @change(Role.ADMINISTRATOR)
     def revoke(self, name: str, key: str = "") -> Update:
-        """One certificate of that name, or all that there are now. It holds for open connections as well."""
+        """Revoke one certificate with that name, or all existing ones. This also affects open connections."""
         if not 0 < len(name) <= WHO_LENGTH_MAX or not name.isprintable():
             raise Refused(bad_argument("Whose certificate? 'cluster admincert /list' shows the names."))
         if all(each.name.casefold() != name.casefold() for each in self.config.certificates):
@@ -60,7 +60,9 @@ class UpkeepServant(ConsoleAccess):
 
     @query()
     def outcome(self, request: str) -> Plain:
-        """Whether a change of that request id is ``known`` among the last ones, and its ``refusal`` if it has one."""
+        """Return whether the request id is ``known`` among the recent changes, and its ``refusal`` if it was
+        refused.
+        """
         self.catch_up()
         config = self.config
         recent, found = config.recent, find_request(config, self.request_id(request))
@@ -71,7 +73,9 @@ class UpkeepServant(ConsoleAccess):
 
     @query(Role.ADMINISTRATOR)
     def backup(self, offset: int = 0) -> Plain:
-        """A ``piece`` (base64) of a backup of ``size`` bytes, with all keys and secrets; offset 0 makes a new one."""
+        """Return a ``piece`` (base64) of a backup of ``size`` bytes, with all keys and secrets. Offset 0 makes a new
+        one.
+        """
         if offset <= 0:
             self.require_quorum_if_remote("A backup")
             self._backup = self.access.backup()
@@ -80,7 +84,9 @@ class UpkeepServant(ConsoleAccess):
 
     @query()
     def update(self) -> Plain:
-        """Which release each of the ``nodes`` runs and has installed, and the next ``steps`` of an update."""
+        """Return the running and the installed release of the ``nodes``, and the next ``steps`` of a rolling
+        upgrade.
+        """
         answers = self.access.inquire({"topic": "release"})
         nodes = [
             {"name": name, **{key: reply.get(key, "") for key in ("runs", "installed")}}
@@ -90,14 +96,18 @@ class UpkeepServant(ConsoleAccess):
 
     @query(Role.ADMINISTRATOR)
     def restart(self, name: str, process: str = "") -> Plain:
-        """Which ``process`` serves a node; the one that is named restarts in place if it can, with the profile wan."""
+        """Return a node's service ``process``. If it is the given one, restart it in place, which needs the profile
+        wan.
+        """
         known = self.node(name).name
         reply = self.access.inquire({"topic": "restart", "process": process}, [known])[known]
         return {**reply, "profile": self.config.timing.profile}
 
     @query(Role.ADMINISTRATOR)
     def rotate_keys(self, dry: bool = False, why: str = "") -> Plain:
-        """New keys on all ``nodes``, or the rest of an ``unfinished`` exchange; certificates of the ``kept`` stay."""
+        """Rotate the keys on all ``nodes``, or complete an ``unfinished`` rotation. The ``kept`` certificates stay
+        valid.
+        """
         self.reason = self.checked_reason(why)
         if not self.config.level:
             raise Refused(bad_argument("Nodes of earlier releases cannot follow; give 'cluster /upgrade' first."))
@@ -117,14 +127,14 @@ class UpkeepServant(ConsoleAccess):
         for _ in range(ROUNDS_MAX):
             to, who = next_step(nodes)
             self._query_key_states({"step": to.steps, "next": to.next_keys}, who)
-            # The last step ends all connections, and leaves nothing to ask.
+            # The last step closes all connections, so do not query the nodes after it.
             if to.steps == number * STEPS or rotation_number(nodes := self._key_states()) > number:
                 return
         raise Refused(_rotation_incomplete("The nodes do not come to an end"))
 
     def _key_states(self) -> Mapping[str, RotationState]:
         reply = self._query_key_states({}, ())
-        self.catch_up()  # Only now: a node may have admitted another just before it answered.
+        self.catch_up()  # After the query: a node may have admitted another just before it answered.
         names = [node.name for _, node in sorted(self.config.nodes.items())]
         if set(names) != set(reply):
             raise Refused(_rotation_incomplete("A node has come or gone meanwhile"))

@@ -1,4 +1,4 @@
-"""The objects Network and NetInterface."""
+"""The API objects Network and NetInterface."""
 
 from __future__ import annotations
 
@@ -21,52 +21,52 @@ class NetworkServant(Servant):
 
     @query()
     def status(self, name: str | None = None) -> list[Plain]:
-        """One network or all of them, in the order of the nodes' addresses."""
+        """Return one network or all, in the order of the nodes' addresses."""
         config = self.config
         return [networks.network_of(config, network) for network in self.networks(name)]
 
     @query()
     def interfaces(self, name: str | None = None) -> list[Plain]:
-        """The interfaces on one network or on all."""
+        """Return the interfaces on one network or on all."""
         config = self.config
         return [line for network in self.networks(name) for line in networks.interfaces_of(config, network)]
 
     @query()
     def properties(self, name: str | None = None) -> list[Plain]:
-        """Common properties of one network or of all."""
+        """Return the common properties of one network or of all."""
         return common_rows(self.networks(name))
 
     @query()
     def private(self, name: str | None = None) -> list[Plain]:
-        """Private properties of one network or of all."""
+        """Return the private properties of one network or of all."""
         return [line for network in self.networks(name) for line in private_rows(self.config, network, network.name)]
 
     @query()
     def priorities(self) -> list[str]:
-        """The internal networks, the one that carries the log first."""
+        """Return the internal networks in order of priority. The first carries the Raft log."""
         config = self.config
         found = {network.position: network.name for network in config.all_networks}
         return [found[position] for position in config.internal_positions]
 
     @change(Role.ADMINISTRATOR)
     def set_priorities(self, names: list[str]) -> Update:
-        """Order the internal networks, all of which must be named."""
+        """Set the priority order of the internal networks. All of them must be listed."""
         return updates.SetNetworkPriorities(networks=tuple(self.network(name).id for name in names))
 
     @change(Role.ADMINISTRATOR)
     def rename(self, name: str, new_name: str) -> Update:
-        """Give the network another name."""
+        """Rename the network."""
         return updates.Rename(kind="network", id=self.network(name).id, name=self.new_name("network", new_name))
 
     @change(Role.ADMINISTRATOR)
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Change common properties, the role among them."""
+        """Set common properties, including the role."""
         network = self.network(name)
         return updates.SetNetworkProperties(network=network.id, common=common_changes(network, assigned, reset))
 
     @change(Role.ADMINISTRATOR)
     def set_private(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Change private properties, such as the ping targets."""
+        """Set private properties, such as the ping targets."""
         network = self.network(name)
         listed = [
             replace(one, name=PING_TARGETS, format="multistring")
@@ -77,21 +77,21 @@ class NetworkServant(Servant):
         return updates.SetNetworkProperties(network=network.id, private=private_changes_of(network, listed, reset))
 
     def networks(self, name: str | None) -> list[Network]:
-        """The network of that name, or all of them."""
+        """Return the network with that name, or all networks."""
         return [self.network(name)] if name else list(self.config.all_networks)
 
 
 class NetInterfaceServant(Servant):
-    """The addresses of the nodes on the networks."""
+    """The network interfaces of the nodes."""
 
     @query()
     def status(self, node: str | None = None, network: str | None = None) -> list[Plain]:
-        """The interfaces of one node, on one network, or all, by nodes."""
+        """Return the interfaces of one node, of one network, or all, ordered by node."""
         return self.matching_interfaces(node, network)
 
     @query()
     def properties(self, node: str | None = None, network: str | None = None) -> list[Plain]:
-        """The common properties of these interfaces."""
+        """Return the common properties of the selected interfaces."""
         lines = []
         for one in self.matching_interfaces(node, network):
             fixed, described = networks.interface_properties(one), self._stored_values(one, "").get("Description", "")
@@ -100,7 +100,7 @@ class NetInterfaceServant(Servant):
 
     @query()
     def private(self, node: str | None = None, network: str | None = None) -> list[Plain]:
-        """Their private ones."""
+        """Return the private properties of the selected interfaces."""
         return [
             {**line, "name": line["name"].removeprefix(prefix)}
             for one in self.matching_interfaces(node, network)
@@ -112,7 +112,7 @@ class NetInterfaceServant(Servant):
     def set_properties(
         self, node: str | None, network: str | None, assigned: list[Assigned], reset: list[str]
     ) -> Update:
-        """The Description of one interface."""
+        """Set the Description of one interface."""
         if any(name.casefold() != "description" for name in (*reset, *(one.name for one in assigned))):
             raise Refused(bad_argument("Of the common properties of an interface only Description can be set."))
         texts = [replace(one, name="Description", format="string") for one in assigned]
@@ -120,7 +120,7 @@ class NetInterfaceServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def set_private(self, node: str | None, network: str | None, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Private properties of one interface."""
+        """Set private properties of one interface."""
         return self._set(node, network, "Private.", assigned, reset)
 
     def _set(
@@ -138,11 +138,14 @@ class NetInterfaceServant(Servant):
         return {name.removeprefix(prefix): value for name, value in values.items() if name.startswith(prefix)}
 
     def _prefix(self, network: str, kind: str) -> str:
-        """They are kept among the private properties of the node, which every release stores, exports and restores."""
+        """Return the prefix under which interface properties are stored in the node's private properties.
+
+        Every release stores, exports and restores those.
+        """
         return f"Interface{self.network(network).position + 1}.{kind}"
 
     def matching_interfaces(self, node: str | None, network: str | None) -> list[Plain]:
-        """The interfaces that are meant."""
+        """Return the selected interfaces."""
         config = self.config
         nodes = [self.node(node)] if node else list(config.nodes.values())
         wanted = [self.network(network)] if network else config.all_networks

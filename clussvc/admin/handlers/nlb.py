@@ -1,9 +1,9 @@
-"""Load-balanced clusters, as administration sees and changes them: what is behind the command ``nlb``.
+"""Request handlers for network load balancing (NLB): the server side of the ``nlb`` command.
 
-What is wanted (parameters, rules, hosts, commands) stands in the private properties of the resource and is changed by
-updates of the log that depend on what was read, so that two administrators never undo each other's commands unseen.
-What is the case is asked of this node's own host, the process that runs while the resource is online here; it knows the
-others by their heartbeats.
+The desired state (parameters, rules, hosts, control commands) is stored in the resource's private properties. Each
+update is conditional on the value that was read, so two administrators cannot silently overwrite each other. The actual
+state comes from the local NLB host, the process that runs while the resource is online on this node; it knows the other
+hosts from their heartbeats.
 """
 
 from __future__ import annotations
@@ -46,19 +46,19 @@ from clussvc.nlb.mac import mac_text
 
 
 class NlbServant(Servant):
-    """The load-balanced clusters."""
+    """Network load balancing (NLB) clusters."""
 
-    # --- what is wanted ---------------------------------------------------------------------------------------------
+    # --- desired state ------------------------------------------------------------------------------------------------
 
     @query()
     def clusters(self, name: str | None = None) -> list[Plain]:
-        """One cluster or all of them: parameters, rules, hosts."""
+        """Return the parameters, rules and hosts of one NLB cluster or of all."""
         found = [self.nlb_cluster(name)] if name else self.all_nlb_clusters()
         return [self._cluster(resource, instance) for resource, instance in found]
 
     @query()
     def judge(self, name: str, command: str, host: str, ports: str) -> list[Plain]:
-        """What a control command would lead to on each host that is meant, by the codes of the original."""
+        """Return the nlb.exe status code that a control command would give on each selected host."""
         _, instance = self.nlb_cluster(name)
         return [
             {"node": one.node, "id": int(one.host), "status": status.value}
@@ -67,7 +67,9 @@ class NlbServant(Servant):
 
     @change(Role.OPERATOR)
     def control(self, name: str, command: str, host: str, ports: str) -> Update:
-        """Do it on the hosts that allow it; see :mod:`clussvc.nlb.control`. ``host`` empty: on all of them."""
+        """Run a control command on the hosts whose state allows it. An empty ``host`` selects all hosts. See
+        :mod:`clussvc.nlb.control`.
+        """
         resource, instance = self.nlb_cluster(name)
         desired_states = {one.node: instance.desired_state_of(one.node) for one in instance.hosts}
         for one, after, status in self._command_results(name, instance, command, host, ports):
@@ -77,9 +79,9 @@ class NlbServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def edit_rules(self, name: str, what: str, rule: str, bound_to: str = "", probe: str = "") -> Update:
-        """``add`` a rule, ``remove`` it, or ``set`` it in place of that with the same address, ports and protocol.
+        """``add`` or ``remove`` a port rule, or ``set`` (replace) the rule with the same address, ports and protocol.
 
-        ``bound_to`` names the resource that the rule follows, ``probe`` its probe, if the text does not.
+        ``bound_to`` names the resource that the rule follows and ``probe`` its health probe, if the rule text does not.
         """
         resource, instance = self.nlb_cluster(name)
         known = {one.title.casefold(): one for one in instance.cluster.rules}
@@ -111,7 +113,7 @@ class NlbServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def set_weight(self, name: str, node: str, ports: str, value: str) -> Update:
-        """The load weight of a host in the rules that are meant, or its handling priority in those of a single host."""
+        """Set a host's load weight in the selected rules, or its handling priority in single-host rules."""
         resource, instance = self.nlb_cluster(name)
         one = self._find_host(instance, node)
         scope = _scope(ports)
@@ -135,7 +137,7 @@ class NlbServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def add_host(self, name: str, node: str, priority: str = "", dip: str = "") -> Any:
-        """Let one more node take part; without ``priority`` it gets the lowest number that is free."""
+        """Add a node as a host. Without ``priority`` it gets the lowest free number."""
         resource, instance = self.nlb_cluster(name)
         member = self.node(node)
         if instance.host(member.name) is not None:
@@ -152,7 +154,7 @@ class NlbServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def remove_host(self, name: str, node: str) -> Any:
-        """The node takes part no more; its resource goes offline there."""
+        """Remove a host. The resource goes offline on that node."""
         resource, instance = self.nlb_cluster(name)
         one = self._find_host(instance, node)
         if len(instance.hosts) == 1:
@@ -172,22 +174,22 @@ class NlbServant(Servant):
         return self._set(resource, "HostParameters", tuple(one.text() for one in ordered))
 
     def _set(self, resource: Resource, name: str, value: tuple[str, ...]) -> Update:
-        """Set a property if it still is what was read."""
+        """Set a property, provided that it has not changed since it was read."""
         return updates.SetResourceProperties(
             resource=resource.id, private={name: value}, expected_private={name: resource.private.get(name)}
         )
 
-    # --- what is the case -------------------------------------------------------------------------------------------
+    # --- actual state -------------------------------------------------------------------------------------------------
 
     @query()
     def status(self, name: str) -> Plain:
-        """Every host of the cluster, as the host on this node knows it."""
+        """Return the state of every host, as the local host sees it."""
         resource, instance = self.nlb_cluster(name)
         return self._status(resource, instance)
 
     @query()
     def port_status(self, name: str, ports: str) -> Plain:
-        """The rules that are meant, each with its state on every host; packets are counted on this node alone."""
+        """Return the selected rules with their state on every host. Packets are counted on this node only."""
         resource, instance = self.nlb_cluster(name)
         scope = _scope(ports)
         live, detail = self._query_host(resource, {"ask": "status"})
@@ -224,7 +226,7 @@ class NlbServant(Servant):
 
     @query()
     def params(self, name: str) -> Plain:
-        """The parameters of this node's host under the names of the original, rules and statistics."""
+        """Return the local host's parameters (under their nlb.exe names), rules and statistics."""
         resource, instance = self.nlb_cluster(name)
         here = self.node(None).name
         live, _ = self._query_host(resource, {"ask": "status"})
@@ -236,7 +238,7 @@ class NlbServant(Servant):
 
     @query()
     def display(self, name: str) -> Plain:
-        """All that this node can tell."""
+        """Return the local host's parameters, rules, events, addresses, packet counts and state."""
         resource, instance = self.nlb_cluster(name)
         here = self.node(None).name
         live, _ = self._query_host(resource, {"ask": "status"})
@@ -251,7 +253,7 @@ class NlbServant(Servant):
 
     @query()
     def reload(self, name: str) -> Plain:
-        """Whether the host on this node uses the parameters as they are now."""
+        """Return whether the local host is using the current parameters."""
         resource, _ = self.nlb_cluster(name)
         live, detail = self._query_host(resource, {"ask": "status"})
         wanted = properties_digest(self._private(resource))
@@ -261,26 +263,26 @@ class NlbServant(Servant):
 
     @query()
     def connections(self, name: str) -> Plain:
-        """The connections that this node's host tracks."""
+        """Return the connections that the local host tracks."""
         resource, _ = self.nlb_cluster(name)
         return self._require_answer(resource, {"ask": "connections"})
 
     @query()
     def history(self, name: str) -> Plain:
-        """How this node's host converged."""
+        """Return the local host's convergence history."""
         resource, _ = self.nlb_cluster(name)
         return {"steps": list(self._require_answer(resource, {"ask": "status"}).get("history", ()))}
 
     @query()
     def explain(self, name: str, protocol: str, client: str, server: str, flags: str = "") -> Plain:
-        """Which host takes a packet with these addresses, and why."""
+        """Return which host accepts a packet with these addresses, and why."""
         resource, instance = self.nlb_cluster(name)
         request = {"ask": "explain", "protocol": protocol, "client": client, "server": server, "flags": flags}
         return {"cluster_ip": str(instance.address), **self._require_answer(resource, request)}
 
     @query()
     def diagnose(self, name: str) -> Plain:
-        """All that is wrong with the configuration or was noticed by the hosts, in sentences with the way out."""
+        """Return the problems in the configuration and those that the hosts report, each with a remedy."""
         resource = self.resource(name) if self.config.resource_named(name) else self.nlb_cluster(name)[0]
         instance, problems = self._read(resource)
         findings = [f"{problem}." if not problem.endswith(".") else problem for problem in problems]
@@ -297,7 +299,7 @@ class NlbServant(Servant):
         return {"cluster": resource.name, "findings": findings}
 
     def _other_hosts(self, resource: Resource, instance: NlbProperties) -> dict[str, Mapping[str, Any]]:
-        """Ask the hosts on all other nodes that are up for their status. Earlier releases give none."""
+        """Query the hosts on all other nodes that are up for their status. Earlier releases return none."""
         here = self.node(None)
         nodes = [
             each.name for each in self.config.nodes.values() if each.up and each != here and instance.host(each.name)
@@ -308,7 +310,7 @@ class NlbServant(Servant):
 
     @query()
     def host_list(self) -> list[str]:
-        """Where every node is administered, one HOST:PORT for each."""
+        """Return the administration address (HOST:PORT) of every node."""
         return [
             f"{node.addresses[0]}:{node.admin_port}"
             for node in self.config.nodes.values()
@@ -318,7 +320,7 @@ class NlbServant(Servant):
     # --- helpers ----------------------------------------------------------------------------------------------------
 
     def all_nlb_clusters(self) -> list[tuple[Resource, NlbProperties]]:
-        """All clusters that can be understood, in the order of their creation."""
+        """Return all NLB clusters whose properties can be parsed, in order of creation."""
         found = []
         for resource in self.config.resources.values():
             if resource.type == TYPE_NAME and resource.instance_of is None:
@@ -328,7 +330,7 @@ class NlbServant(Servant):
         return found
 
     def nlb_cluster(self, name: str) -> tuple[Resource, NlbProperties]:
-        """The cluster with that address, full name or resource. Raises Refused."""
+        """Return the NLB cluster with that address, full name or resource name. Raises Refused."""
         wanted = name.strip().casefold()
         address = _address(wanted)
         everything = self.all_nlb_clusters()
@@ -387,7 +389,7 @@ class NlbServant(Servant):
         return result
 
     def _find_host(self, instance: NlbProperties, wanted: str, name: str = "") -> HostParameters:
-        """The host of that number, dedicated address or node; ``0`` is the default host of now."""
+        """Return the host with that number, dedicated address or node name; ``0`` is the current default host."""
         if wanted == "0" and name:
             resource, _ = self.nlb_cluster(name)
             wanted = str(self._require_answer(resource, {"ask": "status"})["default_host"])
@@ -401,7 +403,7 @@ class NlbServant(Servant):
         live, detail = self._query_host(resource, {"ask": "status"})
         seen = {one["id"]: one for one in live.get("hosts", ())}
         here = self.node(None).name
-        # A host that takes part hears all others that do, also while they drain.
+        # A converged host receives heartbeats from every other active host, including those that are draining.
         participates = any(one["state"] in ("default", "converged") for one in seen.values())
         hosts = []
         for one in instance.hosts:
@@ -422,7 +424,10 @@ class NlbServant(Servant):
         }
 
     def _inferred_state(self, resource: Resource, one: HostParameters, desired: HostWish, *, silent: bool) -> Plain:
-        """What follows for a host that this node does not hear; ``silent``: it would if there was something to hear."""
+        """Infer the state of a host from which the local host receives no heartbeats.
+
+        ``silent`` is true if the local host would receive them if they were sent.
+        """
         if desired is HostWish.SUSPENDED:
             return {"state": "suspended"}
         node = self.config.node_named(one.node)
@@ -433,7 +438,7 @@ class NlbServant(Servant):
         return {"because": "this node takes no part itself, or does not hear that host"}
 
     def _state_on(self, resource: Resource, node: int) -> ResourceState | None:
-        """The state of the resource, or of its copy, on a node."""
+        """Return the state of the resource, or of its instance, on a node."""
         for each in self.config.resources.values():
             if each.type == TYPE_NAME and (each.id == resource.id or each.instance_of == resource.id):
                 group = self.config.groups[each.group]
@@ -442,7 +447,7 @@ class NlbServant(Servant):
         return None
 
     def _query_host(self, resource: Resource, question: Plain) -> tuple[Plain, str]:
-        """The answer of this node's host, or nothing and why."""
+        """Return the local host's reply and an empty string, or an empty reply and the error."""
         try:
             return dict(self.access.ask_balancer(resource.id, question)), ""
         except ClusterError as error:

@@ -1,4 +1,4 @@
-"""The object Node."""
+"""The API object Node."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ from clussvc.model.reports import Report
 
 
 class NodeServant(Servant):
-    """The nodes."""
+    """Cluster nodes."""
 
     @query()
     def status(self, name: str | None = None) -> list[Plain]:
-        """One node or all of them, by number."""
+        """Return one node or all, ordered by id."""
         view = self.access.view()
         nodes = [self.node(name)] if name else [self.config.nodes[key] for key in sorted(self.config.nodes)]
         own = {"shortcomings": list(self.access.shortcomings())}
@@ -39,46 +39,46 @@ class NodeServant(Servant):
 
     @query()
     def local(self) -> Plain:
-        """The node that answers."""
+        """Return the node that answers the call."""
         return dto.node_of(self.node(None), self.access.view())
 
     @query()
     def properties(self, name: str | None = None) -> list[Plain]:
-        """Common properties of one node or of all."""
+        """Return the common properties of one node or of all."""
         nodes = [self.node(name)] if name else self.config.nodes.values()
         return common_rows(nodes)
 
     @query()
     def private(self, name: str | None = None) -> list[Plain]:
-        """Private properties of one node or of all."""
+        """Return the private properties of one node or of all."""
         nodes = [self.node(name)] if name else self.config.nodes.values()
         return [line for node in nodes for line in private_rows(self.config, node, node.name)]
 
     @change(Role.ADMINISTRATOR)
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Change common properties."""
+        """Set common properties."""
         node = self.node(name)
         return updates.SetNodeProperties(node=node.id, common=common_changes(node, assigned, reset))
 
     @change(Role.ADMINISTRATOR)
     def set_private(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Change private properties."""
+        """Set private properties."""
         node = self.node(name)
         return updates.SetNodeProperties(node=node.id, private=private_changes_of(node, assigned, reset))
 
     @change(Role.OPERATOR)
     def pause(self, name: str | None = None) -> Update:
-        """The node keeps its groups and takes no more."""
+        """Pause the node: it keeps its groups and accepts no others."""
         return updates.PauseNode(node=self.node(name).id)
 
     @change(Role.OPERATOR)
     def drain(self, name: str | None = None) -> Update:
-        """Pause the node and move its groups to others, as far as they can take them."""
+        """Pause the node and move its groups to other nodes where possible."""
         return drain.drain(self.config, self.node(name)).update
 
     @query()
     def stuck(self, name: str | None = None) -> list[Plain]:
-        """The groups of a node that no other node can take, each with the reason."""
+        """Return the node's groups that no other node can take, each with the reason."""
         node = self.node(name)
         return [
             {"group": self.config.groups[group].name, "because": because}
@@ -87,22 +87,22 @@ class NodeServant(Servant):
 
     @change(Role.OPERATOR)
     def resume(self, name: str | None = None) -> Update:
-        """End of a pause; what a drain took comes back."""
+        """Resume a paused node. Groups that a drain moved away return."""
         return drain.resume(self.config, self.node(name))
 
     @change(Role.ADMINISTRATOR)
     def stop(self, name: str | None = None) -> Update:
-        """Hand the node's groups over, then stop its service."""
+        """Move the node's groups away, then stop its service."""
         return updates.StopNode(node=self.node(name).id)
 
     @change(Role.ADMINISTRATOR)
     def confirm_down(self, name: str) -> Update:
-        """The administrator has made sure that the machine is off."""
+        """Declare the node down. The caller must have made sure that the machine is off."""
         return updates.ConfirmNodeDown(node=self.node(name).id)
 
     @change(Role.ADMINISTRATOR)
     def fence(self, name: str) -> fencing.Fenced:
-        """Have the node's fence devices switch it off now, from this node."""
+        """Fence the node now, by running its fence devices from this node."""
         node = self.node(name)
         if node.id == self.access.node_id():
             raise Refused(reports.bad_argument(f"Node {node.name} cannot fence itself; ask another node to do it."))
@@ -117,7 +117,7 @@ class NodeServant(Servant):
         return done
 
     def execute(self, update: object, request: RequestId | None) -> Report | None:
-        """Once a node has been switched off, no refusal may hide that."""
+        """Execute an update. If a node was already powered off, the refusal says so."""
         if not isinstance(update, fencing.Fenced):
             return super().execute(update, request)
         refusal = super().execute(update.update, request)
@@ -125,10 +125,10 @@ class NodeServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def clear_quarantine(self, name: str) -> Update:
-        """Let a node in again that was lost too often."""
+        """End the quarantine of a node that was lost too often."""
         return updates.ClearQuarantine(node=self.node(name).id)
 
     @change(Role.ADMINISTRATOR)
     def evict(self, name: str) -> Update:
-        """Have a node that is down removed; the coordinator takes its vote first."""
+        """Evict a node that is down. The coordinator removes its vote first."""
         return updates.EvictNode(node=self.node(name).id)

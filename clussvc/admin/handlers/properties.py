@@ -1,4 +1,4 @@
-"""What several objects answer alike, and changes of private properties."""
+"""Property listings and private property changes that several handlers share."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ _Thing = TypeVar("_Thing", Group, Resource)
 
 
 def without_instances(things: Iterable[_Thing]) -> list[_Thing]:
-    """The groups or resources that administrators made; instances have everything from those."""
+    """Return the groups or resources that administrators created, without the instances derived from them."""
     return [item for item in things if item.instance_of is None]
 
 
 def common_rows(objects: Iterable[Node | Group | Resource | FenceDevice | Network]) -> list[Plain]:
-    """The common properties of these, one line each."""
+    """Return one row for each common property of these objects."""
     return [
         {**dto.property_of(definition, value), "object": one.name}
         for one in objects
@@ -32,7 +32,7 @@ def common_rows(objects: Iterable[Node | Group | Resource | FenceDevice | Networ
 
 
 def private_rows(config: Config, holder: Holder, owner: str = "") -> list[Plain]:
-    """The private properties of an object without their secrets, one line each; ``owner``: its name in the listing."""
+    """Return one row for each private property, with secrets masked. ``owner`` is the object's name in the listing."""
     return [
         {**dto.private_of(name, holder.private[name]), "value": dto.value_of(shown), "object": owner}
         for name, shown in shown_private(config, holder).items()
@@ -42,14 +42,14 @@ def private_rows(config: Config, holder: Holder, owner: str = "") -> list[Plain]
 def private_changes_of(
     owner: Config | Node | Group | Network, assigned: list[Assigned], reset: list[str]
 ) -> dict[str, Any]:
-    """The private properties with these changes. Raises Refused."""
+    """Convert assignments to private property changes. Raises Refused."""
     marked = [] if isinstance(owner, Network) else [each.casefold() for each in owner.secret_properties]
     label = f"{kind_of(owner)} {owner.name!r}"
     return raise_if_refused(private_changes(label, owner.private, None, assigned, reset, marked))
 
 
 def raise_if_refused(changes: dict[str, Any] | Report) -> dict[str, Any]:
-    """The changes, unless they are the report that says why there are none. Raises Refused with that."""
+    """Return the changes, or raise Refused if a report was given instead."""
     if isinstance(changes, Report):
         raise Refused(changes)
     return changes

@@ -1,4 +1,4 @@
-"""All objects of remote administration, by the names under which they are registered."""
+"""Registry of the request handlers of the administration API."""
 
 from __future__ import annotations
 
@@ -36,9 +36,9 @@ HANDLERS: Final[Mapping[str, type[Servant]]] = {
     "Upkeep": UpkeepServant,
     "Nlb": NlbServant,
 }
-"""The objects by the names under which they are registered."""
+"""The handler classes, by Pyro5 object name."""
 
 
 def make_handlers(access: ClusterAccess, caller: Caller) -> dict[str, Servant]:
-    """The objects for one connection."""
+    """Create the handlers for one connection."""
     return {name: kind(access, caller, HANDLERS) for name, kind in HANDLERS.items()}

@@ -1,8 +1,8 @@
-"""Binding a request id to the change that it was first used for.
+"""Request ids (idempotency keys): binds each id to the change that it was first used for.
 
 From functional level 2 on, the id in the Raft log is the client's id followed by a digest of the method and its
-arguments. So every node can tell a retry, which gets the first outcome, from a different change, which is refused.
-Below that level the id is stored as it is, because a retry may reach an older node.
+arguments. So every node can distinguish a retry, which gets the first outcome, from a different change, which is
+refused. Below that level the id is stored unchanged, because a retry may reach an older node.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _SEPARATOR: Final = "§"
 
 
 def find_request(config: Config, request: RequestId) -> RequestId | None:
-    """The id under which the cluster remembers a client's request; None if it does not."""
+    """Return the id under which the cluster remembers a client's request, or None."""
     if request in config.recent:
         return request
     prefix = request + _SEPARATOR
@@ -30,7 +30,7 @@ def find_request(config: Config, request: RequestId) -> RequestId | None:
 
 
 def bind_request(config: Config, request: RequestId, method: str, arguments: Mapping[str, Any]) -> RequestId | Report:
-    """The id for the Raft log, or a refusal if the client's id was used for another change."""
+    """Return the id for the Raft log, or a refusal if the client's id was used for another change."""
     if config.level < 2 or request in config.recent:
         return request
     text = json.dumps([request, method, to_plain(dict(arguments))], sort_keys=True)

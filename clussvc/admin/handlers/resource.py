@@ -1,4 +1,4 @@
-"""The object Resource."""
+"""The API object Resource."""
 
 from __future__ import annotations
 
@@ -34,12 +34,13 @@ from clussvc.resources.checkpoints import checkpoints_of, normalize_path, size_o
 
 
 class ResourceServant(Servant):
-    """The resources."""
+    """Resources."""
 
     @query()
     def status(self, name: str | None = None, node: str | None = None) -> list[Plain]:
-        """One resource or all of them; only those that ``node`` runs, if given. What instances of a parallel group run
-        stands in the resource of the group."""
+        """Return one resource or all, limited to those that ``node`` runs if it is given. The instances of a resource
+        in a parallel group are nested in it.
+        """
         config, view = self.config, self.access.view()
         owner = self.node(node).id if node else None
         resources = [self.resource(name)] if name else without_instances(config.resources.values())
@@ -50,7 +51,7 @@ class ResourceServant(Servant):
 
     @query()
     def instance(self, name: str, node: str) -> str:
-        """The name that the resource has in the instance of its parallel group that the node has."""
+        """Return the name of the resource's instance on the node, for a resource of a parallel group."""
         found = instances.resource_instance_on(self.config, self.resource(name), self.node(node))
         if isinstance(found, Report):
             raise Refused(found)
@@ -58,25 +59,25 @@ class ResourceServant(Servant):
 
     @query()
     def properties(self, name: str | None = None) -> list[Plain]:
-        """Common properties of one resource or of all."""
+        """Return the common properties of one resource or of all."""
         return common_rows([self.resource(name)] if name else without_instances(self.config.resources.values()))
 
     @query()
     def private(self, name: str | None = None) -> list[Plain]:
-        """Private properties of one resource or of all."""
+        """Return the private properties of one resource or of all."""
         resources = [self.resource(name)] if name else without_instances(self.config.resources.values())
         return [line for one in resources for line in private_rows(self.config, one, one.name)]
 
     @query()
     def dependencies(self, name: str) -> list[Plain]:
-        """What the resource depends on directly."""
+        """Return the resource's direct dependencies."""
         config, view = self.config, self.access.view()
         providers = self.resource(name).depends_on
         return [instances.resource_of(config, config.resources[provider], view) for provider in providers]
 
     @query()
     def owners(self, name: str) -> list[str]:
-        """Possible owners."""
+        """Return the possible owners."""
         return dto.names_of(self.config, possible_owners(self.config, self.resource(name)))
 
     @change(Role.ADMINISTRATOR)
@@ -89,7 +90,7 @@ class ResourceServant(Servant):
         common: list[Assigned] | None = None,
         private: list[Assigned] | None = None,
     ) -> Any:
-        """A new resource, offline."""
+        """Create a resource, which starts offline."""
         info, name = self.type_info(type), self.new_name("resource", name)
         group_id = self.group(group).id
         blank = Resource(id=ResourceId(""), name=name, type=info.name, group=group_id)
@@ -98,7 +99,7 @@ class ResourceServant(Servant):
         self.notes += comma_notes(info, private or [])
 
         def build(identifier: str) -> Update:
-            # An earlier attempt of the same request may have come true: its resource is no other one.
+            # Use the final id: a resource created by an earlier attempt of this request is not a conflict.
             made = replace(blank, id=ResourceId(identifier))
             self._check_addresses_and_names(made, private_values)
             return updates.CreateResource(
@@ -120,17 +121,17 @@ class ResourceServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def rename(self, name: str, new_name: str) -> Update:
-        """Give the resource another name."""
+        """Rename the resource."""
         return rename_update(self.config, self.resource(name), self.new_name("resource", new_name))
 
     @change(Role.ADMINISTRATOR)
     def move(self, name: str, group: str) -> Update:
-        """Put it into another group."""
+        """Move the resource to another group."""
         return updates.MoveResource(resource=self.resource(name).id, group=self.group(group).id)
 
     @change(Role.OPERATOR)
     def online(self, name: str) -> Update:
-        """Want it and its providers online."""
+        """Bring the resource and its dependencies online."""
         resource = self.resource(name)
         online = updates.OnlineResource(resource=resource.id)
         group = self.config.groups[resource.group]
@@ -138,50 +139,50 @@ class ResourceServant(Servant):
 
     @change(Role.OPERATOR)
     def offline(self, name: str) -> Update:
-        """Want it and its dependents offline."""
+        """Take the resource and its dependents offline."""
         return updates.OfflineResource(resource=self.resource(name).id)
 
     @change(Role.ADMINISTRATOR)
     def fail(self, name: str) -> Update:
-        """Treat it as failed."""
+        """Mark the resource as failed."""
         return updates.FailResource(resource=self.resource(name).id)
 
     @change(Role.ADMINISTRATOR)
     def force_leader(self, name: str, node: str) -> Update:
-        """Let a node lead whose copy may lack commits."""
+        """Force the promotion of the replica on a node, although it may lack commits."""
         if (refusal := force_refusal(self.config, self.resource(name))) is not None:
             raise Refused(refusal)
         return updates.ForcePrimary(resource=self.resource(name).id, node=self.node(node).id)
 
     @change(Role.ADMINISTRATOR)
     def add_dependency(self, name: str, provider: str) -> Update:
-        """It needs ``provider`` online first."""
+        """Make the resource depend on ``provider``."""
         return updates.AddDependency(resource=self.resource(name).id, provider=self.resource(provider).id)
 
     @change(Role.ADMINISTRATOR)
     def set_alternatives(self, name: str, expression: str) -> Update:
-        """Which of its dependencies are enough, as in ``[A] or [B]``; without an "or" it needs all."""
+        """Set which dependencies suffice, as in ``[A] or [B]``. Without an "or", all are required."""
         sets = tuple(tuple(self.resource(one).id for one in each) for each in parse_expression(expression))
         return updates.SetAlternatives(resource=self.resource(name).id, sets=sets)
 
     @change(Role.ADMINISTRATOR)
     def remove_dependency(self, name: str, provider: str) -> Update:
-        """The inverse."""
+        """Remove the dependency on ``provider``."""
         return updates.RemoveDependency(resource=self.resource(name).id, provider=self.resource(provider).id)
 
     @change(Role.ADMINISTRATOR)
     def add_owner(self, name: str, node: str) -> Update:
-        """Allow it on one more node."""
+        """Add a possible owner."""
         return updates.AddPossibleOwner(resource=self.resource(name).id, node=self.node(node).id)
 
     @change(Role.ADMINISTRATOR)
     def remove_owner(self, name: str, node: str) -> Update:
-        """Forbid it on a node."""
+        """Remove a possible owner."""
         return updates.RemovePossibleOwner(resource=self.resource(name).id, node=self.node(node).id)
 
     @query()
     def checkpoints(self, name: str, secret: bool = False) -> list[Plain]:
-        """The files and folders that follow it, or the keys."""
+        """Return the checkpointed files and directories, or with ``secret`` the encrypted ones."""
         resource = self.resource(name)
         return [
             {
@@ -196,7 +197,7 @@ class ResourceServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def add_checkpoints(self, name: str, paths: list[str], secret: bool = False) -> Update:
-        """Have files and folders follow it, or keys."""
+        """Add checkpoints: files and directories that follow the resource. ``secret`` ones are encrypted."""
         resource, paths = self.resource(name), [*map(normalize_path, paths)]
         for path in paths:
             for disk in self.config.resources.values():
@@ -211,14 +212,14 @@ class ResourceServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def remove_checkpoints(self, name: str, paths: list[str], secret: bool = False) -> Update:
-        """Have them follow it no more; what is on the nodes stays."""
+        """Remove checkpoints. The files on the nodes are kept."""
         return updates.SetCheckpoints(
             resource=self.resource(name).id, remove=tuple(map(normalize_path, paths)), secret=secret
         )
 
     @change(Role.ADMINISTRATOR)
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Change common properties."""
+        """Set common properties."""
         resource = self.resource(name)
         return updates.SetResourceProperties(resource=resource.id, common=common_changes(resource, assigned, reset))
 
@@ -231,8 +232,9 @@ class ResourceServant(Servant):
         expected: list[Assigned] | None = None,
         expected_absent: list[str] | None = None,
     ) -> Update:
-        """Change private properties, if these are as expected; else the refusal is ``property-changed``. What is online
-        may take them over, or they take effect at the next online."""
+        """Set private properties. Refused with ``property-changed`` if the ``expected`` values do not match. An online
+        resource may reload them; otherwise they take effect at its next start.
+        """
         resource = self.resource(name)
         info = self.type_info(resource.type)
         marked = marked_names(self.config, resource)
@@ -251,8 +253,7 @@ class ResourceServant(Servant):
         )
 
     def _note_when_effective(self, resource: Resource, changes: Mapping[str, PropertyValue | None]) -> None:
-        """Say when the change takes effect, as far as that is known without waiting for the resource. Load balancing
-        takes over nearly everything at once."""
+        """Add a note on when the change takes effect. NLB resources get none: they apply almost everything at once."""
         runs = any(
             each.state is ResourceState.ONLINE and resource.id in (each.id, each.instance_of)
             for each in self.config.resources.values()
@@ -269,7 +270,7 @@ class ResourceServant(Servant):
         )
 
     def _check_addresses_and_names(self, resource: Resource, changes: Mapping[str, PropertyValue | None]) -> None:
-        """Refuse an address or a name that cannot be one of a resource, as far as the cluster knows."""
+        """Refuse an address, name or agent identity that conflicts with the configuration."""
         if (taken := instance_refusal(self.config, resource, changes)) is not None:
             raise Refused(taken)
         if not {"Address", "SubnetMask", "PrefixLength", "Network", "Name", "Aliases"} & {*changes}:

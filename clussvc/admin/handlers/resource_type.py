@@ -1,4 +1,4 @@
-"""The object ResourceType."""
+"""The API object ResourceType."""
 
 from __future__ import annotations
 
@@ -18,15 +18,15 @@ from clussvc.resources.known_types import known_types, type_names
 
 
 class ResourceTypeServant(Servant):
-    """The types of resources."""
+    """Resource types."""
 
     @query()
     def types(self, name: str | None = None) -> list[Plain]:
-        """One type or all of them."""
+        """Return one type or all."""
         return [dto.type_of(self._documented(each)) for each in ([name] if name else type_names(self.config))]
 
     def _documented(self, name: str) -> TypeDeclaration:
-        """The declaration of a type. The table for level 0 has no descriptions of properties, so they are added."""
+        """Return a type's declaration. The table for level 0 has no property descriptions, so they are added."""
         info = self.type_info(name)
         if self.config.types:
             return info
@@ -38,14 +38,14 @@ class ResourceTypeServant(Servant):
 
     @query()
     def private(self, name: str | None = None) -> list[Plain]:
-        """What administrators have noted of one type or of all."""
+        """Return the private properties of one type or of all."""
         known = known_types(self.config)
         names = [self.type_info(name).name] if name else type_names(self.config)
         return [line for each in names for line in private_rows(self.config, known[each.casefold()], each)]
 
     @query()
     def owners(self, name: str) -> list[str]:
-        """The nodes on which the type is installed, as far as they have told."""
+        """Return the nodes that have not reported the type as missing."""
         folded = self.type_info(name).name.casefold()
         return [node.name for node in self.config.nodes.values() if folded not in node.lacking]
 
@@ -53,8 +53,7 @@ class ResourceTypeServant(Servant):
     def create(
         self, name: str, looks_alive_ms: int | None = None, is_alive_ms: int | None = None, type: str = ""
     ) -> Update:
-        """Let the cluster know a type that a package on this node has installed. ``type``: its name in the package, if
-        that is given besides."""
+        """Register a type that a package has installed on this node. ``type``, if given, is its name in the package."""
         wanted = (type or name).casefold()
         installed = self.access.installed_types()
         found = next((each for each in installed if each.name.casefold() == wanted), None)
@@ -73,18 +72,18 @@ class ResourceTypeServant(Servant):
 
     @change(Role.ADMINISTRATOR)
     def delete(self, name: str) -> Update:
-        """Forget a type that no resource uses."""
+        """Unregister a type that no resource uses."""
         return updates.DeleteType(type=self.type_info(name).name)
 
     @change(Role.ADMINISTRATOR)
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Change common properties; they count for resources that have no value of their own."""
+        """Set common properties. They apply to resources that do not override them."""
         info = self.type_info(name)
         return updates.SetTypeProperties(type=info.name, common=common_changes(info, assigned, reset))
 
     @change(Role.ADMINISTRATOR)
     def set_private(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
-        """Note something of the type; it means nothing to the cluster."""
+        """Set private properties. The cluster stores them but does not use them."""
         info = self.type_info(name)
         present = known_types(self.config)[info.name.casefold()].private
         changes = private_changes(f"resource type {info.name!r}", present, None, assigned, reset)

@@ -1,7 +1,7 @@
-"""The question how far an operation is, held open until there is an answer that lasts.
+"""Long polling for ``Cluster.progress``: waits until an operation has a final result.
 
-What the answer is, :mod:`clussvc.groups.progress` says; here is the clock for it. It is worked out again whenever this
-node has applied something new, so whoever asks learns of the end at once and need not ask again and again.
+:mod:`clussvc.groups.progress` computes the result; this module adds the clock. The result is recomputed whenever the
+node applies a log entry, so the client learns of the end at once and need not poll.
 """
 
 from __future__ import annotations
@@ -14,23 +14,24 @@ from clussvc.groups.progress import FAILURE_STANDS_MS, Progress, Stage, of_all
 from clussvc.ports import ClusterAccess
 
 POLL_INTERVAL_S = 1.0
-"""What a node knows besides the log changes without an entry."""
+"""Also poll at this interval, because the node's live view changes without a log entry."""
 
 PAUSE_FACTOR = 4
 PAUSE_S_MAX = 0.25
-"""How much longer than a look the pause after it is: in a storm of changes to look at a thousand groups would take a
-whole core otherwise."""
+"""The pause after a check lasts PAUSE_FACTOR times as long as the check, up to this limit. Otherwise, checking a
+thousand groups during a burst of changes would use a whole core.
+"""
 
 
 def wait_for_operation(access: ClusterAccess, poll: Callable[[], Mapping[str, Progress]], wait_ms: int) -> Plain:
-    """Look until everything is done or has failed for good, at most for ``wait_ms``; then say how far it is.
+    """Wait at most ``wait_ms`` until everything is done or has failed permanently, and return the progress.
 
-    ``look`` finds the progress of each object, by name, in the configuration of that moment.
+    ``poll`` returns the current progress of each object, by name.
     """
     until_s = time.monotonic() + wait_ms / 1_000
     failed_s: float | None = None
     while True:
-        # Read first, so that what comes meanwhile ends the wait below.
+        # Read the index first, so that an entry applied in the meantime ends the wait below.
         index = access.view().index
         begun_s = time.monotonic()
         found = poll()
@@ -43,7 +44,7 @@ def wait_for_operation(access: ClusterAccess, poll: Callable[[], Mapping[str, Pr
         next_s = min(until_s, now_s + POLL_INTERVAL_S, *([confirmed_s] if confirmed_s is not None else []))
         applied = access.wait_for_index(index + 1, max(1, int((next_s - now_s) * 1_000)))
         if not applied and time.monotonic() < next_s - 0.01:
-            # The service ends; whoever asked finds another node, or none.
+            # The service is shutting down; the client has to try another node.
             return _answer(found, stage, final=False)
         time.sleep(min(PAUSE_S_MAX, PAUSE_FACTOR * (now_s - begun_s)))
 

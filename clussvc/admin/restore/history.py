@@ -1,8 +1,7 @@
-"""What the configuration was at an event, told by what has been changed since.
+"""Point-in-time restore: reconstructs the configuration at an event by undoing the later changes.
 
-The history holds each value before and after a change. So whoever goes back from now on, change by change, comes to
-what was then. Every change has a number, and the configuration knows the last one: where one is missing, because it is
-too old or this node was not there, there is no way back.
+The event history has the old and the new value of every change. Changes are numbered, and the configuration holds the
+last number. If a change is missing, because it is too old or this node was down, the restore is impossible.
 """
 
 from __future__ import annotations
@@ -40,11 +39,11 @@ from clussvc.model.resources.dependency_expression import format_expression, par
 from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES
 
 Key = tuple[str, str]
-"""The kind of an object and its name."""
+"""The kind and the name of an object."""
 
 _NAMES: Final = ("Name", "NodeName")
 _SET_AT_CREATION: Final = (TYPE, AGENT)
-"""What cannot be changed, but is said when something is made."""
+"""Read-only properties that are given at creation."""
 _SECTION_OF: Final = {
     "network": "networks",
     "node": "nodes",
@@ -57,35 +56,37 @@ _REFERENCE_PROPERTIES: Final = {
     "resource": (DEPENDENCIES,),
     "node": (POSSIBLE_OWNERS, PREFERRED_OWNERS, NODE),
 }
-"""Values that are names of other objects, by the kind of these."""
+"""The properties whose values are names of other objects, by the kind of those objects."""
 _RENAMED: Final = {"group": "Group", "resource": "Resource", "network": "Network"}
 
 
 class HistoryIncomplete(Exception):
-    """The history does not hold enough; the text says what is missing."""
+    """The event history is incomplete; the message says what is missing."""
 
 
 @dataclass(slots=True)
 class EarlierState:
-    """How what has changed since was then. What is not mentioned was as it is."""
+    """The earlier state of everything that has changed since an event. Anything not listed is unchanged."""
 
     values: dict[Key, dict[str, Any]] = field(default_factory=dict)
-    """Of each object that was there, the values that were other ones; None: there was no such value."""
+    """The earlier values that differ, for each object that existed then. None: the value was not set."""
     new: list[Key] = field(default_factory=list)
-    """What was not there."""
+    """Objects that did not exist then."""
     created: list[tuple[Key, str]] = field(default_factory=list)
-    """What was made since and is still there: its first name, and its name now."""
+    """Objects that were created since and still exist, with their first and their current name."""
     deleted: set[Key] = field(default_factory=set)
-    """What was there and is not there now."""
+    """Objects that existed then and have been deleted."""
     renamed: dict[Key, str] = field(default_factory=dict)
-    """By the name then, the name now."""
+    """The current name, by the name at that time."""
     secrets: list[str] = field(default_factory=list)
-    """Secrets that have changed, or went with what was deleted; the history does not hold them."""
+    """Secrets that have changed or were deleted with their object. The history does not store them."""
 
 
 def earlier_state(config: Config, entries: Iterable[HistoryEntry], reached: int) -> EarlierState:
-    """What the configuration was before these entries, which are all with changes up to now, the newest first.
-    ``reached``: the number of the last change before them, 0 if there was none. Raises NoWayBack."""
+    """Return the state before ``entries``, which are all events with changes up to now, newest first.
+
+    ``reached`` is the number of the last change before them, or 0. Raises HistoryIncomplete.
+    """
     found = EarlierState()
     expected = config.changes
     for entry in entries:
@@ -100,7 +101,7 @@ def earlier_state(config: Config, entries: Iterable[HistoryEntry], reached: int)
         )
     for key, present in found.created:
         if key in found.deleted and key not in found.renamed:
-            found.renamed[key] = present  # What was made anew under its name takes its place.
+            found.renamed[key] = present  # A new object with the same name takes its place.
         elif (key[0], present) not in found.deleted:
             found.new.append((key[0], present))
     return found
@@ -112,7 +113,7 @@ def _undo(found: EarlierState, change: ValueChange) -> None:
         _undo_name(found, key, change)
         return
     if change.name == SECRET_PROPERTIES and change.new is not None:
-        return  # Going back must not reveal what has been marked as secret since.
+        return  # A restore must not reveal what has been marked as secret since.
     if change.partial and (MASK in str(change.old) or (change.old is None and change.new == MASK)):
         found.secrets.append(f"{change.name.removeprefix(PRIVATE)} of {change.object}")
         found.values.get(key, {}).pop(change.name, None)
@@ -123,7 +124,7 @@ def _undo(found: EarlierState, change: ValueChange) -> None:
 
 
 def _undo_name(found: EarlierState, key: Key, change: ValueChange) -> None:
-    """It was made, deleted, or renamed. Of one object the name comes last here, as it was told first."""
+    """Undo a creation, deletion or rename. An event lists the name first, so it is undone last."""
     if change.old is None:
         found.values.pop(key, None)
         if key in found.deleted:
@@ -144,7 +145,7 @@ def _undo_name(found: EarlierState, key: Key, change: ValueChange) -> None:
 
 
 def _name_in_values(found: EarlierState, former: Key, later: str) -> None:
-    """What is known already of values names other objects as they were called later."""
+    """Replace an object's later name by its former name in the values collected so far."""
     kind, name = former
     for values in found.values.values():
         if kind == "resource" and values.get(ALTERNATIVES):
@@ -159,10 +160,10 @@ def _name_in_values(found: EarlierState, former: Key, later: str) -> None:
 
 
 def renames(found: EarlierState) -> Iterator[Change]:
-    """What gives everything the names that it had."""
+    """Yield the changes that give all objects their earlier names."""
     for (kind, former), present in found.renamed.items():
         if former == present:
-            continue  # It had another name in between.
+            continue  # It was renamed and then renamed back.
         if kind == "cluster":
             yield "Cluster", "rename", [former], {}
         elif kind in _RENAMED:
@@ -170,7 +171,7 @@ def renames(found: EarlierState) -> Iterator[Change]:
 
 
 def earlier_document(config: Config, found: EarlierState) -> dict[str, Any]:
-    """A document of what was otherwise then; ``config`` has the names of that time already."""
+    """Return a document of the values that differed then. ``config`` must already have the earlier names."""
     document: dict[str, Any] = {section: {} for section in SECTIONS}
     lost = {each.rpartition(" of ")[2] for each in found.secrets}
     for (kind, name), values in found.values.items():
@@ -204,7 +205,7 @@ def _document_entries(
         ):
             continue
         if name == WISH and exists:
-            continue  # Whether it runs is no question of what it is.
+            continue  # A restore does not start or stop existing objects.
         if name in (POSSIBLE_OWNERS, PREFERRED_OWNERS) and value is not None:
             value = [each for each in value if config.node_named(each) is not None]
         yield name, EVERY_NODE if name == POSSIBLE_OWNERS and value is None else value

@@ -12,7 +12,7 @@ from clussvc.model.resources.state_properties import file_may_set
 
 
 def ignored_values(config: Config, document: Mapping[str, Any]) -> Iterator[str]:
-    """A note for each such value that differs from the stored one. The document has been checked already."""
+    """Yield a note for each such value that differs from the stored one. The document must already be validated."""
     for group in (document.get("groups") or {}).values():
         for name, entry in ((group or {}).get(RESOURCES) or {}).items():
             resource = config.resource_named(name)

@@ -1,8 +1,8 @@
-"""Fits the document of a backup to the cluster as it is now.
+"""Restore from a backup: adapts the backup's document to the current cluster.
 
-Since the backup, nodes and networks may have gone and objects may have been renamed. A hand-written file that names an
-unknown node has a typing error and is refused. A backup cannot be edited, so what no longer exists is left out with a
-note, and renamed objects are recognised by their identifiers and get their names back.
+Since the backup, nodes and networks may have been removed and objects renamed. In a hand-written file an unknown node
+is a typing error and is refused. A backup cannot be edited, so whatever no longer exists is left out with a note, and
+renamed objects are recognised by their ids and get their names back.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from clussvc.global_update.object_values import NODE, POSSIBLE_OWNERS, PREFERRED
 from clussvc.model.config import Config
 
 IDENTIFIERS: Final = "identifiers"
-"""The section that marks the document of a backup: for each kind of object, the names by their identifiers."""
+"""The section that marks a backup's document: for each kind of object, the names by id."""
 
 
 def document_of_backup(config: Config) -> Plain:
-    """The document that ``cluster /restore:FILE`` applies."""
+    """Return the document that ``cluster /restore:FILE`` applies."""
     names = {kind: {each.id: each.name for each in objects} for kind, objects in _renamable(config).items()}
     return {**with_secrets(config), IDENTIFIERS: names}
 
@@ -36,7 +36,9 @@ def _renamable(config: Config) -> Mapping[str, list[Any]]:
 
 
 def renames_to_backup(config: Config, document: Plain) -> Iterator[Change]:
-    """The changes that give renamed objects their names back. An object that has taken such a name is renamed first."""
+    """Yield the changes that give renamed objects their names back. An object that took such a name is
+    renamed first.
+    """
     try:
         names = msgspec.convert(document[IDENTIFIERS], dict[str, dict[str, str]])
     except msgspec.ValidationError as error:
@@ -53,7 +55,7 @@ def renames_to_backup(config: Config, document: Plain) -> Iterator[Change]:
 
 
 def fit_to_cluster(config: Config, document: Plain) -> tuple[Plain, list[str]]:
-    """The document without what the cluster no longer has, and notes about what was left out."""
+    """Return the document without what the cluster no longer has, and notes about what was left out."""
     fit = checked({name: section for name, section in document.items() if name != IDENTIFIERS})
     gone = [name for name in fit.get("nodes") or {} if config.node_named(name) is None]
     notes = [

@@ -1,4 +1,4 @@
-"""Cuts a list of changes into steps that each fit into one entry of the Raft log."""
+"""Splits a list of changes into steps that each fit into one entry of the Raft log."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from clussvc.codec import PROPOSAL_BYTES_MAX
 STEP_BYTES_MAX: Final = PROPOSAL_BYTES_MAX * 3 // 4
 """The rest of an entry is left for the identifiers and field names that each change adds."""
 CHANGE_BYTES_MAX: Final = STEP_BYTES_MAX // 3
-"""Of the properties in one change. Their old values, sent as preconditions, and one more property come on top."""
+"""Limit for the properties in one change, excluding their old values (preconditions) and one further property."""
 _ITEM_BYTES: Final = 5
 """The most that MessagePack adds to a value."""
 
 
 def steps_of(changes: Sequence[Change]) -> Iterator[list[Change]]:
-    """The changes in order, in as few steps as their number and size allow.
+    """Yield the changes in order, in as few steps as their number and size allow.
 
     A resource moves into a new group in a later step, because that group must get its owner first.
     """
@@ -40,7 +40,7 @@ def steps_of(changes: Sequence[Change]) -> Iterator[list[Change]]:
 
 
 def property_batches(sizes: Mapping[str, int]) -> list[list[str]]:
-    """The names of properties, grouped into one list for each change; there is always at least one list.
+    """Group property names into one list per change. There is always at least one list.
 
     Small properties come first, so that the first change has those that a type checks together.
     """
@@ -58,7 +58,7 @@ def property_batches(sizes: Mapping[str, int]) -> list[list[str]]:
 
 
 def size_of(value: Any) -> int:
-    """An upper estimate of the bytes that a plain value takes in the Raft log."""
+    """Return an upper estimate of the bytes that a plain value takes in the Raft log."""
     if isinstance(value, str):
         return len(value.encode(errors="replace")) + _ITEM_BYTES
     if isinstance(value, Mapping):

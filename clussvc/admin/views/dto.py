@@ -1,7 +1,7 @@
-"""Plain mappings for everything that administration shows; JSON says them as they are.
+"""Data transfer objects: the JSON-compatible mappings that the API returns.
 
-One function for each kind of object, from the configuration (and what this node knows besides) to a mapping with
-stable keys. Reports and errors are carried unchanged: code, status, message, severity, force code.
+There is one function per kind of object. It builds a mapping with stable keys from the configuration and the node's
+live view. Reports and errors are passed on unchanged: code, status, message, severity and force code.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ Plain = dict[str, Any]
 
 
 def report_of(report: Report) -> Plain:
-    """A refusal."""
+    """Convert a refusal."""
     return {
         "code": report.code,
         "status": report.status,
@@ -43,7 +43,7 @@ def report_of(report: Report) -> Plain:
 
 
 def error_of(error: ClusterError) -> Plain:
-    """The world failed: status 1 (the function failed) with the error's own code."""
+    """Convert an external failure: status 1 (the function failed) with the error's own code."""
     return {
         "code": error.code,
         "status": 1,
@@ -56,7 +56,7 @@ def error_of(error: ClusterError) -> Plain:
 
 
 def notes_of(view: LiveView, config: Config) -> list[str]:
-    """What the reader of any answer of this node should know: whether it may be old news, or else what is held."""
+    """Return the notes for every answer of this node: that it may be stale, or else what is in maintenance mode."""
     if view.phase is NodePhase.MEMBER and view.holds_quorum:
         return describe_all_maintenance(config)[:10]
     why = f" ({masked_text(view.note)})" if view.note else ""
@@ -69,7 +69,7 @@ def notes_of(view: LiveView, config: Config) -> list[str]:
 
 
 def cluster_of(config: Config, view: LiveView) -> Plain:
-    """The cluster as this node sees it."""
+    """Describe the cluster as this node sees it."""
     return {
         "name": config.name,
         "id": config.cluster,
@@ -95,11 +95,11 @@ _QUORUM_TYPES: Final = {
     QuorumKind.DISK: "Physical Disk",
     QuorumKind.LOCAL: "Local Quorum",
 }
-"""The resource types that MSCS has for them."""
+"""The MSCS resource type for each kind of quorum."""
 
 
 def _quorum_type(quorum: Quorum) -> str:
-    """A quorum disk may be of somebody else's type: ``TYPE://ARGUMENT``."""
+    """Return the resource type of the quorum. A quorum disk may have a third-party type: ``TYPE://ARGUMENT``."""
     scheme, found, _ = quorum.device.partition("://")
     if quorum.on_disk and found and scheme.casefold() != "iscsi":
         return scheme
@@ -107,7 +107,7 @@ def _quorum_type(quorum: Quorum) -> str:
 
 
 def quorum_of(config: Config, view: LiveView) -> Plain:
-    """How the cluster decides which side of a split may live."""
+    """Describe the quorum configuration and the current votes."""
     quorum = config.quorum
     return {
         "type": _quorum_type(quorum),
@@ -133,7 +133,7 @@ def quorum_of(config: Config, view: LiveView) -> Plain:
 
 
 def node_of(node: Node, view: LiveView) -> Plain:
-    """A member."""
+    """Describe a node."""
     peer = view.peers.get(node.id)
     return {
         "name": node.name,
@@ -153,13 +153,13 @@ def node_of(node: Node, view: LiveView) -> Plain:
 
 
 def node_problems(node: Node, view: LiveView) -> list[str]:
-    """What keeps a node from acting, or from being heard, as the node that was asked sees it."""
+    """Return the problem that keeps a node from acting or being reached, as the answering node sees it."""
     peer = view.peers.get(node.id)
     return [peer.trouble] if peer is not None and peer.trouble else []
 
 
 def group_of(config: Config, group: Group, resources: Iterable[Resource], status: GroupSummary | None = None) -> Plain:
-    """A group with its derived state; ``stands``: how it stands with all its instances, if it has any."""
+    """Describe a group with its derived state. For a parallel group, ``status`` is the summary of its instances."""
     held = tuple(resources)
     status = status or single_group_summary(config, group, held)
     warnings = [text for resource in status.resources for text in resource.warning_messages]
@@ -190,7 +190,7 @@ def group_of(config: Config, group: Group, resources: Iterable[Resource], status
 
 
 def resource_of(config: Config, resource: Resource, view: LiveView) -> Plain:
-    """A resource with what its owner reported."""
+    """Describe a resource with the state that its owner reported."""
     group = config.groups[resource.group]
     local = view.resources.get(resource.id)
     return {
@@ -220,7 +220,7 @@ def resource_of(config: Config, resource: Resource, view: LiveView) -> Plain:
 
 
 def type_of(info: TypeDeclaration) -> Plain:
-    """A resource type."""
+    """Describe a resource type."""
     return {
         "name": info.name,
         "description": info.description,
@@ -237,7 +237,7 @@ def type_of(info: TypeDeclaration) -> Plain:
 
 
 def private_info_of(info: PropertyInfo) -> Plain:
-    """What a type says of one of its private properties."""
+    """Describe the declaration of a private property."""
     return {
         "name": info.name,
         "kind": info.kind,
@@ -249,7 +249,7 @@ def private_info_of(info: PropertyInfo) -> Plain:
 
 
 def property_of(definition: PropertyDef, value: PropertyValue) -> Plain:
-    """One line of a listing of common properties."""
+    """Return one row of a listing of common properties."""
     return {
         "name": definition.name,
         "kind": definition.kind,
@@ -259,20 +259,20 @@ def property_of(definition: PropertyDef, value: PropertyValue) -> Plain:
 
 
 def private_of(name: str, value: PropertyValue) -> Plain:
-    """One line of a listing of private properties; the letter follows from the value."""
+    """Return one row of a listing of private properties. The type letter is derived from the value."""
     kind = "D" if isinstance(value, int) else "S" if isinstance(value, str) else "M"
     return {"name": name, "kind": kind, "read_only": False, "value": value_of(value)}
 
 
 def value_of(value: PropertyValue) -> int | str | list[str]:
-    """A property value; lists of texts as lists. -1 is the DWORD that it stands for."""
+    """Convert a property value for JSON: tuples become lists."""
     if isinstance(value, tuple):
         return list(value)
     return value
 
 
 def event_of(entry: HistoryEntry) -> Plain:
-    """One event with its cursor."""
+    """Describe an event with its cursor."""
     record = entry.record
     return {
         "cursor": entry.cursor,
@@ -293,7 +293,7 @@ def event_of(entry: HistoryEntry) -> Plain:
 
 
 def change_of(one: ValueChange) -> Plain:
-    """A value before and after."""
+    """Describe a changed value, with the old and the new value."""
     return {
         "kind": one.kind,
         "object": one.object,
@@ -305,7 +305,7 @@ def change_of(one: ValueChange) -> Plain:
 
 
 def names_of(config: Config, nodes: Iterable[NodeId]) -> list[str]:
-    """Node names, in that order."""
+    """Return the names of the nodes, in the given order."""
     return [config.node_name(node) for node in nodes]
 
 

@@ -1,4 +1,4 @@
-"""What administration shows of parallel groups: one mapping for the group, with one for each instance inside."""
+"""API views of parallel groups: one mapping for the group, containing one for each instance."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from clussvc.model.view import LiveView
 
 
 def group_of(config: Config, group: Group, resources: Iterable[Resource], on: NodeId | None = None) -> Plain:
-    """A group as a mapping; one that is parallel with its instances, only with that on node ``on`` if given."""
+    """Describe a group. A parallel group includes its instances, or only the one on node ``on`` if that is given."""
     if not has_instances(config, group):
         return dto.group_of(config, group, resources)
     shown = [dto.group_of(config, each, config.resources_of(each.id)) for each in config.instances_of(group.id)]
@@ -26,7 +26,7 @@ def group_of(config: Config, group: Group, resources: Iterable[Resource], on: No
 
 
 def resource_of(config: Config, resource: Resource, view: LiveView, on: NodeId | None = None) -> Plain:
-    """A resource as a mapping; one of a parallel group with its copies, only with that on node ``on`` if given."""
+    """Describe a resource. In a parallel group it includes its instances, or only the one on node ``on``."""
     plain = dto.resource_of(config, resource, view)
     copies = resource_instances(config, resource)
     if not config.groups[resource.group].parallel and not copies:
@@ -53,11 +53,11 @@ _RESOURCE_STATES = {
     GroupState.FAILED: ResourceState.FAILED,
     GroupState.PENDING: ResourceState.ONLINE_PENDING,
 }
-"""What copies of a resource in different states are together; partly online is otherwise a state of groups alone."""
+"""The resource state for each combined state of its instances. "Partially online" exists only for groups."""
 
 
 def instance_on(config: Config, group: Group, node: Node) -> Group | Report:
-    """The instance of a parallel group that the node has; the group itself if it is none and the node has it."""
+    """Return the instance of a parallel group on the node, or an ordinary group itself if the node owns it."""
     if not group.parallel:
         return (
             group
@@ -71,7 +71,7 @@ def instance_on(config: Config, group: Group, node: Node) -> Group | Report:
 
 
 def resource_instance_on(config: Config, resource: Resource, node: Node) -> Resource | Report:
-    """The same for a resource."""
+    """Return the instance of a resource on the node; see :func:`instance_on`."""
     found = instance_on(config, config.groups[resource.group], node)
     if isinstance(found, Report) or found.id == resource.group:
         return found if isinstance(found, Report) else resource

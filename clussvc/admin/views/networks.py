@@ -1,4 +1,4 @@
-"""Networks and interfaces as administration shows them: what is set, what nodes told, and the states that follow."""
+"""API views of networks and interfaces: their settings, what the nodes reported, and the derived states."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ ROLE_NAMES = ("none", "internal", "client", "internal and client")
 
 
 def network_of(config: Config, network: Network) -> Plain:
-    """A network with its state."""
+    """Describe a network with its state."""
     states = interface_states(config, network)
     state = network_state(states.values())
     return {
@@ -30,7 +30,7 @@ def network_of(config: Config, network: Network) -> Plain:
 
 
 def interfaces_of(config: Config, network: Network) -> list[Plain]:
-    """All interfaces on one network."""
+    """Describe all interfaces on one network."""
     states = interface_states(config, network)
     return [_interface(config, network, config.nodes[node], state) for node, state in states.items()]
 
@@ -54,7 +54,7 @@ def _interface(config: Config, network: Network, node: Node, state: InterfaceSta
 
 
 def interface_properties(interface: Plain) -> list[Plain]:
-    """The lines of a listing that cannot be set."""
+    """Return the read-only property rows of an interface."""
     return [
         {"name": name, "kind": "S", "read_only": True, "value": interface[name.lower()], "object": interface["name"]}
         for name in ("Name", "Node", "Network", "Adapter", "Address")

@@ -1,4 +1,4 @@
-"""What is wrong between a load-balanced cluster and the rest of the configuration, in sentences with the way out."""
+"""Findings of ``nlb diagnose``: inconsistencies between an NLB cluster and the rest of the configuration."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from clussvc.resources.load_balancing import drains_connections
 
 
 def config_mismatches(config: Config, resource: Resource, instance: NlbProperties) -> list[str]:
-    """Hosts and nodes that do not match, and resources that rules name."""
+    """Return mismatches between hosts and nodes, and problems with the resources that rules follow."""
     found = []
     members = {node.name.casefold(): node for node in config.nodes.values()}
     possible = resource.possible_owners

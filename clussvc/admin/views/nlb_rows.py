@@ -1,4 +1,4 @@
-"""How load-balanced clusters are shown: hosts, rules, and the parameters under the names of the original."""
+"""Rows for NLB listings: hosts, port rules, and parameters under their nlb.exe names."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from clussvc.nlb.control import HostWish
 from clussvc.nlb.mac import OperationMode, igmp_group, mac_text
 
 NOT_USED: Final = "(not used)"
-"""Parameters of the original that have no meaning here."""
+"""Shown for nlb.exe parameters that have no meaning here."""
 NO_ADDRESS: Final = str(IPv4Address(0))
 _STATES: Final = {
     HostWish.STARTED: "STARTED",
@@ -25,7 +25,7 @@ _STATES: Final = {
 
 
 def host_row(instance: NlbProperties, one: HostParameters) -> Plain:
-    """One host, with what is wanted of it."""
+    """Return one host with its desired state."""
     shares = [(f"weight:{each.scope.text()}", each.number) for each in one.weights]
     shares += [(f"handling:{each.scope.text()}", each.number) for each in one.handling]
     return {
@@ -39,7 +39,7 @@ def host_row(instance: NlbProperties, one: HostParameters) -> Plain:
 
 
 def rule_row(instance: NlbProperties, rule: PortRule, node: str) -> Plain:
-    """One rule, with the numbers of the host on that node."""
+    """Return one port rule with the weight and priority of the host on that node."""
     here = instance.host(node)
     load = (
         rule.load if here is None or not any(each.scope.matches(rule) for each in here.weights) else here.weight(rule)
@@ -62,12 +62,12 @@ def rule_row(instance: NlbProperties, rule: PortRule, node: str) -> Plain:
 
 
 def parameter_rows(instance: NlbProperties, node: str, *, live: bool) -> list[tuple[str, str]]:
-    """In the order of the original; what has no meaning here says so. ``live``: whether the host on that node runs."""
+    """Return the parameters in the order of nlb.exe. ``live`` is whether the host on that node is running."""
     return [*_identity(instance, node), *_behaviour(instance, node, live=live)]
 
 
 def _identity(instance: NlbProperties, node: str) -> list[tuple[str, str]]:
-    """Who the host and the cluster are, and how frames reach them."""
+    """Return the parameters for names, addresses and the operation mode."""
     here = instance.host(node)
     dip = here.dips[0] if here is not None and here.dips else None
     return [
@@ -97,7 +97,7 @@ def _identity(instance: NlbProperties, node: str) -> list[tuple[str, str]]:
 
 
 def _behaviour(instance: NlbProperties, node: str, *, live: bool) -> list[tuple[str, str]]:
-    """Times, states and teams."""
+    """Return the parameters for timeouts, states and teaming."""
     team = instance.cluster.team
     state = _STATES[instance.desired_state_of(node).host]
     return [
@@ -143,5 +143,5 @@ def _mask(given: InterfaceAddress) -> str:
 
 
 def dip_text(host: HostParameters) -> str:
-    """The dedicated address that is shown; a host may have further ones."""
+    """Return the first dedicated address of a host, which is the one that listings show."""
     return host.dips[0].text() if host.dips else ""

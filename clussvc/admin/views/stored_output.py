@@ -1,4 +1,4 @@
-"""Hides secrets in program output that is stored in the configuration, such as the reason why a resource failed.
+"""Redaction of program output that is stored in the configuration, such as the reason why a resource failed.
 
 New output is redacted before it is stored. This covers what an earlier release stored, and secrets marked since.
 """
@@ -19,15 +19,15 @@ _OUTPUT: Final[Mapping[str, tuple[str, ...]]] = {
     "groups": ("failover", "move", "released_because"),
     "nodes": ("unready", "down_because"),
 }
-"""For each section of the configuration, the fields that can quote a program."""
+"""For each section of the configuration, the fields that can contain program output."""
 _NESTED: Final = ("because", "reason")
 
 _last: list[tuple[Config, Redactor, Mapping[str, Mapping[Any, Any]], Config]] = []
-"""The previous call: its arguments, the objects that it had to replace, and its result."""
+"""Cache of the previous call: its arguments, the objects that it replaced, and its result."""
 
 
 def without_printed_secrets(config: Config, redactor: Redactor) -> Config:
-    """The configuration for showing; the same object if there is nothing to hide."""
+    """Return the configuration for display; the same object if there is nothing to redact."""
     previous = next((each for each in _last[:] if each[1] is redactor), None)
     if previous is not None and previous[0] is config:
         return previous[3]

@@ -16,7 +16,7 @@ from tests.cli.fake_access import FakeAccess
 
 @dataclass(frozen=True)
 class AdminFixture:
-    """Where a test finds everything."""
+    """A running administration server with its fake cluster and certificate authority."""
 
     access: FakeAccess
     server: AdminServer
@@ -30,21 +30,21 @@ class AdminFixture:
         return f"127.0.0.1:{self.server.tcp_port}"
 
     def administrator(self, role: str, authority: Authority | None = None) -> Path:
-        """A certificate folder for that role; signed by the cluster's authority if none is given."""
+        """Create a certificate directory for that role, signed by the cluster's authority unless another is given."""
         pair = (authority or self.authority).issue_administrator(name="ann", role=role)
         return write_certificate_directory(
             self.folder / f"admin-{role}-{id(authority)}", pair.certificate, pair.key, self.authority
         )
 
     def node(self) -> Path:
-        """A certificate folder with the identity of a node."""
+        """Create a certificate directory with a node's identity."""
         key, request = new_signing_request("NODE2")
         certificate = self.authority.sign_node_request(request, node_id=2, node_name="NODE2")
         return write_certificate_directory(self.folder / "node-2", certificate, key, self.authority)
 
 
 def write_certificate_directory(folder: Path, certificate: bytes, key: bytes, authority: Authority) -> Path:
-    """The files that a client looks for."""
+    """Write the files that a client expects."""
     folder.mkdir(exist_ok=True)
     (folder / "certificate.pem").write_bytes(certificate)
     (folder / "key.pem").write_bytes(key)
@@ -79,7 +79,7 @@ def local(place: AdminFixture) -> Iterator[ClusterClient]:
 
 @pytest.fixture
 def remote(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[Path], ClusterClient]]:
-    """Connects through TLS with the certificate of a folder."""
+    """A function that connects over TLS with the certificate in a directory."""
     clients: list[ClusterClient] = []
 
     def open_with(folder: Path) -> ClusterClient:

@@ -148,7 +148,7 @@ def works(console, visit):
 
 
 @pytest.mark.parametrize("ending", ["revoke", "rotate", "endsession"])
-def test_what_ends_a_session_and_an_unused_link(place, local, console, ending):
+def test_revocation_rotation_and_endsession_end_sessions_and_links(place, local, console, ending):
     local.change("Group", "create", "G")
     for _ in range(2):  # The second revocation of a name changes nothing in the configuration.
         visit, unused = sign_in(console, local), local.call("Insight", "console_link")["link"]
@@ -194,7 +194,7 @@ def silent_connections(port, count=200):
         yield
 
 
-def test_silent_connections_block_neither_administration_nor_the_console(place, remote, console):
+def test_idle_connections_block_neither_administration_nor_the_console(place, remote, console):
     folder = place.administrator("operator")
     with silent_connections(place.server.tcp_port):
         assert remote(folder).call("Cluster", "version")
@@ -202,7 +202,7 @@ def test_silent_connections_block_neither_administration_nor_the_console(place, 
         assert "ok" in post(console, "/enter", {}, certificate=folder)
 
 
-def test_one_certificate_cannot_hold_every_place(place, remote):
+def test_one_certificate_cannot_occupy_every_connection_slot(place, remote):
     pair = place.authority.issue_administrator(name="boss", role="administrator")
     boss = write_certificate_directory(place.folder / "boss", pair.certificate, pair.key, place.authority)
     early, greedy = remote(boss), place.administrator("read-only")

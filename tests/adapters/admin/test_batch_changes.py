@@ -1,4 +1,4 @@
-"""Many changes in one request: one step of the log, and all of them or none."""
+"""Batches: many changes in one request and one log entry, applied atomically."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ SCRIPT = {"name": "ScriptFilepath", "text": "/opt/dummy.py", "parts": ["/opt/dum
 
 
 def bulk(groups: int, resources: int) -> list[tuple[Any, ...]]:
-    """Groups, resources in them that name the groups, and the wish to have all online."""
+    """Return changes that create groups, create resources in them, and bring them all online."""
     return [
         *(("Group", "create", f"G{number}") for number in range(groups)),
         *(
@@ -31,8 +31,8 @@ def bulk(groups: int, resources: int) -> list[tuple[Any, ...]]:
     ]
 
 
-def test_all_of_it_is_one_entry(place: AdminFixture, local: ClusterClient) -> None:
-    """Later changes name what earlier ones make."""
+def test_a_batch_is_one_log_entry(place: AdminFixture, local: ClusterClient) -> None:
+    """Later changes refer to objects that earlier ones create."""
     local.change_many(bulk(groups=20, resources=60))
 
     config = place.access.config()
@@ -42,8 +42,8 @@ def test_all_of_it_is_one_entry(place: AdminFixture, local: ClusterClient) -> No
     assert 100 == len(proposed.updates)
 
 
-def test_one_that_cannot_be_refuses_all(place: AdminFixture, local: ClusterClient) -> None:
-    """The refusal is that of the single change, with its place in the list, and nothing was proposed."""
+def test_one_refused_change_refuses_the_batch(place: AdminFixture, local: ClusterClient) -> None:
+    """The refusal is that of the single change, with its position in the list, and nothing is proposed."""
     before = place.access.config()
     with pytest.raises(CommandRefused, match=r"Change 22 .*'R1'.* none was made") as refused:
         local.change_many([*bulk(groups=19, resources=2)[:21], ("Resource", "create", "R1", "Generic Script", "G1")])
@@ -53,8 +53,7 @@ def test_one_that_cannot_be_refuses_all(place: AdminFixture, local: ClusterClien
     assert before is place.access.config()
 
 
-def test_repeated_it_has_its_effect_once(place: AdminFixture, local: ClusterClient) -> None:
-    """The same request, sent again, gets the same answer and makes the same objects."""
+def test_a_retried_batch_takes_effect_once(place: AdminFixture, local: ClusterClient) -> None:
     local.change_many(bulk(groups=2, resources=4), request="request-of-a-test")
     before = place.access.config()
     local.change_many(bulk(groups=2, resources=4), request="request-of-a-test")
@@ -63,7 +62,7 @@ def test_repeated_it_has_its_effect_once(place: AdminFixture, local: ClusterClie
 
 
 def test_each_change_needs_its_role(place: AdminFixture, remote: Remote) -> None:
-    """An operator may bring many groups online, and creates none this way."""
+    """An operator can bring many groups online, but cannot create one in a batch."""
     client = remote(place.administrator("operator"))
     client.change_many([("Group", "online", "Cluster Group"), ("Group", "offline", "Cluster Group")])
     with pytest.raises(CommandRefused, match=r"Change 2 \(Group.create 'G'\)") as refused:
@@ -85,8 +84,9 @@ def test_each_change_needs_its_role(place: AdminFixture, remote: Remote) -> None
         ([("Group", "create")], "missing a required argument"),
     ],
 )
-def test_what_is_no_change_is_refused(place: AdminFixture, local: ClusterClient, changes: list[Any], said: str) -> None:
-    """Queries, unknown names and wrong arguments; nothing is proposed."""
+def test_queries_unknown_methods_and_bad_arguments_are_refused(
+    place: AdminFixture, local: ClusterClient, changes: list[Any], said: str
+) -> None:
     with pytest.raises(CommandRefused) as refused:
         local.change_many(changes)
 
@@ -94,8 +94,9 @@ def test_what_is_no_change_is_refused(place: AdminFixture, local: ClusterClient,
     assert [] == place.access.executed
 
 
-def test_too_long_is_said_at_once(place: AdminFixture, local: ClusterClient) -> None:
-    """Together the changes must fit an entry of the log."""
+def test_a_batch_too_large_for_a_log_entry_is_refused_before_it_is_proposed(
+    place: AdminFixture, local: ClusterClient
+) -> None:
     long = "x" * (PROPOSAL_BYTES_MAX // 200)
     wishes: list[tuple[Any, ...]] = [("Group", "create", f"G{number}") for number in range(225)]
     wishes += [

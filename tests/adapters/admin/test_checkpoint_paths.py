@@ -40,7 +40,7 @@ def test_a_document_switches_a_path_in_both_directions(cluster: ClusterClient) -
         assert listed(cluster) == [files, keys]
 
 
-def test_an_offline_resource_does_not_lose_its_saved_version_by_a_switch() -> None:
+def test_an_offline_resource_keeps_its_saved_checkpoint_when_encryption_changes() -> None:
     resource = samples.resource("R", "G", state=ResourceState.OFFLINE)
     saved = Checkpoint(id=checkpoint_id("R", "/etc/k"), resource="R", path="/etc/k", content="x")
     config, remarks = replace(samples.cluster(samples.group("G", 1), resource), checkpoints={saved.id: saved}), []
@@ -54,7 +54,9 @@ def test_an_offline_resource_does_not_lose_its_saved_version_by_a_switch() -> No
 @pytest.mark.parametrize(
     ("owner", "online", "refused", "warned"), [(1, True, True, False), (1, False, False, True), (2, True, False, False)]
 )
-def test_the_mount_point_of_another_disk(owner: int, online: bool, refused: bool, warned: bool) -> None:
+def test_the_mount_point_of_another_disk_is_refused_or_warned_of(
+    owner: int, online: bool, refused: bool, warned: bool
+) -> None:
     mine = replace(samples.resource("A", "G", 1), type="Physical Disk", private={"MountPoint": "/srv/a"})
     other = replace(samples.resource("B", "G", owner), type="Physical Disk", private={"MountPoint": "/srv/b"})
     config, remarks = samples.cluster(samples.group("G", 1), mine, replace(other, persistent_state=online)), []

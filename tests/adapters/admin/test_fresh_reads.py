@@ -1,4 +1,4 @@
-"""Answers that are up to date for certain, changes that depend on what was read, and comparing two nodes."""
+"""Fresh (linearizable) reads, conditional changes, and configuration fingerprints."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tests.cli.fake_access import FakeAccess
 
 
 class LaggingAccess(FakeAccess):
-    """A node that has applied the log only as far as it had to: up to the last proposal of its own."""
+    """A lagging node that has applied the log only up to its own last proposal."""
 
     def __init__(self) -> None:
         self._applied: Config | None = None
@@ -33,7 +33,7 @@ class LaggingAccess(FakeAccess):
         return self._applied or super().config()
 
     def elsewhere(self, update: Update) -> None:
-        """Another node proposes something."""
+        """Commit an update through another node."""
         assert super().execute(update) is None
 
     def execute(
@@ -63,16 +63,14 @@ def set_description(access: FakeAccess, text: str) -> Update:
     return SetGroupProperties(group=group.id, common={"Description": text})
 
 
-def test_a_fresh_answer_has_what_another_node_was_told(behind: LaggingAccess, local: ClusterClient) -> None:
-    """A plain one may not have it yet."""
+def test_only_a_fresh_read_sees_a_change_made_through_another_node(behind: LaggingAccess, local: ClusterClient) -> None:
     behind.elsewhere(set_description(behind, "new"))
 
     assert "" == described(local, fresh=False)
     assert "new" == described(local, fresh=True)
 
 
-def test_a_fresh_answer_changes_nothing(place: AdminFixture, local: ClusterClient) -> None:
-    """Its place in the log is an update without content."""
+def test_a_fresh_read_changes_nothing(place: AdminFixture, local: ClusterClient) -> None:
     before = [entry.record for entry in place.access.history(after=0, limit=10_000)]
     nodes, groups = place.access.config().nodes, place.access.config().groups
     described(local, fresh=True)
@@ -81,8 +79,7 @@ def test_a_fresh_answer_changes_nothing(place: AdminFixture, local: ClusterClien
     assert (nodes, groups) == (place.access.config().nodes, place.access.config().groups)
 
 
-def test_without_quorum_there_is_no_fresh_answer(place: AdminFixture, local: ClusterClient) -> None:
-    """It is refused like a change; what is known may still be asked for."""
+def test_without_quorum_only_fresh_reads_are_refused(place: AdminFixture, local: ClusterClient) -> None:
     place.access.quorum = False
     with pytest.raises(CommandRefused) as refused:
         described(local, fresh=True)
@@ -91,8 +88,7 @@ def test_without_quorum_there_is_no_fresh_answer(place: AdminFixture, local: Clu
     assert "" == described(local, fresh=False)
 
 
-def test_every_question_can_be_asked_freshly(place: AdminFixture, local: ClusterClient) -> None:
-    """And a change cannot: it has its place in the log anyway."""
+def test_queries_accept_fresh_and_changes_do_not(place: AdminFixture, local: ClusterClient) -> None:
     questions = [("Cluster", "status"), ("Node", "status"), ("Resource", "status"), ("Network", "status")]
     before = len(place.access.executed)
     for object_, method in questions:
@@ -104,7 +100,7 @@ def test_every_question_can_be_asked_freshly(place: AdminFixture, local: Cluster
 
 
 def test_a_change_can_depend_on_common_properties(place: AdminFixture, local: ClusterClient) -> None:
-    """As MSCS has no such thing, the refusal has a code of its own."""
+    """MSCS has no preconditions, so the refusal has a code of its own."""
     group, new = "Cluster Group", [{"name": "Description", "text": "new"}]
     local.change("Group", "set_properties", group, new, [], expected_default=["description"])
     with pytest.raises(CommandRefused) as refused:
@@ -117,7 +113,7 @@ def test_a_change_can_depend_on_common_properties(place: AdminFixture, local: Cl
 
 
 def test_a_change_can_depend_on_private_properties(place: AdminFixture, local: ClusterClient) -> None:
-    """Kinds follow from what is there, as when setting them."""
+    """Expected values get their kind from the stored value, as when they are set."""
     group = "Cluster Group"
     count = {"name": "Count", "text": "1", "format": "dword"}
     local.change("Group", "set_private", group, [count], [], expected_absent=["Count"])
@@ -130,8 +126,7 @@ def test_a_change_can_depend_on_private_properties(place: AdminFixture, local: C
     assert [2] == [line["value"] for line in local.call("Group", "private", group)]
 
 
-def test_a_fingerprint_tells_configurations_apart(place: AdminFixture, local: ClusterClient) -> None:
-    """Equal for equal ones, and different after a change."""
+def test_the_fingerprint_changes_with_the_configuration(place: AdminFixture, local: ClusterClient) -> None:
     before = local.call("Cluster", "fingerprint")
     assert {"index": place.access.view().index, "sha256": config_digest(place.access.config())} == before
     local.change("Group", "create", "NEW")
@@ -139,8 +134,8 @@ def test_a_fingerprint_tells_configurations_apart(place: AdminFixture, local: Cl
     assert before["sha256"] != local.call("Cluster", "fingerprint")["sha256"]
 
 
-def test_a_caller_can_give_up_sooner() -> None:
-    """A service that does not answer, for who would rather ask another node."""
+def test_the_call_timeout_can_be_lowered() -> None:
+    """This lets a client try another node when a service does not answer."""
     with tempfile.TemporaryDirectory() as folder, socket.socket(socket.AF_UNIX) as listening:
         path = str(Path(folder, "s"))
         listening.bind(path)

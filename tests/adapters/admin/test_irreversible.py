@@ -1,4 +1,4 @@
-"""Requests whose mistakes cannot be taken back or go unnoticed: fencing, reused request ids, the identity of agents."""
+"""Requests whose mistakes are irreversible or go unnoticed: fencing, reused request ids and OCF agent identities."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def add_device(local, name, **common):
     return local.change("Fence", "create", name, "NODE2", "fence_apc", assigned(**common), private)
 
 
-def test_nothing_is_switched_without_quorum_or_within_a_batch(place, local):
+def test_no_node_is_fenced_without_quorum_or_within_a_batch(place, local):
     add_device(local, "PDU")
     refusal(local.change_many, [("Node", "fence", "NODE2"), ("Group", "delete", "no such group")])
     place.access.quorum = False
@@ -27,7 +27,7 @@ def test_nothing_is_switched_without_quorum_or_within_a_batch(place, local):
     assert [] == place.access.switched
 
 
-def test_a_fence_that_costs_the_quorum_is_admitted(place, local, monkeypatch):
+def test_fencing_that_costs_quorum_is_reported_as_done(place, local, monkeypatch):
     add_device(local, "PDU")
     switch = place.access.fence_level
 
@@ -42,7 +42,7 @@ def test_a_fence_that_costs_the_quorum_is_admitted(place, local, monkeypatch):
     assert "fence.requested" in [entry.record.name for entry in place.access.history(after=0, limit=1000)]
 
 
-def test_a_fence_by_hand_uses_all_devices_of_the_first_level(place, local):
+def test_manual_fencing_uses_all_devices_of_the_first_level(place, local):
     for name, order in (("LEFT", 100), ("RIGHT", 100), ("SPARE", 200)):
         add_device(local, name, Order=order)
     local.change("Node", "fence", "NODE2")

@@ -15,7 +15,7 @@ from cluster_cli.lab.cluster import typed
 from tests.adapters.admin.conftest import write_certificate_directory
 
 
-def test_revoking(place, local, remote):
+def test_revocation_affects_open_and_new_connections(place, local, remote):
     place.access.make_admin_certificate = Issuer(place.access, place.authority, None).administrator
 
     def issue():
@@ -44,7 +44,7 @@ def test_revoking(place, local, remote):
 
 
 @pytest.mark.parametrize(("name", "code"), [("NEW", 0), ("Cluster Group", 146)])
-def test_a_lost_answer_is_asked_for_again(place, monkeypatch, name, code):
+def test_the_outcome_of_a_lost_answer_can_be_looked_up(place, monkeypatch, name, code):
     def unanswered(self, object_, method, *args, request):
         self._invoke(object_, method, (request, *args), {})
         raise ClusterError("connection-lost", "It is unknown whether the change took effect.")
@@ -54,7 +54,7 @@ def test_a_lost_answer_is_asked_for_again(place, monkeypatch, name, code):
     assert typed(place.socket, [asking]).returncode == code
 
 
-def test_several_clusters_are_all_asked(place, monkeypatch):
+def test_a_command_runs_on_several_clusters_despite_a_failure(place, monkeypatch):
     monkeypatch.setenv("XDG_CONFIG_HOME", str(place.folder))
     for name, role in (("A", "read-only"), ("B", "operator")):
         (shutil.copytree(place.administrator(role), place.folder / "clussvc" / name) / "addresses").write_text(
@@ -65,7 +65,7 @@ def test_several_clusters_are_all_asked(place, monkeypatch):
     assert (done.returncode, said["A"]["error"]["code"], said["B"][0]["state"]) == (5, "access-denied", "Paused")
 
 
-def test_after_an_exchange_of_keys_an_old_authority_makes_no_administrators(place, local, remote):
+def test_after_a_key_rotation_the_old_authority_cannot_issue_administrators(place, local, remote):
     place.access.make_admin_certificate = Issuer(place.access, place.authority, None).administrator
     made = local.call("Cluster", "make_admin_certificate", "ann", "operator")
     key = x509.load_pem_x509_certificate(made["certificate"].encode()).public_key()

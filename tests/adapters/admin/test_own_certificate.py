@@ -1,4 +1,4 @@
-"""Administrators' certificates: renewed by their use."""
+"""Automatic renewal of administrators' certificates."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ SOON = datetime.now(UTC) + timedelta(days=30)
 
 @pytest.fixture
 def ending(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A certificate that ends in a month."""
+    """A certificate directory whose certificate expires in a month."""
     monkeypatch.setattr("clussvc.comms.authority.today", lambda: SOON - timedelta(days=VALID_DAYS))
     folder = place.administrator("operator")
     monkeypatch.undo()
@@ -26,8 +26,8 @@ def ending(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder
 
 
-def test_it_is_renewed_by_its_use(place: AdminFixture, ending: Path, remote: Remote) -> None:
-    """With the same key and role; the next connection uses the new one."""
+def test_connecting_renews_the_certificate(place: AdminFixture, ending: Path, remote: Remote) -> None:
+    """The key stays the same, and the next connection uses the new certificate."""
     place.access.renewed = lambda old: {
         "certificate": place.authority.renew(old.encode()).decode(),
         "ca": place.authority.pair.certificate.decode(),
@@ -43,8 +43,8 @@ def test_it_is_renewed_by_its_use(place: AdminFixture, ending: Path, remote: Rem
     assert certificate_end(ending) == until
 
 
-def test_one_that_cannot_be_renewed_works_and_says_so(place: AdminFixture, ending: Path, remote: Remote) -> None:
-    """As with a node that does not know how."""
+def test_a_failed_renewal_only_adds_a_note(place: AdminFixture, ending: Path, remote: Remote) -> None:
+    """This happens with a node that cannot renew certificates."""
 
     def refuse(_: str) -> dict[str, str]:
         raise KeyError("certificate")

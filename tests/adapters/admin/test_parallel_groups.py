@@ -1,4 +1,4 @@
-"""What administration shows of parallel groups: states derived from instances, what still moves, and what waits."""
+"""The API's view of parallel groups: derived states, and instances that are moving or waiting."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def down(world: World, node: NodeId) -> World:
 
 
 def test_states_are_derived_from_all_instances() -> None:
-    """By the rule for the resources of one group."""
+    """The rule is the same as for the resources of one group."""
     world = parallel_nodes().do(OnlineGroup(group=WEB))
     assert ("Offline", "Offline") == (group(world)["state"], resource(world)["state"])
     world.report(SITE_1, ResourceState.ONLINE_PENDING)
@@ -85,7 +85,7 @@ def test_states_are_derived_from_all_instances() -> None:
 
 
 def test_an_instance_that_no_node_can_take_waits_and_does_not_move() -> None:
-    """Whoever waits for the group to settle does not wait for a dead node."""
+    """A client that waits for the group to settle must not wait for a dead node."""
     world = parallel_nodes().do(OnlineGroup(group=WEB)).report(SITE_2, ResourceState.ONLINE)
     down(world, N1)
     assert group(world)["moving"], "the spare can take it"
@@ -96,8 +96,7 @@ def test_an_instance_that_no_node_can_take_waits_and_does_not_move() -> None:
     assert ["WEB#2"] == [each["name"] for each in group(world, N2)["instances"]]
 
 
-def test_what_is_under_way() -> None:
-    """A group that becomes parallel, and an instance on its way."""
+def test_a_group_is_moving_while_it_becomes_parallel_or_an_instance_moves() -> None:
     becoming = three_nodes().do(SetGroupProperties(group=WEB, common={"GroupType": "parallel"}, instances=True))
     assert group(becoming)["moving"] and not group(becoming)["instances"]
     becoming.do(GroupReleased(group=WEB, epoch=1, node=N1, because="a test"))
@@ -109,8 +108,8 @@ def test_what_is_under_way() -> None:
     assert group(world)["moving"] and resource(world)["moving"]
 
 
-def test_an_instance_by_its_node() -> None:
-    """Of an ordinary group, the group itself, if it is there."""
+def test_an_instance_is_found_by_its_node() -> None:
+    """For an ordinary group, that is the group itself if the node owns it."""
     world = parallel_nodes()
     config = world.config
     assert config is not None

@@ -1,4 +1,4 @@
-"""Pyro5 with its own TLS settings, which verify the host name, against a node whose stored certificate has none."""
+"""Plain Pyro5 TLS clients verify the host name, although the node's stored certificate has none."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def node_names(host, server, serializer="json"):
         return [node["name"] for node in nodes.status()["ok"]]
 
 
-def test_it_connects_also_after_a_change_of_address_and_of_keys(place, keys):
+def test_a_proxy_connects_after_a_change_of_address_and_of_keys(place, keys):
     with serving(place, keys, "127.0.0.1") as server:
         assert "NODE1" in node_names("127.0.0.1", server)
     with serving(place, keys, "127.0.0.2") as server:

@@ -1,4 +1,4 @@
-"""Who may do what, at the objects and through both listeners."""
+"""Role-based access control, in the handlers and through both listeners."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ Remote = Callable[[Path], ClusterClient]
 
 
 def exposed() -> list[tuple[str, str]]:
-    """All methods that a client can reach, by what Pyro5 itself would expose."""
+    """Return all methods that Pyro5 exposes to clients."""
     return [
         (name, method)
         for name, kind in HANDLERS.items()
@@ -35,21 +35,19 @@ def exposed() -> list[tuple[str, str]]:
 
 
 def test_every_exposed_method_declares_a_role() -> None:
-    """A method without a role would be open to everybody."""
+    """A method without a role would be open to everyone."""
     assert len(exposed()) > 50
     assert [] == [
         each for each in exposed() if not isinstance(getattr(getattr(HANDLERS[each[0]], each[1]), "_role", None), Role)
     ]
 
 
-def test_all_objects_are_served() -> None:
-    """The names that clients use are those that are registered."""
+def test_client_and_server_agree_on_the_object_names() -> None:
     assert set(OBJECT_NAMES) == set(HANDLERS)
 
 
 @pytest.mark.parametrize(("name", "method"), exposed())
 def test_a_caller_without_a_role_gets_nothing(name: str, method: str) -> None:
-    """Neither a look nor a change."""
     servants = make_handlers(FakeAccess(), Caller(who="mallory", role=None))
 
     answer = getattr(servants[name], method)("some-request-id", "x")
@@ -59,8 +57,7 @@ def test_a_caller_without_a_role_gets_nothing(name: str, method: str) -> None:
 
 
 @pytest.mark.parametrize(("name", "method"), exposed())
-def test_each_role_ends_where_the_next_begins(name: str, method: str) -> None:
-    """A method is refused for the role below its own."""
+def test_each_method_is_refused_to_the_next_lower_role(name: str, method: str) -> None:
     needed: Role = getattr(HANDLERS[name], method)._role
     if needed is Role.READ_ONLY:
         return
@@ -73,11 +70,10 @@ def test_each_role_ends_where_the_next_begins(name: str, method: str) -> None:
 
 
 def test_operators_move_and_pause_but_do_not_configure() -> None:
-    """What the operator role is for."""
     of_operators = {each for each in exposed() if getattr(HANDLERS[each[0]], each[1])._role is Role.OPERATOR}
 
     assert of_operators == {
-        ("Cluster", "change_many"),  # Each change of the list needs its own role besides.
+        ("Cluster", "change_many"),  # Each change in the batch also needs its own role.
         ("Node", "pause"),
         ("Node", "drain"),
         ("Insight", "log"),
@@ -94,8 +90,7 @@ def test_operators_move_and_pause_but_do_not_configure() -> None:
     }
 
 
-def test_uids() -> None:
-    """Root and the service's own user administer; a stranger does nothing."""
+def test_root_and_the_service_user_are_administrators_and_others_have_no_role() -> None:
     assert caller_by_uid(0, 0).role is Role.ADMINISTRATOR
     assert caller_by_uid(os.geteuid(), os.getegid()).role is Role.ADMINISTRATOR
     if operators_gid() is None:
@@ -116,8 +111,7 @@ def test_uids() -> None:
         ("https://c1/admin/administrator/ann", None),
     ],
 )
-def test_certificates(uri: str, role: Role | None) -> None:
-    """Only an administrator's URI of this very cluster gives a role."""
+def test_only_an_admin_uri_of_this_cluster_gives_a_role(uri: str, role: Role | None) -> None:
     caller = caller_by_certificate({"subjectAltName": (("URI", uri),)}, "c1")
 
     assert role == caller.role
@@ -125,15 +119,13 @@ def test_certificates(uri: str, role: Role | None) -> None:
         assert "ann lee" == caller.who
 
 
-def test_a_certificate_without_names_gives_nothing() -> None:
-    """As does none at all."""
+def test_a_missing_certificate_or_name_gives_no_role() -> None:
     assert caller_by_certificate({}, "c1").role is None
     assert caller_by_certificate(None, "c1").role is None
     assert find_role("READ-ONLY") is Role.READ_ONLY
 
 
-def test_an_administrator_from_elsewhere(place: AdminFixture, remote: Remote) -> None:
-    """The whole way: TLS, certificate, role, change."""
+def test_a_remote_administrator_can_make_changes(place: AdminFixture, remote: Remote) -> None:
     client = remote(place.administrator("administrator"))
 
     client.change("Group", "create", "SQL")
@@ -141,8 +133,8 @@ def test_an_administrator_from_elsewhere(place: AdminFixture, remote: Remote) ->
     assert place.access.config().group_named("SQL") is not None
 
 
-def test_the_history_knows_who_it_was(place: AdminFixture, local: ClusterClient, remote: Remote) -> None:
-    """By the certificate and the address, or by the account and the node."""
+def test_the_event_history_records_the_author(place: AdminFixture, local: ClusterClient, remote: Remote) -> None:
+    """A remote author is recorded by certificate and address, a local one by account and node."""
     remote(place.administrator("administrator")).change("Group", "create", "FAR", reason=" CHG-17\n(urgent) ")
     local.change("Group", "create", "NEAR")
 
@@ -155,8 +147,8 @@ def test_the_history_knows_who_it_was(place: AdminFixture, local: ClusterClient,
         local.change("Group", "create", "X", reason="x" * 501)
 
 
-def test_a_reader_from_elsewhere_cannot_change(place: AdminFixture, remote: Remote) -> None:
-    """Reads work, the change is refused with the role it would need, nothing was proposed."""
+def test_a_remote_read_only_user_cannot_make_changes(place: AdminFixture, remote: Remote) -> None:
+    """Queries work. The refusal names the required role, and nothing is proposed."""
     client = remote(place.administrator("read-only"))
     before = len(place.access.executed)
 
@@ -169,8 +161,8 @@ def test_a_reader_from_elsewhere_cannot_change(place: AdminFixture, remote: Remo
     assert before == len(place.access.executed)
 
 
-def test_a_node_certificate_does_not_administer(place: AdminFixture, remote: Remote) -> None:
-    """A stolen node key is not an administrator's."""
+def test_a_node_certificate_gives_no_access(place: AdminFixture, remote: Remote) -> None:
+    """A stolen node key must not be an administrator's key."""
     client = remote(place.node())
     with pytest.raises(CommandRefused, match="node/2") as refused:
         client.call("Cluster", "status")
@@ -178,15 +170,14 @@ def test_a_node_certificate_does_not_administer(place: AdminFixture, remote: Rem
 
 
 def test_a_certificate_of_another_authority_is_refused(place: AdminFixture, remote: Remote) -> None:
-    """Even if it names the same cluster."""
+    """It is refused even if it names the same cluster."""
     stranger = Authority.create(cluster_id=place.access.config().cluster, cluster_name="DEMO")
 
     with pytest.raises(ClusterError, match="certificate"):
         remote(place.administrator("administrator", stranger)).call("Cluster", "status")
 
 
-def test_a_server_of_another_authority_is_not_believed(place: AdminFixture, remote: Remote) -> None:
-    """The client checks the node as the node checks the client."""
+def test_the_client_rejects_a_server_of_another_authority(place: AdminFixture, remote: Remote) -> None:
     folder = place.administrator("administrator")
     stranger = Authority.create(cluster_id="other", cluster_name="OTHER")
     (folder / "ca.pem").write_bytes(stranger.pair.certificate)
@@ -197,7 +188,7 @@ def test_a_server_of_another_authority_is_not_believed(place: AdminFixture, remo
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")
 def test_another_user_is_refused_on_the_socket() -> None:
-    """The file keeps strangers out; were it open, the kernel's word on who calls would."""
+    """The socket's file mode keeps other users out. If it were open, the peer credentials would."""
     program = (
         "import os, sys, Pyro5.client, clussvc.admin.roles\n"
         "from clussvc.admin.client import connect\n"
@@ -224,8 +215,7 @@ def test_another_user_is_refused_on_the_socket() -> None:
     assert "may not do this" in said
 
 
-def test_a_second_server_leaves_the_first_alone(place: AdminFixture) -> None:
-    """A live socket is not taken over."""
+def test_a_second_server_does_not_take_over_a_live_socket(place: AdminFixture) -> None:
     with pytest.raises(ClusterError, match="already answers"):
         AdminServer(place.access, place.socket).start()
 

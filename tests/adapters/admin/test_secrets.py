@@ -1,4 +1,4 @@
-"""Secrets as users meet them: commands against the administration server, with each role."""
+"""Secrets in commands against the administration server, for each role."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def run(place):
 
 @pytest.fixture
 def secrets(run):
-    """One secret of every kind; each contains the word hunter."""
+    """Store one secret of every kind. Each contains the word hunter."""
     run("res", "R", *SCRIPT, "replication_passwd=hunter-1", "Url=postgres://app:hunter-2@db/shop")
     run("res", "R", "/priv", "Env=TZ=UTC,API_TOKEN=hunter 3:multistring", "Licence=hunter-4", "/secret:Licence")
     run("res", "R", "/priv", "replication_passwd=hunter-5")
@@ -94,7 +94,7 @@ def test_export_and_apply_neither_lose_nor_overwrite_a_secret(run, place, tmp_pa
 
 
 @pytest.mark.usefixtures("secrets")
-def test_going_back_keeps_secrets_and_marks(run, place):
+def test_a_restore_keeps_secrets_and_marks(run, place):
     run("res", "R", "/priv", "Plain=1", "Late=hunter-late")
     cursor = place.access.history(after=0, limit=1_000)[-1].cursor
     run("res", "R", "/priv", "Plain=2", "Url=postgres://app:hunter-new@db/shop", "/secret:Late")
@@ -179,7 +179,7 @@ def test_a_refused_value_is_not_quoted(run, place, monkeypatch):
     assert "cannot use ***" in run("res", "R", *SCRIPT, "/secretfile:Licence=-", stdin_text="hunter-1", code=87)
 
 
-def test_values_come_whole_from_files_and_standard_input(run, place, tmp_path):
+def test_values_are_read_unchanged_from_files_and_standard_input(run, place, tmp_path):
     (tmp_path / "key").write_text(' "a,b":dword \nsecond line\n')
     run("res", "R", *SCRIPT, f"/secretfile:One={tmp_path}/key,Two=-", stdin_text="=x\r\n")
     assert (stored(place)["R"]["One"], stored(place)["R"]["Two"]) == (' "a,b":dword \nsecond line', "=x")

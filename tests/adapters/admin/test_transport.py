@@ -1,4 +1,4 @@
-"""The command's own framing does what Pyro5's proxy does: every test runs on both."""
+"""The command's own Pyro5 framing behaves like the library's proxy. Every test runs with both."""
 
 import datetime
 import socket
@@ -22,7 +22,7 @@ def connected(place):
         yield connected
 
 
-def test_answers_of_a_real_server(kind, connected, place):
+def test_calls_to_a_real_server(kind, connected, place):
     line = kind("Group", connected)
     line.invoke("create", ["a" * 32, "Büro 東京"], {"reason": "why not"})
 
@@ -33,7 +33,7 @@ def test_answers_of_a_real_server(kind, connected, place):
         line.invoke("status", ["x" * MESSAGE_BYTES_MAX], {})
 
 
-def test_an_object_that_is_not_served(kind, connected):
+def test_an_unknown_object_is_rejected(kind, connected):
     with pytest.raises(CallRejected, match=r"^the request was not understood"):
         kind("Nothing", connected)
 
@@ -43,7 +43,7 @@ def answer(number, payload=b'"fine"', **more):
 
 
 def asked(kind, reply, *args):
-    """What a call gives whose answer is ``reply``, and the call as the library read it."""
+    """Make a call that is answered with ``reply``. Returns the result, and the request as the library read it."""
     ours, theirs = socket.socketpair()
     ours.settimeout(20)
     calls = []
@@ -64,13 +64,13 @@ def asked(kind, reply, *args):
         server.join()
 
 
-def test_what_json_has_no_form_for(kind):
+def test_dates_and_sets_are_serialized(kind):
     _, call = asked(kind, answer(2), datetime.date(2026, 12, 25), {7})
 
     assert b'"params": ["2026-12-25", [7]]' in call
 
 
-def test_a_long_answer_behind_an_annotation(kind):
+def test_a_long_answer_with_an_annotation_is_read(kind):
     long = "é" * 1_000_000
 
     assert long == asked(kind, answer(2, f'"{long}"'.encode(), annotations={"NOTE": b"passed over"}))[0]
@@ -87,6 +87,6 @@ def test_a_long_answer_behind_an_annotation(kind):
         pytest.param(answer(2)[:12] + b"\x7f\xff\xff\xff" + answer(2)[16:], id="of two gigabytes"),
     ],
 )
-def test_what_is_not_the_answer_ends_the_line(kind, reply):
+def test_an_invalid_answer_is_a_lost_connection(kind, reply):
     with pytest.raises(ChannelLost):
         asked(kind, reply)

@@ -1,4 +1,4 @@
-"""What ``/ipaddr`` of /create and /join means."""
+"""The ``/ipaddr`` option of /create and /join."""
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ from cluster_cli.grammar.syntax import parse
         ("NODE1", ["NODE1"]),
     ],
 )
-def test_addresses_are_told_from_masks_and_connections(typed: str, meant: list[str]) -> None:
-    """cluster.exe gives one address with these; whatever looks like a further one is passed on, to be checked."""
+def test_addresses_are_distinguished_from_masks_and_connection_names(typed: str, meant: list[str]) -> None:
+    """cluster.exe takes one address with a mask and a connection. Anything like a second address is passed on."""
     words = _node_arguments(parse(["DEMO", "/create", f"/ipaddr:{typed}"]))
 
     assert [word for one in meant for word in ("--address", one)] == words

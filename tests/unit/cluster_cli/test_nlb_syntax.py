@@ -1,4 +1,4 @@
-"""The words of ``nlb``: scopes, port scopes, options of the original, and mistakes."""
+"""Parsing of ``nlb`` commands: host scopes, port scopes, nlb.exe options and syntax errors."""
 
 from __future__ import annotations
 
@@ -26,8 +26,7 @@ from cluster_cli.nlb.syntax import COMMANDS, HostScope, parse, usage
         ("filter WEB tcp 192.0.2.1:1 192.0.2.10:80 /flags:syn", "explain", HostScope()),
     ],
 )
-def test_scopes(line: str, command: str, scope: HostScope) -> None:
-    """Whom a command is for."""
+def test_host_scopes(line: str, command: str, scope: HostScope) -> None:
     invocation = parse(line.split())
 
     assert (command, scope) == (invocation.command, invocation.scope)
@@ -44,14 +43,13 @@ def test_scopes(line: str, command: str, scope: HostScope) -> None:
     ],
 )
 def test_port_scopes(line: str, ports: RuleScope, scope: HostScope) -> None:
-    """Which rules a command is for; the scope of hosts follows."""
     invocation = parse(line.split())
 
     assert (ports, scope) == (invocation.ports, invocation.scope)
 
 
-def test_options_of_the_original_are_explained() -> None:
-    """The password stands in the next word, as it always did, and is neither used nor shown."""
+def test_nlb_exe_remote_options_get_a_note() -> None:
+    """The password is the next word, as in nlb.exe, and is neither used nor shown."""
     invocation = parse(["query", "192.0.2.10", "/PASSW", "secret", "/PORT", "2504", "/TIMEOUT", "500"])
 
     assert HostScope(cluster="192.0.2.10") == invocation.scope
@@ -79,8 +77,7 @@ def test_options_of_the_original_are_explained() -> None:
         ("explain WEB tcp", "needs: CLUSTER"),
     ],
 )
-def test_mistakes_are_named(line: str, says: str) -> None:
-    """Each names the word and the way out."""
+def test_syntax_errors_name_the_word_and_the_remedy(line: str, says: str) -> None:
     with pytest.raises(SyntaxProblem) as problem:
         parse(line.split())
 
@@ -88,6 +85,5 @@ def test_mistakes_are_named(line: str, says: str) -> None:
 
 
 def test_help_names_every_command() -> None:
-    """With and without words."""
     assert "help" == parse([]).command == parse(["/?"]).command == parse(["query", "/?"]).command
     assert all(f"  {name}" in usage() for name in COMMANDS)

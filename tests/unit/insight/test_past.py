@@ -1,4 +1,4 @@
-"""What is concluded from the logs of nodes."""
+"""Conclusions drawn from the nodes' service logs."""
 
 import re
 
@@ -30,11 +30,11 @@ def line(second, event, rest="because=why", node="A"):
     ],
     ids=["reset", "paused", "an earlier reset is not blamed", "nor a later one", "no word"],
 )
-def test_the_fate_of_a_node_that_was_lost_in_second_100(log, truth):
+def test_the_cause_of_a_node_loss_at_second_100(log, truth):
     assert re.search(truth, describe_node_loss("A", 100_000, log))
 
 
-def test_nodes_that_suffer_together_share_a_cause():
+def test_simultaneous_lease_losses_suggest_a_common_cause():
     assert list(diagnose([], [line(1, "node.releasing"), line(900, "node.releasing", node="B")])) == []
     (found,) = diagnose([], [line(1, "node.releasing"), line(1, "node.releasing", node="B")])
     assert "A and B lost their leases at the same moment" in found.text
