@@ -64,8 +64,8 @@ def path_findings(paths: Sequence[NetworkPath], lease_ms: int) -> Iterator[Findi
             yield Finding(
                 PASS,
                 "networks",
-                f"{network}: {sum(each['lost'] for each in measured)} of {sum(each['sent'] for each in measured)} packets"
-                f" lost, {max(each['ms'] for each in measured)} ms on the slowest way,"
-                f" MTU {min(each['mtu'] for each in measured)}"
+                f"{network}: {sum(each['lost'] for each in measured)} of {sum(each['sent'] for each in measured)} "
+                f"packets lost, {max(each['ms'] for each in measured)} ms on the slowest path, MTU "
+                f"{min(each['mtu'] for each in measured)}"
                 + (f", multicast on {sum(casts)} of {len(casts)} ways." if casts else "."),
             )

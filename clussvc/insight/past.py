@@ -37,12 +37,15 @@ def describe_outage(group: str, outage: Outage, now_ms: int) -> Iterator[str]:
     moves = [each.record for each in outage.steps if each.record.name in ("group.moved", "group.placed")]
     yield moves[-1].message if moves else f"{group} has not moved."
     if outage.ended_ms is None:
-        yield f"Clients have missed {', '.join(sorted(outage.missing))} for {format_duration(now_ms - outage.began_ms)}."
+        yield f"Down for {format_duration(now_ms - outage.began_ms)} so far: {', '.join(sorted(outage.missing))}."
     elif outage.steps[-1].record.name.endswith("online"):
         about = "at most" if outage.planned else "at least" if outage.cause.name == "node.up" else "about"
         yield f"Clients missed {group} for {about} {format_duration(outage.ended_ms - outage.began_ms)}."
     else:
-        yield f"It was given up after {format_duration(outage.ended_ms - outage.began_ms)}: {outage.steps[-1].record.message}"
+        yield (
+            f"The outage ended without recovery after {format_duration(outage.ended_ms - outage.began_ms)}: "
+            f"{outage.steps[-1].record.message}"
+        )
 
 
 def outage_steps(outage: Outage, others: Iterable[HistoryEntry], lines: Iterable[LogLine]) -> list[str]:

@@ -56,7 +56,10 @@ def describe_group_problems(config: Config, group: Group, history: Sequence[Hist
     preferred = next((node for node in group.preferred_owners if config.nodes[node].up), group.owned)
     if group.moved_by_hand and group.owned not in (None, preferred):
         command = shlex.join(["cluster", "group", group.name, f"/moveto:{config.node_name(preferred)}"])
-        yield f"What was placed by hand stays, though it prefers {config.node_name(preferred)}. To bring it home: {command}"
+        yield (
+            f"The group was moved manually and stays there, although it prefers {config.node_name(preferred)}. To "
+            f"fail back: {command}"
+        )
 
 
 def describe_placement(config: Config, group: Group, node: Node, problems: Sequence[str], now_ms: int) -> Iterator[str]:

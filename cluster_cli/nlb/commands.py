@@ -450,9 +450,8 @@ def _hosts_screen(session: Session, cluster: str) -> Screen:
     lines = [f"Cluster {answer['cluster_ip']}"]
     for host in answer["hosts"]:
         extra = "".join(f" {name}={value}" for name, value in host["shares"])
-        lines.append(
-            f"Host {host['id']:<2} {host['node']:<15} {host['dip'] or '-':<18} {_DESIRED_STATE_TEXTS[host['wish']]}{extra}"
-        )
+        state = _DESIRED_STATE_TEXTS[host["wish"]]
+        lines.append(f"Host {host['id']:<2} {host['node']:<15} {host['dip'] or '-':<18} {state}{extra}")
     return Screen(text="\n".join(lines), data=answer)
 
 
