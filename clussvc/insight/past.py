@@ -40,7 +40,7 @@ def describe_outage(group: str, outage: Outage, now_ms: int) -> Iterator[str]:
         yield f"Down for {format_duration(now_ms - outage.began_ms)} so far: {', '.join(sorted(outage.missing))}."
     elif outage.steps[-1].record.name.endswith("online"):
         about = "at most" if outage.planned else "at least" if outage.cause.name == "node.up" else "about"
-        yield f"Clients missed {group} for {about} {format_duration(outage.ended_ms - outage.began_ms)}."
+        yield f"{group} was down for {about} {format_duration(outage.ended_ms - outage.began_ms)}."
     else:
         yield (
             f"The outage ended without recovery after {format_duration(outage.ended_ms - outage.began_ms)}: "
@@ -67,32 +67,33 @@ def outage_steps(outage: Outage, others: Iterable[HistoryEntry], lines: Iterable
 def describe_node_loss(node: str, lost_ms: int, log: Sequence[LogLine] | None) -> str:
     """Explain what happened to a lost node, from its service log around that time. None: the log is unavailable."""
     if log is None:
-        return f"{node} does not answer, so nobody knows yet whether it is dead or only cut off."
+        return f"{node} is unreachable, so it is not yet known whether it crashed or is only cut off."
     admitted = [at for at, line in enumerate(log) if line.event == "node.admitted"]
     begins = max((at + 1 for at in admitted if log[at].at_ms < lost_ms), default=0)
     between = log[begins : min((at for at in admitted if at >= begins), default=len(log))]
     first = {line.event: line for line in reversed(between)}
     if (line := first.get("fence.self")) is not None:
-        return f"{node} had to end itself at {format_time(line.at_ms)}: {line.message}."
+        return f"{node} self-fenced at {format_time(line.at_ms)}: {line.message}."
     if (line := first.get("service.dies")) is not None:
-        return f"The service of {node} ended itself at {format_time(line.at_ms)}: {line.message}."
+        return f"The service on {node} aborted at {format_time(line.at_ms)}: {line.message}."
     if (line := first.get("node.releasing")) is not None:
-        how = "stood still" if line.at_ms > lost_ms else "was cut off, or could not act"
-        return f"{node} was not dead; it {how}. At {format_time(line.at_ms)} it noted: {line.message}."
+        how = "was stalled" if line.at_ms > lost_ms else "was cut off, or could not act"
+        return f"{node} did not crash; it {how}. At {format_time(line.at_ms)} it logged: {line.message}."
     if (line := first.get("service.started")) is None or "machine_up_ms" not in line.fields:
-        return f"The log of {node} says nothing about that time."
+        return f"The service log of {node} has no entries for that time."
     if line.at_ms - int(line.fields["machine_up_ms"]) > (log[begins - 1].at_ms if begins else lost_ms - LOOKBACK_MS):
-        return f"The log of {node} ends without a shutdown, and its machine was started anew: a power loss or a reset."
-    return f"The machine {node} ran on; its service ended without a word, as when it is killed."
+        return f"The service log of {node} ends without a shutdown, and the machine rebooted: a power loss or a reset."
+    return f"The machine {node} kept running; its service exited without logging a reason, as when it is killed."
 
 
 def describe_moment(group: str, history: GroupHistory, at_ms: int) -> Iterator[str]:
     """Describe the group's state at that time."""
     if not history.owner and history.placed is None:
-        yield f"The history of this node knows nothing of {group} at {format_time(at_ms)}."
+        yield f"This node's event history has no record of {group} at {format_time(at_ms)}."
         return
     state = "not online" if history.open is not None else "online" if history.online else "offline"
-    yield f"At {format_time(at_ms)} {group} was {state}, {f'on {history.owner}' if history.owner else 'and nobody had it'}."
+    where = f"on {history.owner}" if history.owner else "with no owner"
+    yield f"At {format_time(at_ms)} {group} was {state}, {where}."
     if history.open is None and (reason := history.placed if history.online else history.last_request) is not None:
         yield f"{format_time(reason.at_ms)}: {reason.record.message}"
 
@@ -111,7 +112,7 @@ def describe_change(entry: HistoryEntry, change: ValueChange) -> str:
     """Describe who changed what, when and why, with the command that undoes it."""
     author, name = entry.record.author, change.name.removeprefix(PRIVATE)
     old, new = ("nothing" if each in (None, ()) else repr(each).strip("(,)") for each in (change.old, change.new))
-    why = f": {author.why}" if author.why else ", and gave no reason"
+    why = f": {author.why}" if author.why else ", without giving a reason"
     sentence = f"{author.who} changed {name} of {change.object} from {old} to {new} at {format_time(entry.at_ms)}{why}."
     known = find_property(change.kind, name)
     if change.partial or isinstance(change.old, tuple) or (name == change.name and (known is None or known.read_only)):
@@ -129,7 +130,11 @@ def preceding_changes(group: str, outage: Outage, entries: Iterable[HistoryEntry
         e for e in entries if e.cursor < first.cursor and e.at_ms > first.at_ms - CHANGES_LOOKBACK_MS
     )
     if not before:
-        yield f"Nothing of {group} was changed in the day before."
+        yield f"{group} was not changed in the preceding 24 hours."
         return
-    yield f"The last of {len(before)} changes in the day before:" if before[3:] else "Changed in the day before:"
+    yield (
+        f"The last of {len(before)} changes in the preceding 24 hours:"
+        if before[3:]
+        else "Changes in the preceding 24 hours:"
+    )
     yield from (describe_change(*each) for each in before[-3:])
