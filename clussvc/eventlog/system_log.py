@@ -1,4 +1,4 @@
-"""Events for the log of the machine, under the source and the numbers that the original has. Nobody waits for it."""
+"""Events for journald or syslog, with the source name and event ids of MSCS. Sending never blocks."""
 
 from __future__ import annotations
 
@@ -17,7 +17,9 @@ PRIORITIES: Final = {Severity.INFORMATION: 6, Severity.WARNING: 4, Severity.ERRO
 
 
 def to_system_log(kind: str, record: Record, cursor: int) -> None:
-    """``kind`` is one of SOCKETS. What it does not take at once is lost there; the history has it."""
+    """Send an event to the log ``kind``, one of SOCKETS. If it is not accepted at once it is dropped; the event history
+    still has it.
+    """
     message, priority = sanitize(record.message, keep=""), PRIORITIES[record.severity]
     fields = {
         "MESSAGE": message,

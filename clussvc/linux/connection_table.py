@@ -1,7 +1,7 @@
-"""A bound on the connections of a listener that no single client can exhaust.
+"""Connection limit for a listener that no single client can exhaust.
 
 When the table is full, a new connection displaces one of the client that holds the most: its longest idle connection,
-or a busy one if that client holds more than the newcomer does. So silent connections never keep anybody out.
+or a busy one if that client holds more than the newcomer does. Idle connections therefore never lock anyone out.
 """
 
 from __future__ import annotations
@@ -37,8 +37,10 @@ class ConnectionTable:
         """Busy connections that were closed and whose requests have not ended yet; at most ``limit``."""
 
     def admit(self, client: str, disconnect: Callable[[], object]) -> ConnectionSlot | None:
-        """A slot for a new connection, or None if there is no room. ``client`` is its address or its identity;
-        ``disconnect`` closes it without blocking if it is displaced later."""
+        """Return a slot for a new connection, or None if there is no room.
+
+        ``client`` is its address or identity. ``disconnect`` must close it without blocking if it is displaced later.
+        """
         with self._lock:
             if len(self._open) >= self._limit:
                 victim = self._victim(client)
@@ -83,6 +85,6 @@ class ConnectionTable:
 
 
 def shut_down(connection: socket.socket) -> None:
-    """End a connection that another thread is using, which wakes that thread."""
+    """Shut down a connection that another thread is using, which wakes that thread."""
     with contextlib.suppress(OSError):
         connection.shutdown(socket.SHUT_RDWR)

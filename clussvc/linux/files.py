@@ -1,4 +1,4 @@
-"""Files that are there whole or not at all, whatever becomes of the machine meanwhile."""
+"""Atomic file writes (write and rename): a file has either its old or its new contents, even after a crash."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ CHANGE = ".change"
 
 
 def write_atomically(path: Path, content: bytes, *, mode: int) -> None:
-    """Write a file durably: a new file, fsync, rename, fsync of the folder.
+    """Write a file atomically and durably: temporary file, fsync, rename, fsync of the directory.
 
-    Raises ClusterError(``write-failed``), from the OSError.
+    Raises ClusterError(``write-failed``), caused by the OSError.
     """
     new = path.with_name(f".{path.name}.new")
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
-        new.unlink(missing_ok=True)  # It might be somebody else's to read.
+        new.unlink(missing_ok=True)  # A leftover file might be readable by others.
         handle = os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
         with os.fdopen(handle, "wb") as stream:
             stream.write(content)
@@ -38,22 +38,22 @@ def write_atomically(path: Path, content: bytes, *, mode: int) -> None:
 
 @contextlib.contextmanager
 def locked_directory(directory: Path, how: int = fcntl.LOCK_SH) -> Iterator[None]:
-    """Meanwhile :func:`change_together` waits, in every process. Raises OSError."""
+    """Lock a directory, which blocks :func:`replace_together` in every process. Raises OSError."""
     handle = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         fcntl.flock(handle, how)
         yield
     finally:
-        fcntl.flock(handle, fcntl.LOCK_UN)  # A child may have been forked with it.
+        fcntl.flock(handle, fcntl.LOCK_UN)  # A forked child may share the descriptor.
         os.close(handle)
 
 
 def replace_together(directory: Path, files: Mapping[str, bytes]) -> None:
-    """All or none, for their owner alone; empty ones are removed. After a crash :func:`finish_change` is due.
+    """Replace several files atomically, with mode 0600. Files with empty contents are removed.
 
-    Raises ClusterError or OSError.
+    After a crash, call :func:`finish_change`. Raises ClusterError or OSError.
     """
-    # All room is taken first, so that a full disk leaves everything as it was.
+    # Write all new files first, so that a full disk leaves everything unchanged.
     for name, content in files.items():
         if content:
             write_atomically(directory / f"{CHANGE}.{name}", content, mode=0o600)
@@ -64,7 +64,7 @@ def replace_together(directory: Path, files: Mapping[str, bytes]) -> None:
 
 
 def finish_change(directory: Path) -> None:
-    """If one was begun. Raises OSError."""
+    """Complete a pending :func:`replace_together`, if there is one. Raises OSError."""
     if not (directory / CHANGE).exists():
         return
     with locked_directory(directory, fcntl.LOCK_EX):
@@ -79,7 +79,7 @@ def finish_change(directory: Path) -> None:
 
 
 def sync_directory(folder: Path) -> None:
-    """Make its names durable. Raises OSError."""
+    """Make the entries of a directory durable. Raises OSError."""
     handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(handle)

@@ -1,16 +1,16 @@
-"""What stands in the DNS for a virtual server: plain values in, records out.
+"""DNS records of a virtual server (a Network Name resource), computed from its properties.
 
-A virtual server has a *name* with its addresses. Beside it stand *extras*, each written as one text:
+A virtual server has a *name* with addresses, and optional *extras*, each written as one string:
 
-| extra | text | records, for ``fs1`` in ``corp.test`` |
-|---|---|---|
-| the name of an address | ``192.0.2.9`` | PTR from the address to the name |
-| an alias | ``files`` | CNAME from ``files.corp.test`` to the name |
-| a service | ``_smb._tcp 445 note=new`` | SRV at ``_smb._tcp.corp.test``, and a place in its list (RFC 6763) |
+  | extra | text | records, for ``fs1`` in ``corp.test`` |
+  |---|---|---|
+  | reverse lookup | ``192.0.2.9`` | PTR from the address to the name |
+  | alias | ``files`` | CNAME from ``files.corp.test`` to the name |
+  | service | ``_smb._tcp 445 note=new`` | SRV at ``_smb._tcp.corp.test``, and an entry in its list (RFC 6763) |
 
-A TXT record at the name, the *mark*, says whose it is and lists its extras. So whichever node comes next knows what to
-take away, and nobody takes a name that is somebody else's. The mark ends with a *revision* that is new in every
-update, so that an update which was prepared before another one no longer meets its prerequisite.
+A TXT record at the name identifies the owner and lists the extras. It tells the next node what to remove, and keeps a
+cluster from taking over a name that belongs to another owner. The record ends with a *revision* that changes in every
+update, so an update that was prepared before another one no longer meets its prerequisite.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from clussvc.model.monitor_messages import PropertyValue
 OWNER_PREFIX: Final = "clussvc="
 REVISION_PREFIX: Final = "revision="
 TEXT_MAX: Final = 255
-"""Bytes of one text in a TXT record."""
+"""Maximum bytes of one string in a TXT record."""
 _LABEL: Final = re.compile(r"(?!\d+$)[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?")
 _SERVICE: Final = re.compile(r"(_[A-Za-z0-9][A-Za-z0-9-]{0,14}\._(?:tcp|udp)) +(\d{1,5})((?: +[!#-\[\]-~]+)*)")
 _KEY: Final = re.compile(
@@ -38,21 +38,21 @@ _SERVER: Final = re.compile(r"(?:\[([0-9A-Fa-f:]+)\]|([0-9.]+)):(\d{1,5})")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DnsRecord:
-    """One record, with names that end without a dot."""
+    """One DNS record. The owner name has no trailing dot."""
 
     owner: str
     kind: str
     text: str
     exclusive: bool = True
-    """No other record of that kind stands there."""
+    """True if no other record of this type may exist at the owner name."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class VirtualServer:
-    """What the DNS is to say."""
+    """The desired DNS state of a virtual server."""
 
     identity: str
-    """Something short that no other virtual server has."""
+    """A short value that is unique to this virtual server."""
     name: str
     suffix: str
     addresses: tuple[str, ...]
@@ -61,12 +61,12 @@ class VirtualServer:
 
     @property
     def full_name(self) -> str:
-        """The name with its domain."""
+        """The fully qualified name."""
         return f"{self.name}.{self.suffix}".lower()
 
     @property
     def owner_text(self) -> str:
-        """The text of the TXT record at the name."""
+        """The text of the TXT record that identifies the owner."""
         revision = (REVISION_PREFIX + self.revision,) if self.revision else ()
         return " ".join(quoted(text) for text in (OWNER_PREFIX + self.identity, *self.extras, *revision))
 
@@ -76,7 +76,7 @@ class VirtualServer:
         return [extra for extra in self.extras if _LABEL.fullmatch(extra)]
 
     def own_records(self) -> list[DnsRecord]:
-        """Those at the name itself."""
+        """Return the records at the name itself."""
         found = [DnsRecord(owner=self.full_name, kind="TXT", text=self.owner_text)]
         for address in self.addresses:
             kind = "A" if ipaddress.ip_address(address).version == 4 else "AAAA"
@@ -84,7 +84,7 @@ class VirtualServer:
         return found
 
     def records_of(self, extra: str) -> list[DnsRecord]:
-        """Those of one extra; none for a text that is no extra."""
+        """Return the records of one extra; none if the text is not a valid extra."""
         target = f"{self.full_name}."
         if (reverse := reverse_name(extra)) is not None:
             return [DnsRecord(owner=reverse, kind="PTR", text=target)]
@@ -105,7 +105,7 @@ class VirtualServer:
 
 
 def reverse_name(text: str) -> str | None:
-    """The name at which an address is looked up; None for other texts."""
+    """Return the reverse lookup name of an address, or None if the text is not an address."""
     try:
         return ipaddress.ip_address(text).reverse_pointer
     except ValueError:
@@ -113,12 +113,14 @@ def reverse_name(text: str) -> str | None:
 
 
 def quoted(text: str) -> str:
-    """A text as it stands in a TXT record."""
+    """Quote a string for a TXT record."""
     return f'"{text}"'
 
 
 def parse_server(text: str) -> tuple[str, int] | None:
-    """Address and port of a DNS server: ``192.0.2.53``, ``192.0.2.53:5353``, ``[2001:db8::53]:5353``; None: neither."""
+    """Parse a DNS server (``192.0.2.53``, ``192.0.2.53:5353``, ``[2001:db8::53]:5353``) into address and port, or
+    return None.
+    """
     found = _SERVER.fullmatch(text.strip())
     address, port = (found[1] or found[2], int(found[3])) if found else (text.strip(), 53)
     try:
@@ -128,13 +130,13 @@ def parse_server(text: str) -> tuple[str, int] | None:
 
 
 def parse_tsig_key(text: str) -> tuple[str, str, str] | None:
-    """Algorithm, name and secret of a key that is written as nsupdate(1) takes it; None: it is not."""
+    """Parse a TSIG key in the format of nsupdate(1) into algorithm, name and secret, or return None."""
     found = _KEY.fullmatch(text.strip())
     return (found[1] or "hmac-sha256", found[2], found[3]) if found else None
 
 
 def check_names(values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
-    """What is wrong with the private properties of a Network Name, in sentences."""
+    """Validate the private properties of a Network Name. Returns one sentence per problem."""
     name, suffix = str(values.get("Name", "")), str(values.get("DnsSuffix", ""))
     servers, aliases, services = (_texts(values, each) for each in ("DnsServers", "Aliases", "Services"))
     problems = [

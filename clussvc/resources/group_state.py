@@ -13,7 +13,7 @@ from clussvc.model.states import GroupState, ResourceState
 
 
 def group_state(resources: Iterable[Resource]) -> GroupState:
-    """What the group of these resources is, as administrators see it."""
+    """Return the state of a group with these resources, as administrators see it."""
     states = {resource.state for resource in resources}
     if ResourceState.FAILED in states:
         return GroupState.FAILED

@@ -1,7 +1,7 @@
-"""The resource types by which a cluster judges whose configuration holds none: one below functional level 1.
+"""Resource types of functional level 0, whose configuration stores no type declarations.
 
-The first release had them in the program, and nodes of that release still do. So this table never changes, whatever
-the types themselves declare by now, and goes away with the level.
+Release 0.1.0 has these types compiled in, and its nodes apply updates with them. This table therefore never changes,
+whatever the types declare today. It can be removed together with level 0.
 """
 
 from __future__ import annotations
@@ -113,7 +113,7 @@ _TYPES: Final = (
 LEVEL0_TYPES: Final[Mapping[str, RegisteredType]] = {
     info.name.casefold(): RegisteredType(declaration=info) for info in _TYPES
 }
-"""By their names in folded case."""
+"""The types by case-folded name."""
 
 _RULES: Final[Mapping[str, Callable[[Mapping[str, PropertyValue]], tuple[str, ...]]]] = {
     "Generic Application": lambda values: check_absolute(values, "CurrentDirectory"),
@@ -125,6 +125,6 @@ _RULES: Final[Mapping[str, Callable[[Mapping[str, PropertyValue]], tuple[str, ..
 
 
 def check_level0(info: TypeDeclaration, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
-    """All that is wrong with these private properties, in sentences; empty when the resource may use them."""
+    """Validate private properties by the rules of level 0. Returns one sentence per problem."""
     problems = (*check_kinds(info, values), *missing_values(info, values))
     return problems or _RULES[info.name](complete_private(info, values))

@@ -1,4 +1,4 @@
-"""What the rest of the configuration must know about Network Load Balancing resources."""
+"""Queries about Network Load Balancing (NLB) resources that the rest of the configuration needs."""
 
 from __future__ import annotations
 

@@ -27,7 +27,7 @@ SECONDS_MEANT_BELOW_MS: Final = 1_000
 
 
 def mistakes_of(config: Config, owner: PropertyOwner, names: Collection[str] | None = None) -> Iterator[SettingProblem]:
-    """The mistakes in the named common and private properties of an object, or in all of them."""
+    """Return the mistakes in the named common and private properties of an object, or in all of them."""
     wanted = None if names is None else {name.casefold() for name in names}
     private = [name for name in owner.private if wanted is None or name.casefold() in wanted]
     if isinstance(owner, Resource):
@@ -56,7 +56,7 @@ def _of_resource(resource: Resource) -> Iterator[SettingProblem]:
 
 
 def _of_disk(config: Config, disk: Resource) -> Iterator[SettingProblem]:
-    """A mount point that another disk has too. That works as long as no node ever has both online."""
+    """Find a mount point shared with another disk. That works only while no node has both disks online."""
     point = _mount_point(disk)
     for other in config.resources.values() if point else ():
         if other.id == disk.id or other.instance_of is not None or _mount_point(other) != point:

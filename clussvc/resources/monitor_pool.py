@@ -1,10 +1,10 @@
-"""The resource monitors of this node, as the deciding side sees them: which are ready, which owe an answer.
+"""State of this node's resource monitors as the core sees it: which are ready, and which owe a reply.
 
-A monitor is *clean* when it has answered the newest TerminateEverything. A monitor that has just started is asked at
-once, since an earlier one of the same name may have left processes or addresses behind; it takes no other command
-before it has answered. While the node is a member the answer may come before everything is gone, and name the resources
-of which something is still being undone; these alone wait then. So "all monitors are clean" proves that nothing of an
-earlier incarnation runs on this node, which is what the node says when it asks to be admitted (rule R2).
+A monitor is *clean* once it has replied to the latest TerminateEverything. A new monitor gets that command at once,
+because a predecessor of the same name may have left processes or addresses behind, and it gets no other command until
+it has replied. While the node is a member, the reply may arrive before the cleanup is complete and name the resources
+that are still being cleaned up; only those must wait. "All monitors are clean" therefore proves that nothing of an
+earlier incarnation runs on this node, which the node asserts when it asks to be admitted (rule R2).
 """
 
 from __future__ import annotations
@@ -16,33 +16,34 @@ from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import EverythingTerminated, MonitorDied, ResourceSpec
 
 DEFAULT_MONITOR = ""
-"""The monitor of all resources that do not ask for one of their own."""
+"""Name of the monitor shared by all resources that do not have a separate one."""
 
 RESTARTS_AT_ONCE_MAX = 5
 RESTART_PAUSE_MS = 1_000
-"""After so many deaths, each soon after the start, the next start waits, so that a monitor that cannot live does not
-occupy the machine."""
+"""After this many crashes, each soon after the start, restarts are delayed so that a crash loop cannot occupy the
+machine.
+"""
 
 STABLE_AFTER_MS = 60_000
-"""A monitor that has lived so long can live: the deaths before it are forgotten."""
+"""The crash count is reset when a monitor has run this long."""
 
 TERMINATE_RETRY_MS = 1_000
-"""How long to wait before resources that could not be terminated are tried again."""
+"""Delay before a failed termination is retried."""
 
 
 SUSPICIONS_MAX = 2
-"""A resource that was at work so often when the shared monitor died gets a monitor of its own."""
+"""A resource that had a call in progress during this many crashes of the shared monitor gets a separate monitor."""
 
 SUSPICION_MS = 1_800_000
-"""After this time a death says nothing any more about who was at work then."""
+"""A crash older than this no longer counts against the resources that had calls in progress."""
 
 ISOLATED_MAX = 100
-"""Each monitor is a process of some 40 MB."""
+"""Each monitor is a process of about 40 MB."""
 
 
 @dataclass(slots=True)
 class MonitorState:
-    """One monitor. ``owes`` is the ticket of an unanswered TerminateEverything."""
+    """State of one monitor. ``owes`` is the ticket of an unanswered TerminateEverything."""
 
     name: str
     started: bool = False
@@ -52,31 +53,35 @@ class MonitorState:
     fed_until_ms: int = -1
     deaths: int = 0
     start_at_ms: int | None = 0
-    """When to start the process; None: it has been asked to start, or runs."""
+    """When to start the process; None if it is starting or running."""
     ask_again_ms: int | None = None
     died_because: str = ""
-    """Set while what this monitor ran has to be treated as failed once the next one has cleaned up."""
+    """Set after a crash, until the next monitor has cleaned up and the resources have been marked failed."""
     left: tuple[ResourceId, ...] = ()
     undoing: set[ResourceId] = field(default_factory=set)
-    """What an earlier one has left of these is still being undone; it takes commands for the others."""
+    """Resources whose leftovers from a predecessor are still being cleaned up. The monitor accepts commands for the
+    others.
+    """
     may_run: bool = False
-    """Something was given to this monitor, or to one before it that died, and nobody has confirmed since that nothing
-    of it is left. A monitor that never took a command has nothing that could make a fence necessary."""
+    """This monitor or a crashed predecessor was given something to run, and no cleanup has been confirmed since.
+
+    A monitor that never got a command runs nothing that could require fencing.
+    """
 
     @property
     def ready(self) -> bool:
-        """It takes commands."""
+        """True if the monitor accepts commands."""
         return self.started and self.owes is None and self.ask_again_ms is None
 
     @property
     def is_recovering(self) -> bool:
-        """It still ends what one before it has left, under the lease of this node like everything that runs."""
+        """True while the monitor cleans up after a crashed predecessor. Like all work, that needs the node's lease."""
         return self.started and bool(self.died_because) and self.ask_again_ms is None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SavedMonitors:
-    """What is known of them all, for the next process of the service."""
+    """The state of all monitors, as handed over in an in-place restart."""
 
     states: tuple[MonitorState, ...]
     ticket: int
@@ -84,21 +89,21 @@ class SavedMonitors:
 
 
 class MonitorPool:
-    """All monitors of one node; pure bookkeeping, the owner of the pool turns it into actions."""
+    """State of all monitors of one node. The owner of the pool turns it into actions."""
 
     def __init__(self) -> None:
         self._monitors: dict[str, MonitorState] = {}
         self._ticket = 0
         self.isolated: set[ResourceId] = set()
-        """Resources that got a monitor of their own because they harmed their neighbours in the shared one."""
+        """Resources that were given a separate monitor because they disrupted the shared one."""
         self._suspected: dict[ResourceId, list[int]] = {}
 
     def save(self) -> SavedMonitors:
-        """See there."""
+        """Return the state to hand over in an in-place restart."""
         return SavedMonitors(states=tuple(self), ticket=self._ticket, isolated=frozenset(self.isolated))
 
     def resume(self, kept: SavedMonitors) -> None:
-        """The inverse."""
+        """Restore the state returned by :meth:`save`."""
         self._monitors, self._ticket = {each.name: each for each in kept.states}, kept.ticket
         self.isolated |= kept.isolated
 
@@ -109,17 +114,17 @@ class MonitorPool:
         return iter(self._monitors.values())
 
     def get(self, name: str) -> MonitorState | None:
-        """The monitor of that name, if there is one."""
+        """Return the monitor of that name, or None."""
         return self._monitors.get(name)
 
     def ensure(self, name: str, now_ms: int) -> MonitorState:
-        """The monitor of that name; made, and started at the next opportunity, if there is none."""
+        """Return the monitor of that name. A missing one is created and started at the next opportunity."""
         if name not in self._monitors:
             self._monitors[name] = MonitorState(name=name, start_at_ms=now_ms)
         return self._monitors[name]
 
     def inherit(self, name: str, now_ms: int) -> None:
-        """The monitor of that name is wanted, since one of an earlier life of the service may have left something."""
+        """Request a monitor whose predecessor, under an earlier service process, may have left something running."""
         self.ensure(name, now_ms).may_run = True
 
     def drop(self, name: str) -> None:
@@ -127,14 +132,14 @@ class MonitorPool:
         self._monitors.pop(name, None)
 
     def due_to_start(self, now_ms: int) -> list[MonitorState]:
-        """Monitors whose process should be started now; they count as asked to start."""
+        """Return the monitors whose process should be started now, and mark them as starting."""
         due = [m for m in self if m.start_at_ms is not None and now_ms >= m.start_at_ms]
         for monitor in due:
             monitor.start_at_ms = None
         return due
 
     def handle_started(self, name: str, now_ms: int) -> MonitorState:
-        """The process is ready; it owes an answer to the question that its caller sends now."""
+        """Record that the process is ready. It now owes a reply to the TerminateEverything that the caller sends."""
         monitor = self._monitors.setdefault(name, MonitorState(name=name, start_at_ms=None))
         monitor.started, monitor.started_ms = True, now_ms
         monitor.opened.clear()
@@ -143,7 +148,7 @@ class MonitorPool:
         return monitor
 
     def handle_died(self, name: str, why: str, now_ms: int) -> None:
-        """The process is gone; another one is started, at once at first, later with a pause."""
+        """Record a crash and schedule a restart: immediately at first, with a delay after repeated crashes."""
         monitor = self._monitors.get(name)
         if monitor is None:
             return
@@ -158,9 +163,10 @@ class MonitorPool:
         monitor.start_at_ms = now_ms + (0 if monitor.deaths <= RESTARTS_AT_ONCE_MAX else RESTART_PAUSE_MS)
 
     def isolate(self, name: str, died: MonitorDied, now_ms: int) -> list[ResourceId]:
-        """Who gets a monitor of his own after this death, so that the others can go on.
+        """Choose the resources that get a separate monitor after this crash, to protect the others.
 
-        At once whoever has held the interpreter; else whoever was at work in several deaths, be it one or a few.
+        A resource that held the GIL is chosen at once. Otherwise every resource that had a call in progress during
+        several crashes is chosen.
         """
         if name != DEFAULT_MONITOR:
             return []
@@ -175,19 +181,19 @@ class MonitorPool:
         return found
 
     def retain_resources(self, known: Container[ResourceId]) -> None:
-        """Only these are left."""
+        """Forget all resources except these."""
         self.isolated &= {each for each in self.isolated if each in known}
         self._suspected = {each: times for each, times in self._suspected.items() if each in known}
 
     def new_ticket(self, monitor: MonitorState) -> int:
-        """A new ticket for a TerminateEverything to this monitor."""
+        """Issue a ticket for a TerminateEverything to this monitor."""
         self._ticket += 1
         monitor.owes = self._ticket
         monitor.ask_again_ms = None
         return self._ticket
 
     def handle_terminated(self, name: str, answer: EverythingTerminated, now_ms: int) -> bool:
-        """Take in an answer; False if it is an old one. Resources that are left are tried again later."""
+        """Record a reply, and schedule a retry if resources are left. Returns False if the reply is stale."""
         monitor = self._monitors.get(name)
         if monitor is None or monitor.owes != answer.ticket:
             return False
@@ -201,10 +207,10 @@ class MonitorPool:
 
     @property
     def may_run(self) -> bool:
-        """Something that monitors of this node started may still run; see MonitorState."""
+        """True if something started by this node's monitors may still be running; see ``MonitorState.may_run``."""
         return any(monitor.may_run or monitor.undoing for monitor in self)
 
     @property
     def clean(self) -> bool:
-        """Every monitor runs and has confirmed that nothing of an earlier incarnation is left."""
+        """True if every monitor runs and has confirmed that nothing of an earlier incarnation is left."""
         return bool(self._monitors) and all(monitor.ready and not monitor.undoing for monitor in self)

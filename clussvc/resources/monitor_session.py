@@ -1,16 +1,16 @@
-"""The talk of a node with its resource monitors: what each is told, and what its answers mean.
+"""Session between the node core and its resource monitors: the commands to send, and the meaning of the reports.
 
-Pure. What the monitors are is kept in the :class:`~clussvc.resources.monitor_pool.MonitorPool`; here it becomes
-actions, in the order in which they have to reach the monitors:
+This module is pure. :class:`~clussvc.resources.monitor_pool.MonitorPool` holds the state of the monitors, and this
+module turns it into actions, in the order in which they must reach the monitors:
 
-* a monitor that has just started is told to terminate whatever an earlier one has left, and is told nothing else before
-  it has answered;
-* a resource is *opened* (its settings are sent) before it is brought online, and again when they have changed; what
-  nobody knows any more is closed;
-* while the node acts, every monitor is *fed*: it learns until when the lease runs, and terminates everything by itself
-  when it hears no more (rule R4).
+* A monitor that has just started is told to terminate whatever its predecessor left. It gets no other command until it
+  has replied.
+* A resource is *opened* (its settings are sent) before it is brought online, and again when the settings have changed.
+  A resource that no longer exists is closed.
+* While the node is active, every monitor is told when the lease expires. It terminates everything by itself if the
+  lease is not extended (rule R4).
 
-Whether a node acts at all is not decided here, nor what is to run.
+Other modules decide whether the node is active and what it should run.
 """
 
 from __future__ import annotations
@@ -46,14 +46,14 @@ from clussvc.resources.monitor_pool import DEFAULT_MONITOR, MonitorPool, Monitor
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StartMonitor:
-    """Start a resource monitor; answered by MonitorStarted, or MonitorDied when that fails."""
+    """Start a resource monitor. The reply is MonitorStarted, or MonitorDied on failure."""
 
     monitor: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StopMonitor:
-    """End a monitor that has nothing to do any more."""
+    """Stop a monitor that is no longer needed."""
 
     monitor: str
 
@@ -67,79 +67,81 @@ class CommandMonitor:
 
 
 class OwnedResources(Protocol):
-    """What the groups of this node know of its resources."""
+    """The view that this node's groups give of its resources."""
 
     def monitor_of(self, resource_id: ResourceId) -> str:
-        """The name of the monitor that takes commands for a resource."""
+        """Return the name of the monitor that handles a resource."""
 
     def monitors_in_use(self) -> set[str]:
-        """The names of the monitors in which something may run."""
+        """Return the names of the monitors in which something may be running."""
 
     def spec(self, resource_id: ResourceId) -> ResourceSpec | None:
-        """What a monitor must know of a resource."""
+        """Return the description of a resource that a monitor needs."""
 
     def known(self, resource_id: ResourceId) -> bool:
-        """Whether the resource exists, or something of it may still run here."""
+        """Return whether the resource exists, or part of it may still run here."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MonitorCrash:
-    """A monitor has ended that should not have."""
+    """An unexpected exit of a monitor."""
 
     why: str
     isolated: tuple[Resource, ...]
-    """They have harmed their neighbours, and run apart from them on this node until the service ends."""
+    """Resources blamed for the crash. They run in separate monitors on this node until the service stops."""
 
 
 class MonitorSession:
-    """All monitors of one node; times are its own clock."""
+    """The session with all monitors of one node. Times are on that node's clock."""
 
     def __init__(self, leftovers: Collection[str], now_ms: int) -> None:
-        """``leftovers`` names the monitors of an earlier life of the service that may have left something running."""
+        """``leftovers`` names the monitors of an earlier service process that may have left something running."""
         self._pool = MonitorPool()
         self._pool.ensure(DEFAULT_MONITOR, now_ms)
         for name in leftovers:
             self._pool.inherit(name, now_ms)
         self._resources: object = None
-        """Of the configuration that was followed last."""
+        """The resources of the most recent configuration."""
         self._separate: frozenset[str] = frozenset()
         self.start_needed = False
         """A resource waits for a monitor that may have to be started."""
 
     @property
     def clean(self) -> bool:
-        """Every monitor runs and has confirmed that nothing of an earlier incarnation is left (rules R1 and R2)."""
+        """True if every monitor runs and has confirmed that nothing of an earlier incarnation is left (rules
+        R1, R2).
+        """
         return self._pool.clean
 
     @property
     def may_run(self) -> bool:
-        """Something that monitors of this node started may still run."""
+        """True if something started by this node's monitors may still be running."""
         return self._pool.may_run
 
     @property
     def isolated(self) -> Collection[ResourceId]:
-        """Resources that get a monitor of their own whatever they are set to; it changes as that is found out."""
+        """Resources that get a separate monitor regardless of their settings. The collection is updated in place."""
         return self._pool.isolated
 
     def save(self) -> SavedMonitors:
-        """For the next process of the service."""
+        """Return the state to hand over in an in-place restart."""
         return self._pool.save()
 
     def resume(self, kept: SavedMonitors) -> None:
-        """These run already."""
+        """Adopt monitors that are already running after an in-place restart."""
         self._pool.resume(kept)
 
     def unready(self, config: Config | None) -> list[str]:
-        """Whom the node waits for."""
+        """Return descriptions of the monitors that are not ready."""
         return [describe_monitor(monitor.name, config) for monitor in self._pool if not monitor.ready]
 
-    # --- which monitors there are -----------------------------------------------------------------------------------
+    # --- Starting and stopping monitors -------------------------------------------------------------------------------
 
     def update_config(self, config: Config, now_ms: int) -> None:
-        """Have a separate monitor ready for each resource that asks for one, before it is needed.
+        """Start a separate monitor, ahead of need, for each resource that is configured to have one.
 
-        A node that is not a member yet learns here of monitors whose predecessors, in an earlier life of the service,
-        may have left something; it is not clean before they have started.
+        This is also how a node that is not yet a member learns of monitors whose predecessors, under an earlier service
+        process, may have left something running. The node is not clean until they have started.
         """
         if config.resources is self._resources:
             return
@@ -154,12 +156,12 @@ class MonitorSession:
             self._pool.ensure(name, now_ms)
 
     def start(self, now_ms: int) -> list[StartMonitor]:
-        """Those that are wanted and do not run."""
+        """Return actions that start the monitors that are wanted but not running."""
         self.start_needed = False
         return [StartMonitor(monitor=due.name) for due in self._pool.due_to_start(now_ms)]
 
     def stop_idle(self, owned: OwnedResources) -> list[StopMonitor]:
-        """Those that nobody needs any more, when nothing runs in them."""
+        """Return actions that stop the monitors that are no longer needed and run nothing."""
         if len(self._pool) == 1:
             return []
         kept = {DEFAULT_MONITOR, *self._separate, *self._pool.isolated}
@@ -170,27 +172,30 @@ class MonitorSession:
             self._pool.drop(name)
         return [StopMonitor(monitor=name) for name in ended]
 
-    # --- what they say ----------------------------------------------------------------------------------------------
+    # --- Reports from monitors ----------------------------------------------------------------------------------------
 
     def handle_started(self, name: str, now_ms: int, *, member: bool) -> CommandMonitor:
-        """Its process is ready. What is wanted on a member need not wait for somebody else's remains; who is none has
-        to say that it holds nothing."""
+        """Handle the start of a monitor process, and return its cleanup command.
+
+        On a member, resources need not wait for the cleanup of other resources. A node that is not a member must
+        confirm that it holds nothing at all.
+        """
         monitor = self._pool.handle_started(name, now_ms)
         return _terminate(monitor, "a new monitor cleans up after the one before it", piecemeal=member)
 
     def handle_terminated(self, name: str, report: EverythingTerminated, now_ms: int) -> bool:
-        """It has terminated everything, or all but what the report names; False if that is no news."""
+        """Handle the reply to TerminateEverything. Returns False if the reply is stale."""
         return self._pool.handle_terminated(name, report, now_ms)
 
     def take_crash_flag(self, name: str) -> bool:
-        """Whether a monitor that has cleaned up did so for one that died; from now on it counts for itself."""
+        """Return whether the monitor has just cleaned up after a crashed predecessor, and clear that flag."""
         monitor = self._pool.get(name)
         assert monitor is not None
         died, monitor.died_because = bool(monitor.died_because), ""
         return died
 
     def handle_cleaned_up(self, name: str, report: CrashCleanupFinished) -> bool:
-        """What was left of one resource is gone, or cannot be ended yet; False if that is no news."""
+        """Handle the result of the cleanup of one resource. Returns False if the report is stale."""
         monitor = self._pool.get(name)
         if monitor is None or report.resource not in monitor.undoing:
             return False
@@ -199,7 +204,7 @@ class MonitorSession:
         return True
 
     def handle_died(self, name: str, report: MonitorDied, config: Config | None, now_ms: int) -> MonitorCrash | None:
-        """Its process is gone, and another one is started; None if it was to end anyway."""
+        """Handle the exit of a monitor process and schedule its restart. Returns None if the exit was expected."""
         if self._pool.get(name) is None:
             return None
         resources = config.resources if config is not None else {}
@@ -213,48 +218,51 @@ class MonitorSession:
         return MonitorCrash(why=why, isolated=tuple(harmful))
 
     def expired_monitor(self, now_ms: int) -> str | None:
-        """The name of a monitor that was not fed in time: its deadman has ended everything, though it may not have said
-        so yet."""
+        """Return the name of a monitor whose lease was not extended in time, or None.
+
+        Its deadman has terminated everything, although the report may not have arrived yet.
+        """
         for monitor in self._pool:
             if monitor.may_run and 0 <= monitor.fed_until_ms <= now_ms:
                 return monitor.name
         return None
 
     def expiry_reason(self, name: str, config: Config | None) -> str:
-        """The same in a sentence; one that has died was not there to be fed."""
+        """Explain why a monitor's lease expired. A crashed monitor could not receive the extension."""
         monitor = self._pool.get(name)
         if monitor is not None and not monitor.started:
             return f"{describe_monitor(name, config)} ended, and the next one did not start before its lease was over"
         return f"{describe_monitor(name, config)} was not fed in time by its service"
 
-    # --- what they are told -----------------------------------------------------------------------------------------
+    # --- Commands to monitors -----------------------------------------------------------------------------------------
 
     def terminate_everything(self, why: str, *, only: str | None = None) -> list[CommandMonitor]:
-        """Nothing is to run any more, in any monitor or in this one."""
+        """Return commands that terminate everything in all monitors, or in the one named ``only``."""
         targets = [monitor for monitor in self._pool if monitor.started and only in (None, monitor.name)]
         for monitor in targets:
             self._pool.new_ticket(monitor)
         return [_terminate(monitor, why) for monitor in targets]
 
     def retry_terminate(self, now_ms: int) -> list[CommandMonitor]:
-        """Where some resources could not be terminated, and it is time to try again."""
+        """Return commands that retry a failed termination in the monitors where the retry is due."""
         due = [each for each in self._pool if each.ask_again_ms is not None and now_ms >= each.ask_again_ms]
         for monitor in due:
             self._pool.new_ticket(monitor)
         return [_terminate(monitor, "some resources were left the last time") for monitor in due]
 
     def extend_leases(self, until_ms: int, timing: Timing, now_ms: int, *, stopping: bool) -> list[CommandMonitor]:
-        """Move the deadmen's deadline along with the lease; every small step would be noise.
+        """Return commands that move each deadman's deadline along with the lease. Small steps are skipped.
 
-        A node that stops in order holds its quorum while its monitors terminate what is left. Their deadmen would end
-        the stop as if the lease were lost, within the short release budget, so they are fed on.
+        A node that stops cleanly keeps its quorum while its monitors terminate what is left. Their leases are extended
+        during that time; otherwise the deadmen would treat the stop as a lost lease and allow only the short release
+        budget.
         """
         step_ms = timing.heartbeat_interval_ms // 2
         fed = []
         for monitor in self._pool:
             if not (monitor.ready or monitor.is_recovering or (stopping and monitor.started)):
                 continue
-            # One that runs out before the next step, or has, is fed by every small step.
+            # Send even a small step if the monitor's lease has expired or would expire before the next step.
             least_ms = max(1, step_ms) if monitor.fed_until_ms > now_ms + step_ms else 1
             if until_ms >= monitor.fed_until_ms + least_ms:
                 monitor.fed_until_ms = until_ms
@@ -263,12 +271,12 @@ class MonitorSession:
         return fed
 
     def notify_network_healed(self) -> list[CommandMonitor]:
-        """What runs may have been announced while a part of the network could not hear it."""
+        """Return commands that repeat network announcements, which part of the network may have missed."""
         having = [monitor for monitor in self._pool if monitor.ready and monitor.opened]
         return [CommandMonitor(monitor=monitor.name, command=NetworkHealed()) for monitor in having]
 
     def ready(self, resource: ResourceId, owned: OwnedResources, now_ms: int) -> bool:
-        """Whether a resource could be started now; the monitor that it needs is wanted from now on."""
+        """Return whether a resource can be started now, and request the monitor that it needs."""
         monitor = self._pool.ensure(owned.monitor_of(resource), now_ms)
         self.start_needed = self.start_needed or monitor.start_at_ms is not None
         return monitor.ready and resource not in monitor.undoing and monitor.fed_until_ms > now_ms
@@ -276,7 +284,7 @@ class MonitorSession:
     def announce_migrations(
         self, resources: Iterable[ResourceId], owned: OwnedResources, now_ms: int
     ) -> list[CommandMonitor]:
-        """Have monitors know of these, though another node may own them."""
+        """Open resources that are due for live migration in their monitors, even if another node owns them."""
         actions: list[CommandMonitor] = []
         for resource in resources:
             monitor = self._pool.ensure(owned.monitor_of(resource), now_ms)
@@ -293,12 +301,12 @@ class MonitorSession:
         owned: OwnedResources,
         now_ms: int,
     ) -> list[CommandMonitor]:
-        """Have these commands carried out; ``moved`` are resources that were put into another group."""
+        """Route commands to their monitors. ``moved`` names resources that were moved to another group."""
         actions: list[CommandMonitor] = []
         for resource in moved:
             home = self._pool.get(owned.monitor_of(resource))
             if home is not None and resource in home.opened:
-                # The epochs of its new group count from now on; commands under them would be taken for old ones.
+                # The new group's epochs apply from now on. Without this, commands under them would look stale.
                 actions += _open(home, resource, owned)
         opening: dict[str, MonitorState] = {}
         for command in commands:
@@ -322,7 +330,7 @@ def _terminate(monitor: MonitorState, why: str, *, piecemeal: bool = False) -> C
 
 
 def _open(monitor: MonitorState, resource: ResourceId, owned: OwnedResources) -> list[CommandMonitor]:
-    """Send the settings of a resource, unless the monitor has them."""
+    """Send the settings of a resource, unless the monitor already has them."""
     spec = owned.spec(resource)
     assert spec is not None
     if monitor.opened.get(resource) == spec:
@@ -333,7 +341,7 @@ def _open(monitor: MonitorState, resource: ResourceId, owned: OwnedResources) ->
 
 
 def describe_monitor(monitor: str, config: Config | None) -> str:
-    """What people call a monitor."""
+    """Return the name of a monitor for messages."""
     if monitor == DEFAULT_MONITOR:
         return "the default monitor"
     resource = config.resources.get(ResourceId(monitor)) if config is not None else None
@@ -341,7 +349,7 @@ def describe_monitor(monitor: str, config: Config | None) -> str:
 
 
 def log_record_of(report: ResourceLogged, config: Config | None, node: str) -> Record | None:
-    """What a resource has said for the log, as a record of ``node``; None if the resource is gone."""
+    """Convert a resource's log message to a record of ``node``. Returns None if the resource was deleted."""
     resource = config.resources.get(report.resource) if config is not None else None
     if resource is None:
         return None

@@ -27,7 +27,7 @@ _ADDRESSES: Final = {"IP Address": ("Address",), "Network Load Balancing": ("Clu
 
 
 def server_mistakes(config: Config, resource: Resource) -> Iterator[SettingProblem]:
-    """The mistakes of these kinds in one resource."""
+    """Return the mistakes of these kinds in one resource."""
     for name in _PATHS_ON_DISK.get(resource.type, ()):
         for item in _items(resource, name):
             path = item.partition("=")[2].strip() if name == "FurtherShares" else item
@@ -39,7 +39,7 @@ def server_mistakes(config: Config, resource: Resource) -> Iterator[SettingProbl
 
 
 def _escapes_root(path: str) -> bool:
-    """Whether a relative path goes above the directory at which it begins."""
+    """Return whether a relative path leaves the directory in which it starts."""
     depth = 0
     for part in () if path.startswith("/") else path.split("/"):
         depth += -1 if part == ".." else part not in ("", ".")

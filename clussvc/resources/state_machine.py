@@ -1,21 +1,21 @@
-"""One resource on the node that owns it: its state, and what each report and command makes of it.
+"""Resource state machine on the owner node: how commands and monitor reports change the state of one resource.
 
 ```
-            bring online              online
-  OFFLINE ---------------> ONLINE ---------------> ONLINE
-     ^                     PENDING                    |  take offline
-     |  offline               | failed    failed      v
-     +------------------------+---> FAILED <----- OFFLINE
-     |       terminated, restart      |           PENDING
-     +--------------------------------+              | offline
-     +-----------------------------------------------+
+           bring online              online
+  OFFLINE --------------> ONLINE  ----------> ONLINE
+     ^                    PENDING               |  take offline
+     |                       | failed           |------------------> OFFLINE PENDING
+     |                       v          failed  |                          |
+     +<------------------ FAILED <--------------+                          |
+     |  terminated, restart                                        offline |
+     +<--------------------------------------------------------------------+
 ```
 
-A FAILED resource is *dirty* until the monitor has terminated it; only then may it be restarted, and only then does it
-count as stopped when its group is released. Failures are judged at once (the restart policy), carried out when the
-dependents are down, the resource is terminated, and the pause before its next start is over.
+A FAILED resource is *dirty* until the monitor has terminated it. Only then may it be restarted, and only then does it
+count as stopped when its group is released. The restart policy decides as soon as a failure is reported. The decision
+is carried out once the dependents are down, the resource is terminated, and its restart backoff has passed.
 
-Invariant: ``state`` is OFFLINE, or FAILED without ``dirty``, exactly when nothing of the resource can be running.
+Invariant: ``state`` is OFFLINE, or FAILED without ``dirty``, exactly when no part of the resource can be running.
 """
 
 from __future__ import annotations
@@ -29,22 +29,23 @@ from clussvc.resources import restart_policy
 from clussvc.resources.restart_policy import RestartBackoff, RestartVerdict
 
 TERMINATE_RETRY_MS = 5_000
-"""Pause before a resource that could not be terminated is terminated again. Until it is gone its group stays where it
-is, and nothing above it starts (rule R1)."""
+"""Delay before a failed termination (a stop failure) is retried. Until it succeeds, the group stays on this node and no
+dependent starts (rule R1).
+"""
 
 REPORTED_DELAY_MS_MIN = 1_000
-"""Nobody notices a shorter pause before a restart."""
+"""Shorter restart delays are not mentioned in messages, since they are not noticeable."""
 
 PROVEN_AFTER_MS = 5_000
-"""A new or changed resource is proven once it has been online this long. A program that exits sooner did not start."""
+"""A new or changed resource is proven after being online this long. A program that exits sooner has failed to start."""
 
 DETAIL_LENGTH_MAX = 300
-"""Characters of a failure's text that are kept; it travels through the log."""
+"""Maximum length of a failure's text, which is stored in the replicated log."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourceFailure:
-    """One failure: what failed, what the restart policy made of it, and when, on this node's clock."""
+    """One failure: its description, the restart policy's decision, and the time on this node's clock."""
 
     detail: str
     because: str
@@ -53,45 +54,45 @@ class ResourceFailure:
 
 @dataclass(slots=True)
 class LocalResource:
-    """The owner's knowledge of one resource; lives as long as the ownership epoch."""
+    """The owner node's state of one resource. It lives for one ownership epoch."""
 
     epoch: int
-    """The epoch under which the last command was given; reports of another one are old."""
+    """The epoch of the last command. Reports with another epoch are stale."""
     online_ticket: int
     fail_ticket: int
     start_reason: StateChangeReason = StateChangeReason.UNKNOWN
-    """Why it is brought online when that comes next."""
+    """The reason passed to the resource at its next start."""
     monitor: str = ""
-    """The name of the monitor in which it was started last."""
+    """The name of the monitor in which it was last started."""
     state: ResourceState = ResourceState.OFFLINE
     detail: str = ""
     dirty: bool = False
-    """FAILED and not terminated yet."""
+    """FAILED and not yet terminated."""
     terminating: bool = False
     terminate_again_ms: int | None = None
-    """It could not be terminated; when to try again."""
+    """When to retry after a failed termination."""
     stays_failed: bool = False
-    """The restart policy gave up; only a command, a retry period or another node changes that."""
+    """The restart policy has given up. Only a command, the retry period or a move to another node clears this."""
     wants_failover: str = ""
-    """Why the group should fail over; empty once the coordinator knows, or if it should not."""
+    """Why the group should fail over; empty if it should not, or once the coordinator knows."""
     escalated: str = ""
-    """The same, for as long as the resource stays failed."""
+    """The same reason, kept for as long as the resource stays failed."""
     retry_at_ms: int | None = None
-    """When a resource that stays failed is tried again."""
+    """When a resource that stays failed is retried."""
     start_at_ms: int | None = None
-    """When a resource that failed is restarted, if it has to wait for that."""
+    """When a failed resource is restarted, if the restart is delayed by the backoff."""
     outdated: bool = False
-    """Something about it was changed since it was started last."""
+    """Its settings have changed since it was last started."""
     online_since_ms: int = 0
     streak: RestartBackoff = field(default_factory=RestartBackoff)
-    """Shared by all that this node knows of the resource, whatever the epoch."""
+    """Restart backoff state. It is shared by all epochs of the resource on this node."""
     last_failure: str = ""
     untold: list[ResourceFailure] = field(default_factory=list)
-    """Failures that the owner has not fetched yet; it does so after every input."""
+    """Failures that the owner has not collected yet; it collects them after every input."""
     restarts_ms: list[int] = field(default_factory=list)
     unproven: bool = False
-    """It has not run with its present values yet; for this and the following, see
-    :mod:`clussvc.groups.owner.unproven`.
+    """It has not yet run with its current values. See :mod:`clussvc.groups.owner.unproven` for this field and the
+    following ones.
     """
     change: int = 0
     """The latest value of ``Resource.unproven`` that was seen."""
@@ -101,43 +102,43 @@ class LocalResource:
     """When it was changed during its current run."""
     was_changed_running: bool = False
     joined_running: bool | None = None
-    """Whether something else in the group was online when it was to be started; None: it was not to be yet."""
+    """Whether another resource of the group was online when this one was due to start; None if it was not due yet."""
 
     @property
     def stopped(self) -> bool:
-        """Nothing of it can be running."""
+        """True if no part of the resource can be running."""
         return self.state is ResourceState.OFFLINE or (self.state is ResourceState.FAILED and not self.dirty)
 
     @property
     def reported_state(self) -> tuple[ResourceState, str]:
-        """The state and the detail that everybody is told. What waits for its restart is on its way."""
+        """The state and detail reported to the cluster. A resource that waits for its restart is ONLINE_PENDING."""
         if self.state is ResourceState.OFFLINE and self.start_at_ms is not None:
             return ResourceState.ONLINE_PENDING, f"it failed and is about to be restarted: {self.last_failure}"
         return self.state, self.detail if self.state is ResourceState.FAILED else ""
 
     def begin_online(self, epoch: int) -> None:
-        """The monitor is being told to bring it online."""
+        """Record that the monitor is told to bring the resource online."""
         assert self.state is ResourceState.OFFLINE, self.state
         self.epoch, self.start_at_ms, self.outdated = epoch, None, False
         self.changed_running_ms = None
         self.state, self.detail = ResourceState.ONLINE_PENDING, ""
 
     def begin_offline(self, epoch: int) -> None:
-        """The monitor is being told to take it offline. That run ends without a failure, and so does a row of them."""
+        """Record that the monitor is told to take the resource offline. A clean stop resets the fail count."""
         assert self.state is ResourceState.ONLINE, self.state
         self.streak.failures = 0
         self.epoch = epoch
         self.state, self.detail = ResourceState.OFFLINE_PENDING, ""
 
     def begin_terminate(self, epoch: int) -> None:
-        """The monitor is being told to terminate it; a FAILED resource stays FAILED while that runs."""
+        """Record that the monitor is told to terminate the resource. A FAILED resource stays FAILED meanwhile."""
         self.epoch = epoch
         self.terminating, self.terminate_again_ms = True, None
         if self.state is not ResourceState.FAILED:
             self.state = ResourceState.OFFLINE_PENDING
 
     def handle_report(self, report: ResourceReported, resource: Resource, now_ms: int, *, alone: bool = False) -> None:
-        """Take in a report of the monitor. ``alone``: a failed start must not make the group fail over."""
+        """Apply a report from the monitor. With ``alone``, a failed start does not make the group fail over."""
         if report.epoch != self.epoch:
             return
         match report.state:
@@ -158,7 +159,7 @@ class LocalResource:
                         report.detail, resource, now_ms, terminated=report.terminated, alone=alone and not started
                     )
                 elif report.terminated:
-                    # It failed while it was being stopped; what matters is that it is gone.
+                    # It failed while stopping; all that matters is that it is gone.
                     self._stopped()
                 elif self.terminating or self.state is ResourceState.OFFLINE_PENDING:
                     self.termination_failed(report.detail, now_ms)
@@ -166,11 +167,11 @@ class LocalResource:
                 pass
 
     def mark_proven(self) -> None:
-        """A run that had begun successfully ends. That proves the values with which it was started."""
+        """Record the end of a run that started successfully, which proves the values it was started with."""
         self.unproven = self.unproven and self.changed_running_ms is not None
 
     def fail(self, detail: str, resource: Resource, now_ms: int, *, terminated: bool, alone: bool = False) -> None:
-        """The resource has failed: judge it by its restart policy."""
+        """Record a failure and apply the restart policy."""
         detail = detail[:DETAIL_LENGTH_MAX]
         was_online = self.state is ResourceState.ONLINE
         self.start_reason = StateChangeReason.RESTART
@@ -209,7 +210,7 @@ class LocalResource:
             self._after_failure()
 
     def termination_failed(self, detail: str, now_ms: int) -> None:
-        """Something of it is left although it was to be stopped; it counts as running, and is terminated again."""
+        """Record a stop failure. The resource counts as running, and termination is retried."""
         detail = detail[:DETAIL_LENGTH_MAX]
         if detail != self.detail:
             because = (
@@ -220,25 +221,29 @@ class LocalResource:
         self.terminating, self.terminate_again_ms = False, now_ms + TERMINATE_RETRY_MS
 
     def reset_failures(self) -> None:
-        """Forget all failures; used when an administrator brings it online, and when nobody wants it any more."""
+        """Forget all failures. Used when an administrator brings the resource online, and when it is no
+        longer wanted.
+        """
         self.streak.failures = self.streak.retries = 0
         self.start_at_ms = None
         self.allow_restart()
 
     def shorten_retry(self) -> None:
-        """Something about it was changed, so one that waits for its next trial need not wait for longer than one that
-        is restarted. The same holds when the attempt that is under way fails like those before it."""
+        """Retry soon after a change of settings: wait no longer than the restart backoff.
+
+        This also applies if the attempt in progress fails like the previous ones.
+        """
         self.outdated = True
         if self.retry_at_ms is not None:
             self.retry_at_ms = min(self.retry_at_ms, self.streak.last_ms + self.streak.delay_ms)
 
     def request_failover_again(self) -> None:
-        """There is a node more that might take the group."""
+        """Request the failover again, because another node may now be able to take the group."""
         if self.stays_failed:
             self.wants_failover = self.escalated
 
     def allow_restart(self) -> None:
-        """Forget the verdict, but not the failures in a row: it may be restarted as often as before."""
+        """Clear the decision to give up and restore the full number of restarts. The fail count is kept."""
         self.streak.retries += self.stays_failed
         self.restarts_ms.clear()
         self.retry_at_ms = None

@@ -1,4 +1,4 @@
-"""Puts one node together: which adapter feeds the core with what, and which one performs which action."""
+"""The cluster service daemon: wires the node core to its adapters, and handles start-up, SIGTERM and shutdown."""
 
 from __future__ import annotations
 
@@ -127,13 +127,13 @@ from clussvc.setup.rollback_detection import RollbackDetector
 
 MONITOR_STOP_MS = 5_000
 REVERT_DETECTION_LEASES = 6
-"""For so many leases a later life of this node must be over before it counts as one that was taken back."""
+"""A later incarnation of this node must have been over for this many leases before the node counts as reverted."""
 
 log = structlog.get_logger()
 
 
 class ClusterService(Runtime):
-    """One node, whole: the runtime with all its adapters."""
+    """One complete node: the runtime with all its adapters."""
 
     def __init__(
         self,
@@ -143,8 +143,10 @@ class ClusterService(Runtime):
         lost_log: str = "",
         handover: Handover | None = None,
     ) -> None:
-        """Open everything; nothing is sent or started yet. ``lost_log``: why this node's part of the log cannot be
-        used, if it is to wait for another one. Raises ClusterError that names what is wrong."""
+        """Open all adapters without sending or starting anything. Raises ClusterError.
+
+        ``lost_log`` is the reason why this node's replicated log is unusable, if it has to wait for a new one.
+        """
         self._node_config, self._lost_log = file, lost_log
         self._flags = flags or StartFlags()
         self._clock_ = SystemClock()
@@ -157,7 +159,7 @@ class ClusterService(Runtime):
         self._data_dir_watch = DataDirWatch(file.data / "lock", self._data_dir_gone)
         boot = self._boot = self._boot_of(stored, handover)
         if stored is None or stored[1].quorum.generation != bootstrap.quorum.generation:
-            # The database is a copy: of the log before, or of one that this node has not begun to take part in.
+            # The database is only a copy, and belongs to the previous log or to one that this node has not joined.
             stored = read_initial_snapshot(file, bootstrap.quorum)
         config = stored[1] if stored else None
         quorum = config.quorum if config else bootstrap.quorum
@@ -178,14 +180,14 @@ class ClusterService(Runtime):
         self._monitors = MonitorSupervisor(self._make_monitor, self._handle_monitor_report, stop_ms=MONITOR_STOP_MS)
         self._watched: tuple[object, ...] = ()
         self._member_changes: dict[NodeId, tuple[str, Outcome]] = {}
-        """What came of the newest change of the log's members, for each node."""
+        """The outcome of the latest Raft membership change, for each node."""
         self._has_lease_to_lose = False
         self._will = WillWriter(file.run, lambda incarnation: self._native.compose_will(incarnation))
         self._shortcomings: tuple[str, ...] = ()
         self.config_path: Path | None = None
-        """Where the node file is, to see whether it was changed since the start; None: nobody looks."""
+        """Path of the node configuration file, for detecting changes since the start; None disables that."""
         self.evicted_because = ""
-        """Who says that the cluster has evicted this node; empty: nobody. Then what makes it a node is of no use."""
+        """Set, with its source, once this node learns that it was evicted. Its node state is useless from then on."""
         self._peer_addresses: dict[NodeId, tuple[tuple[str, int], ...]] = {}
         self._timing = timing
         self._open_tie_breakers()
@@ -196,7 +198,7 @@ class ClusterService(Runtime):
         self._open_administration()
         self._register_actions()
 
-    # --- opening ----------------------------------------------------------------------------------------------------
+    # --- Construction -------------------------------------------------------------------------------------------------
 
     def _boot_of(self, stored: tuple[int, Config] | None, handover: Handover | None) -> int:
         if handover is None:
@@ -221,7 +223,7 @@ class ClusterService(Runtime):
         )
 
     def _open_tie_breakers(self) -> None:
-        """What decides between nodes that do not hear each other: fences, and the witness."""
+        """Create the components that resolve a split brain: fencing and the witness."""
         file = self._node_config
         self._fence_recorder = FenceRecorder(
             lambda note, request: self.execute(note, request=request), lambda: self.config().level
@@ -279,7 +281,7 @@ class ClusterService(Runtime):
         )
 
     def _register_actions(self) -> None:
-        """Which adapter performs what the core wants done."""
+        """Assign an adapter to each action of the core."""
         self.register_handlers(
             {
                 SetPeers: self._set_peers,
@@ -404,7 +406,7 @@ class ClusterService(Runtime):
         )
 
     def _begin_log(self, action: SwitchLog) -> LogEngine:
-        """Runs on a thread of its own."""
+        """Open the log of a new quorum generation. Runs in its own thread."""
         engine = self._log_storage.begin(action)
         self._lost_log = ""
         return engine
@@ -458,16 +460,16 @@ class ClusterService(Runtime):
         self._audit = AuditTrail(self, self._clock_, record_to_log)
         self._clocks = NodeClocks(lambda: self.inquire({"topic": "clock"}), self._clock_)
 
-    # --- the life of the service ------------------------------------------------------------------------------------
+    # --- Start-up and shutdown ----------------------------------------------------------------------------------------
 
     def serve(self) -> str:
-        """Run until the service stops; says why it stopped. Raises ClusterError if it cannot start."""
+        """Run until the service stops, and return the reason. Raises ClusterError if it cannot start."""
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, lambda *_: self.stop_service())
-        # A start has much to compute and no lease to lose; real-time priority comes with the first one.
+        # Start-up is CPU-heavy and has no lease to lose, so real-time priority is taken with the first lease.
         self._shortcomings = raise_priority(max(self._timing.lease_ms, REALTIME_BELOW_MS))
         if self._flags.observer_flag:
-            # Who is heard would be admitted by the others, and given groups.
+            # Stay off the network: the other nodes would admit a reachable node and give it groups.
             self._shortcomings += (self._logs.trouble,)
         else:
             self._start_network()
@@ -512,7 +514,7 @@ class ClusterService(Runtime):
             )
 
     def _between_turns(self) -> None:
-        """Restart in place, if that is wanted and this is a moment for it."""
+        """Restart in place, if that was requested and the node is idle."""
         if not self._hot_restart.wanted:
             return
         with self._monitors.paused() as ties:
@@ -557,7 +559,7 @@ class ClusterService(Runtime):
         self._store.close()
         self._rollback.close()
 
-    # --- the network ------------------------------------------------------------------------------------------------
+    # --- Network ------------------------------------------------------------------------------------------------------
 
     def _receive_heartbeats(self) -> tuple[ReceivedHeartbeat, ...]:
         heard = self._heartbeats.take()
@@ -567,7 +569,7 @@ class ClusterService(Runtime):
             if applied:
                 self._logs.remind(int(each.heartbeat.sender), applied)
             if each.acknowledged_ms is None:
-                # It does not hear this node, or only now for the first time.
+                # The peer does not receive this node's heartbeats, or has only just begun to.
                 seq, quiet_ms = self._native.statistics()["composed"], REVERT_DETECTION_LEASES * self._timing.lease_ms
                 boot = remembered_later_boot(
                     each, NodeId(self._node_config.node_id), boot=self._boot, seq=seq, quiet_ms=quiet_ms
@@ -577,14 +579,17 @@ class ClusterService(Runtime):
         return heard
 
     def _handle_reverted(self, by: NodeId, boot: int) -> None:
-        """Another node has heard more of this one than it has said, and takes what it says now for a replay."""
+        """Stop the service because this node was reverted: a peer has seen later heartbeats and rejects the current
+        ones as replays.
+        """
         self._rollback.mark_reverted(f"node {by} has heard a later life of it, which ended")
         raise_boot(self._node_config, boot)
         self.die("this machine was put back to an earlier state while the service ran; it has to be started anew")
 
     def _renew_heartbeat(self, action: SendHeartbeats) -> None:
         if self._lost_log:
-            # Who is heard is admitted, and given groups; this node would not even read of it.
+            # Send no heartbeats: the node would be admitted and given groups without being able to read that in the
+            # log.
             return
         self._fencing.feed_watchdog(action.until_ms)
         if not self._has_lease_to_lose and action.phase is not NodePhase.STARTING:
@@ -650,7 +655,7 @@ class ClusterService(Runtime):
                 self._shortcomings += (shortcoming,)
                 log.warning("service.shortcoming", because=shortcoming)
 
-    # --- the log ----------------------------------------------------------------------------------------------------
+    # --- Replicated log -----------------------------------------------------------------------------------------------
 
     def _propose(self, action: Propose) -> None:
         request, generation = action.proposal.request, self._logs.quorum.generation
@@ -660,7 +665,7 @@ class ClusterService(Runtime):
             self._inbox.put(FromLog(generation=generation, event=event))
 
         def done(outcome: Outcome) -> None:
-            # A committed proposal comes back through the log itself.
+            # A committed proposal arrives through the log itself.
             if outcome.kind is not OutcomeKind.COMMITTED:
                 fate = ProposalFailure.NOT_APPLIED if outcome.kind is OutcomeKind.REFUSED else ProposalFailure.UNKNOWN
                 failed(fate, outcome.detail)
@@ -676,14 +681,14 @@ class ClusterService(Runtime):
         what = "log.add-member" if isinstance(action, AddLogMember) else "log.remove-member"
 
         def done(outcome: Outcome) -> None:
-            # It is tried again and again while a node cannot be reached.
+            # Log only changes: the request is retried for as long as a node is unreachable.
             if self._member_changes.get(action.node) != (what, outcome):
                 self._member_changes[action.node] = what, outcome
                 log.info(what, node=action.node, outcome=outcome.kind.value, detail=outcome.detail)
 
         self._logs.change_members(action, done)
 
-    # --- monitors ---------------------------------------------------------------------------------------------------
+    # --- Resource monitors --------------------------------------------------------------------------------------------
 
     def _make_monitor(self, name: str) -> MonitorClient:
         return MonitorClient(
@@ -716,10 +721,12 @@ class ClusterService(Runtime):
     def _command_monitor(self, action: CommandMonitor) -> None:
         self._monitors.send(action.monitor, action.command)
 
-    # --- eviction ---------------------------------------------------------------------------------------------------
+    # --- Eviction -----------------------------------------------------------------------------------------------------
 
     def _has_evicted(self, node: int) -> bool:
-        """Numbers of nodes are never given again, so this stays true; but only a node that may act speaks for all."""
+        """Return whether a node was evicted. Node ids are never reused, so this stays true, but only a node with quorum
+        may assert it.
+        """
         config = self._core.config
         return config is not None and NodeId(node) in config.evicted and self._view.holds_quorum
 
@@ -739,8 +746,10 @@ class ClusterService(Runtime):
             self._handle_eviction("the log")
 
     def _handle_unknown_caller(self, node: int) -> None:
-        """A node that has forgotten all others must not go on alone. With others it cannot act without one who knows
-        better."""
+        """Stop if this node was reverted to a time when it was alone, since it must not act alone now.
+
+        A node that knows other nodes is safe: it cannot act without one that has the newer state.
+        """
         config = self._core.config
         if config is None or self._flags.observer_flag or self._logs.may_know(node):
             return
@@ -751,15 +760,15 @@ class ClusterService(Runtime):
         self.die(why)
 
     def _handle_eviction(self, source: str) -> None:
-        """May be called from any thread."""
+        """Stop the service because this node was evicted. May be called from any thread."""
         if self._view.phase is NodePhase.MEMBER or self._flags.observer_flag or self.evicted_because:
-            # Nobody evicts a member; whoever says so speaks of another history of the cluster.
+            # A member is never evicted, so such a claim comes from a different history of the cluster.
             return
         self.evicted_because = f"this node was evicted from the cluster {self._node_config.cluster} ({source} says so)"
         log.warning("node.was-evicted", because=self.evicted_because)
         self.stop_service()
 
-    # --- the rest ---------------------------------------------------------------------------------------------------
+    # --- Logging and fencing ------------------------------------------------------------------------------------------
 
     def _log_entry(self, entry: HistoryEntry) -> None:
         if not (self._flags.nogroupinfoevtlogging and entry.record.name in GROUP_EVENTS):
@@ -846,7 +855,7 @@ class ClusterService(Runtime):
         """See ports.ClusterAccess."""
         return self._issuer.join_token(node_name=node_name, valid_s=valid_s)
 
-    # --- certificates -----------------------------------------------------------------------------------------------
+    # --- Certificates and keys ----------------------------------------------------------------------------------------
 
     def _authorities_of_others(self) -> Iterator[bytes]:
         return fetch_authorities([where[0] for where in list(self._peer_addresses.values()) if where])
@@ -856,7 +865,9 @@ class ClusterService(Runtime):
         return config is not None and config.level >= 1 and view.holds_quorum and view.coordinator == view.node
 
     def _use_keys(self, ring: KeyRing) -> None:
-        """Remote administration, the console and the monitors read the files each time; all others are told here."""
+        """Switch to new keys. Remote administration, the console and the monitors read the files on each use
+        instead.
+        """
         if ring == self._keys_in_use:
             return
         secret, other = ring.files["heartbeat.key"], ring.files["other.key"]
@@ -917,7 +928,7 @@ class ClusterService(Runtime):
 
     @property
     def _file_changed(self) -> str:
-        """What an administrator who has changed the node file should know; empty: nothing."""
+        """A notice if the node configuration file has changed since the start; otherwise empty."""
         if self.config_path is None:
             return ""
         try:
@@ -990,7 +1001,7 @@ class ClusterService(Runtime):
 
 
 def _first_peers(bootstrap: Bootstrap, config: Config | None, own: int) -> dict[NodeId, PeerAddress]:
-    """Whom to talk to before the log has been read."""
+    """Return the peers to contact before the log has been read."""
     if config is not None:
         return {
             node.id: PeerAddress(name=node.name, addresses=node.addresses, port=node.port)
@@ -1005,11 +1016,10 @@ def _first_peers(bootstrap: Bootstrap, config: Config | None, own: int) -> dict[
 
 
 def _in_use(where: tuple[tuple[str, int], ...], internal: tuple[int, ...] | None) -> tuple[tuple[str, int], ...]:
-    """The addresses of a peer that streams use, best first. Without any on an internal network all of them are better
-    than none."""
+    """Return the addresses of a peer for TCP streams, best first. If none is on an internal network, all are used."""
     wanted = tuple(where[place] for place in internal or () if place < len(where))
     return wanted or where
 
 
 def _ignore(_queued: bool) -> None:
-    """The log's protocol repeats what could not be queued."""
+    """Ignore the result of a send; the log's protocol retransmits whatever could not be queued."""

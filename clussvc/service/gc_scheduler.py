@@ -1,8 +1,8 @@
-"""When Python looks for garbage in cycles: while the core has nothing to do, and its lease was looked after just now.
+"""Garbage collection scheduler: runs full collections only while the core is idle and its lease is fresh.
 
-A full search stands everything else of the process still, and with thousands of resources it takes a good part of a
-lease. Python begins one whenever many objects have come, which is when an administrator changes many resources at once.
-It hardly ever finds anything then: configurations have no cycles, and go as soon as nobody uses them.
+A full collection stops all threads, and with thousands of resources it takes a good part of a lease. Python would start
+one whenever many objects are created, which is just when an administrator changes many resources at once. It would
+hardly ever find anything: configurations have no cycles and are freed by reference counting.
 """
 
 from __future__ import annotations
@@ -12,30 +12,31 @@ from typing import Final
 
 YOUNG: Final = 5_000
 YOUNG_ROUNDS: Final = 5
-"""New objects are still searched by Python itself: after so many, and after so many times that those that were left.
-That takes a few milliseconds."""
+"""Thresholds of the two young generations, which Python still collects by itself in a few milliseconds."""
 NEVER: Final = 2**31 - 1
 
 IDLE_INTERVAL_MS: Final = 60_000
 BUSY_INTERVAL_MS: Final = 600_000
-"""A core that always has something to do is interrupted after this time."""
+"""A core that is never idle is interrupted after this time."""
 
 
 class GcScheduler:
-    """Full searches at the right moments. For the thread that owns the core."""
+    """Schedules full garbage collections. Used by the core thread."""
 
     def __init__(self) -> None:
         self._collected_ms = 0
 
     def begin(self, now_ms: int) -> None:
-        """Leave out from now on what has been made so far, which is mostly the program itself."""
+        """Take over full collections, and exclude the objects created so far, which are mostly the program itself."""
         gc.collect()
         gc.freeze()
         gc.set_threshold(YOUNG, YOUNG_ROUNDS, NEVER)
         self._collected_ms = now_ms
 
     def collect_if_due(self, now_ms: int, *, idle: bool) -> bool:
-        """Call after a turn of the core, with whether nothing waits for it; whether a search was made."""
+        """Collect if it is time, and return whether it was. Call this after a turn; ``idle`` means that no events are
+        waiting.
+        """
         if now_ms - self._collected_ms < (IDLE_INTERVAL_MS if idle else BUSY_INTERVAL_MS):
             return False
         gc.collect()

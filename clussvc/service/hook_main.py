@@ -1,4 +1,4 @@
-"""Delivers events to one hook, in a process that may hang or fail.
+"""Notification delivery process: sends events to one hook (program, mail or webhook), and may hang or fail.
 
 It reads its task as JSON from standard input, and reports a failure on standard error and by its exit status.
 """
@@ -32,7 +32,7 @@ class PartlyDelivered(Exception):
 
 
 def deliver(hook: str, target: str, cluster: str, events: Sequence[Mapping[str, Any]], mail_server: str) -> None:
-    """Raises whatever goes wrong."""
+    """Deliver the events to one hook. Any failure is raised."""
     text = "\n".join(sanitize(f"{format_time(each['at_ms'])} {each['message']}", keep="") for each in events)
     data = json.dumps({"cluster": cluster, "text": text, "events": events}).encode()
     if hook == "NotifyProgram":
@@ -47,7 +47,9 @@ def deliver(hook: str, target: str, cluster: str, events: Sequence[Mapping[str, 
 
 
 def _post(url: str, data: bytes) -> None:
-    """Send the events. A redirect is followed with the same body, but only on the same host and never out of TLS."""
+    """POST the events. A redirect is followed with the same body, but only on the same host and never from HTTPS to
+    HTTP.
+    """
     check_web_hook_url(url)
     parts, headers = urlsplit(url), {"Content-Type": "application/json"}
     if parts.username is not None:
@@ -66,12 +68,12 @@ def _post(url: str, data: bytes) -> None:
 
 
 def _post_once(url: str, data: bytes, headers: dict[str, str]) -> str | None:
-    """The location to which the server redirects, or None if it has taken the events."""
+    """Send one POST. Returns the redirect location, or None if the server accepted the events."""
     import urllib.error
     import urllib.request
 
     class NoRedirect(urllib.request.HTTPRedirectHandler):
-        """The library would follow a redirect with a GET that has no body."""
+        """Disables redirects, which the library would follow with a GET that has no body."""
 
         def redirect_request(self, *_: Any, **__: Any) -> None:
             return None
@@ -94,7 +96,7 @@ def _mail(server: str, to: str, subject: str, text: str) -> None:
     mail, host, recipients = EmailMessage(), socket.gethostname(), mail_recipients(to)
     mail["From"], mail["To"], mail["Date"] = f"clussvc@{host}", ", ".join(recipients), formatdate()
     mail["Message-ID"], mail["Auto-Submitted"] = make_msgid(domain=host), "auto-generated"
-    mail["Subject"] = subject.replace("=?", "= ?")  # Else it would be taken for encoded words.
+    mail["Subject"] = subject.replace("=?", "= ?")  # Otherwise it would be parsed as an encoded word.
     mail.set_content(text, cte="quoted-printable")
     with smtplib.SMTP(*mail_relay(server), local_hostname=host) as relay:
         refused = relay.send_message(mail, to_addrs=recipients)

@@ -1,4 +1,4 @@
-"""A restart in place: the process becomes the installed program, and keeps its monitors as its children.
+"""In-place restart (hot restart): the service re-executes the installed program and keeps its monitors as children.
 
 See docs/decisions/restart-in-place.md.
 """
@@ -29,32 +29,35 @@ from clussvc.setup.survey import installed_prefix, releases
 VARIABLE: Final = "CLUSSVC_HANDOVER"
 BYTES_MAX: Final = 1 << 30
 REQUEST_EXPIRY_MS: Final = 3_000
-"""Who wants a restart has to go on asking, so that none comes by surprise."""
+"""A restart request expires after this time unless the client repeats it, so that no restart comes by surprise."""
 PROBE_TIMEOUT_S: Final = 20
 PROBE_VALID_MS: Final = 30_000
 WATCHDOG_S_MIN: Final = 15
 
 PROTOCOL_VERSION: Final = "1"
-"""The version of everything that survives a restart in place: ``Handover``, the monitor protocol, the lease in shared
-memory, and the facts given to NLB hosts. A release can take over the monitors of another only if both have the same
-version. Raise it when any of these changes in layout or meaning; tests/unit/formats detects changes of layout."""
+"""Version of everything that survives an in-place restart: ``Handover``, the monitor protocol, the lease in shared
+memory, and the facts given to NLB hosts.
+
+A release can take over the monitors of another only if both have the same version. Raise it when any of these changes
+in layout or meaning; tests/unit/formats detects changes of layout.
+"""
 
 
 @tagged("Handover")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Handover:
-    """All that the next process is told."""
+    """The state handed to the re-executed service."""
 
     boot: int
     heartbeats: int
-    """How many were sent in this boot."""
+    """Number of heartbeats sent in this boot."""
     estate: RestartState
     ties: Mapping[str, MonitorDescriptors]
     monitors_release: str
 
 
 class HotRestart:
-    """Whether a restart is wanted and possible. ``answer`` is for any thread but the core's."""
+    """Tracks whether an in-place restart is requested and possible. Do not call ``answer`` from the core thread."""
 
     def __init__(
         self,
@@ -73,15 +76,17 @@ class HotRestart:
         old = f"resource monitors run the release {self.monitors_release} until the service is stopped"
         self.problem = old if runs != self.monitors_release else ""
         self.wait_reason = ""
-        """Why the last attempt was not made."""
+        """Why the last attempt was postponed."""
 
     @property
     def wanted(self) -> bool:
-        """At this moment."""
+        """True while a restart request is valid."""
         return self._clock.now_ms() < self._wanted_until_ms
 
     def answer(self, question: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Restart if this is the ``process`` that is named; with none, only say whether it can ``never`` be done."""
+        """Request a restart if ``process`` names this process. If it is empty, only report (as ``never``) why a restart
+        is impossible.
+        """
         never = self._obstacle() if question["process"] in ("", self._process) else ""
         if question["process"] == self._process and not never:
             self._wanted_until_ms = self._clock.now_ms() + REQUEST_EXPIRY_MS
@@ -118,13 +123,13 @@ class HotRestart:
 
 
 def _program() -> list[str]:
-    """As this one was started, without its arguments."""
+    """Return the command that started this process, without its arguments, in the installed environment."""
     argv = [sys.executable, *sys.orig_argv[1 : len(sys.orig_argv) - len(sys.argv) + 1]]
     return [each.replace(sys.prefix, str(installed_prefix()), 1) for each in argv]
 
 
 def hand_over(handover: Handover) -> NoReturn:
-    """For the log it is a crash of the process. Raises OSError or ClusterError."""
+    """Execute the installed program. To the replicated log this looks like a crash. Raises OSError or ClusterError."""
     memory = os.memfd_create("clussvc-handover", 0)
     with open(memory, "wb", closefd=False) as stream:
         stream.write(codec.encode_value(handover, max_bytes=BYTES_MAX))
@@ -134,7 +139,9 @@ def hand_over(handover: Handover) -> NoReturn:
 
 
 def take_over() -> Handover | None:
-    """What the process before has left, if there was one. Raises ClusterError; the monitors end everything then."""
+    """Return the state handed over by the previous process, if any. Raises ClusterError; the monitors then terminate
+    everything.
+    """
     memory, _, version = os.environ.pop(VARIABLE, "").partition(" ")
     if not memory:
         return None
@@ -145,7 +152,7 @@ def take_over() -> Handover | None:
         handover = codec.decode_value(Handover, stream.read(), BYTES_MAX)
     _set_inheritable(handover, may=False)
     with contextlib.suppress(OSError):
-        # Other helpers of the process before end by themselves.
+        # Other helpers of the previous process exit by themselves and only need reaping.
         children = set(map(int, Path("/proc/thread-self/children").read_text().split()))
         for pid in children - {each.pid for each in handover.ties.values()}:
             threading.Thread(target=os.waitpid, args=(pid, 0), name="reaper", daemon=True).start()

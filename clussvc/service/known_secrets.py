@@ -1,4 +1,6 @@
-"""The secrets that this node knows, present and former, and their removal from what it logs, stores and reports."""
+"""Secret redaction: tracks current and former secrets, and removes them from what this node logs, stores and
+reports.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +19,7 @@ from clussvc.model.records import HistoryEntry, Record, Selection
 from clussvc.model.security.redaction import Redactor
 
 FORMER_MAX: Final = 2_000
-"""Former secrets that are remembered. A program keeps its old password until it is restarted, and may print it."""
+"""Maximum number of former secrets. A program keeps its old password until it is restarted, and may print it."""
 PAGE: Final = 1_000
 _PROSE: Final = ("detail", "why", "text", "trouble", "problem", "because")
 """The fields of monitor reports that may quote the output of a program."""
@@ -35,10 +37,10 @@ class _ObjectSecrets:
 
 
 class KnownSecrets:
-    """Follows the configuration. :meth:`follow` is called by the thread of the core, all else by any thread."""
+    """The secrets in the configuration. The core thread calls :meth:`update_config`; any thread may call the rest."""
 
     def __init__(self, history: Callable[[Selection, int], list[HistoryEntry]]) -> None:
-        """``history`` reads stored events as they are."""
+        """``history`` reads stored events without redaction."""
         self._history = history
         self._lock, self._scanning = threading.Lock(), threading.Lock()
         self._config: Config | None = None
@@ -49,7 +51,7 @@ class KnownSecrets:
         self._current: tuple[Redactor, frozenset[Secret]] | None = None
 
     def update_config(self, config: Config) -> None:
-        """Take note of a new configuration. Only objects whose properties have changed are examined."""
+        """Track a new configuration. Only objects whose properties have changed are examined."""
         with self._lock:
             before, self._config = self._config, config
             old_sections = _sections(before) if before is not None else {}
@@ -75,13 +77,15 @@ class KnownSecrets:
             return
         self._current = None
         if getattr(holder, "secret_properties", ()) and (before is None or marks - before.marks):
-            self._is_scanned = False  # The history may hold values from before the mark.
+            self._is_scanned = False  # The history may hold values from before the property was marked secret.
         self._former |= dict.fromkeys(before.texts - texts if before else ())
         while len(self._former) > FORMER_MAX:
             del self._former[next(iter(self._former))]
 
     def learn_from_history(self) -> None:
-        """Find former secrets in the stored events, once and after each new mark. Not for the thread of the core."""
+        """Find former secrets in the stored events, once and after each newly marked property. Not for the
+        core thread.
+        """
         with self._scanning:
             with self._lock:
                 config, was_scanned = self._config, self._is_scanned
@@ -115,19 +119,19 @@ class KnownSecrets:
 
     @property
     def redactor(self) -> Redactor:
-        """The redactor for what is known now."""
+        """The redactor for the currently known secrets."""
         return self._knowledge()[0]
 
     def entry(self, entry: HistoryEntry) -> HistoryEntry:
-        """The event without secrets."""
+        """Return the event without secrets."""
         return replace(entry, record=self.record(entry.record))
 
     def record(self, record: Record) -> Record:
-        """The record without secrets."""
+        """Return the record without secrets."""
         return redacted(record, *self._knowledge())
 
     def report(self, report: T) -> T:
-        """A monitor's report without secrets in its prose, before any of it can enter the Raft log."""
+        """Return a monitor's report without secrets in its text fields, before any of it can enter the Raft log."""
         assert is_dataclass(report)
         texts = {each.name: getattr(report, each.name) for each in fields(report) if each.name in _PROSE}
         clean = {name: self.redactor.redact(text) for name, text in texts.items() if text and isinstance(text, str)}
@@ -156,7 +160,7 @@ def _sections(config: Config) -> Mapping[str, Mapping[Any, Holder]]:
 
 
 def _inputs(holder: Holder | None) -> object:
-    """Everything on which the secrets of an object depend, except for the declaration of its type."""
+    """Return everything on which the secrets of an object depend, except for the declaration of its type."""
     if holder is None:
         return None
     device = holder.quorum.device if isinstance(holder, Config) else ""
@@ -164,12 +168,12 @@ def _inputs(holder: Holder | None) -> object:
 
 
 def _declared_names(config: Config | None) -> set[str]:
-    """The properties that any type declares as secret; a refusal may be about a resource that does not exist."""
+    """Return the properties that any type declares as secret. A refusal may concern a resource that does not exist."""
     types = config.types.values() if config is not None else ()
     return {each.name for known in types for each in known.declaration.private if each.secret}
 
 
 def _public_names(config: Config | None) -> set[str]:
-    """The names of all objects. Masking a password that equals one of them would give the password away."""
+    """Return the names of all objects. Masking a password that equals one of them would reveal the password."""
     sections = _sections(config).values() if config is not None else ()
     return {each.name for section in sections for each in section.values()}

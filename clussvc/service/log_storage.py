@@ -1,4 +1,7 @@
-"""The logs in this node's folder: opened, begun, and discarded; and what ``birth.json`` says of its part in them."""
+"""Storage of the replicated logs in this node's data directory: opens, creates and discards them.
+
+It also records in ``birth.json`` which log this node takes part in.
+"""
 
 from __future__ import annotations
 
@@ -36,22 +39,22 @@ from clussvc.setup.quorum_choice import opener, standbys_can_read
 from clussvc.setup.rollback_detection import RollbackDetector
 
 IndexedConfig = tuple[int, Config]
-"""A configuration, and how many commands of the log have led to it."""
+"""A log index and the configuration at that index."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogContext:
-    """What a log needs of the service."""
+    """The parts of the service that a replicated log needs."""
 
     notify: Callable[[Event], None]
     send: Callable[[int, FrameKind, int, bytes], None]
-    """Of the log of a generation, a frame of a kind, to a node."""
+    """Sends a frame; the arguments are the log generation, the frame kind, the node and the frame."""
     timing: Callable[[], Timing]
     failed: Callable[[Exception], None]
 
 
 class LogStorage:
-    """Of one node. Logs are opened by the thread that starts the service, later ones by a thread of their own."""
+    """The logs of one node. The first is opened by the start-up thread, later ones by a separate thread."""
 
     def __init__(
         self,
@@ -64,7 +67,7 @@ class LogStorage:
         boot: int,
         born_ms: int,
     ) -> None:
-        """``born_ms``: when the node was started, on its own clock."""
+        """``born_ms`` is the node's start time on its own clock."""
         self._node_config = file
         self._bootstrap = bootstrap
         self._bootstrap_lock = threading.Lock()
@@ -77,7 +80,7 @@ class LogStorage:
     # --- birth.json -------------------------------------------------------------------------------------------------
 
     def remember_members(self, action: SetPeers) -> None:
-        """Keep in birth.json whom to ask, for a start without the database; the log makes that anew."""
+        """Store the members in birth.json, so that the node can find them and rebuild a lost database from the log."""
         file = self._node_config
         members = {file.node_id: (file.node, file.addresses, file.port)} | {
             int(node): (peer.name, peer.addresses, peer.port) for node, peer in action.peers.items()
@@ -90,10 +93,10 @@ class LogStorage:
         self._bootstrap = bootstrap
         write_bootstrap(self._node_config, bootstrap)
 
-    # --- opening, beginning, discarding -----------------------------------------------------------------------------
+    # --- Opening, creating and discarding logs ------------------------------------------------------------------------
 
     def open_first(self, stored: IndexedConfig | None, quorum: Quorum, lost: str) -> LogEngine:
-        """The log in which this node took part when it ended last. ``lost``: why its part cannot be used, if so."""
+        """Open the log that this node used when it last ran. ``lost`` is the reason why it is unusable, if it is."""
         bootstrap = self._bootstrap
         if self._flags.observer_flag:
             return self._no_engine(quorum, stored)
@@ -115,8 +118,11 @@ class LogStorage:
         return engine
 
     def begin(self, action: SwitchLog) -> LogEngine:
-        """Runs on a thread of its own: make the beginning of another log durable, then that this node takes part in it;
-        then open it. After a crash before that the node finds the change again in the log that it has left."""
+        """Create and open the log of a new generation. Runs in its own thread.
+
+        The initial snapshot is made durable first, and then the fact that this node takes part in the new log. After a
+        crash before that, the node finds the change again in the previous log.
+        """
         file, quorum = self._node_config, action.quorum
         folder = file.log_directory(quorum.generation)
         shutil.rmtree(folder, ignore_errors=True)
@@ -142,14 +148,14 @@ class LogStorage:
         return engine
 
     def discard(self, generation: int) -> None:
-        """Nobody needs that log any more."""
+        """Delete a log that is no longer needed."""
         shutil.rmtree(self._node_config.log_directory(generation), ignore_errors=True)
 
     def snapshot(self, generation: int) -> bytes | None:
-        """With what a node that lacks all of that log may begin."""
+        """Return a snapshot from which a node without any of that log can start."""
         return DiskStorage().read(self._node_config.log_directory(generation) / SNAPSHOT_NAME)
 
-    # --- engines ----------------------------------------------------------------------------------------------------
+    # --- Engines ------------------------------------------------------------------------------------------------------
 
     def _no_engine(self, quorum: Quorum, stored: IndexedConfig | None) -> LogEngine:
         file = self._node_config

@@ -1,4 +1,4 @@
-"""The program ``clussvc``: run the service, create a cluster, join one, give a node up."""
+"""The ``clussvc`` command: runs the service, creates or joins a cluster, and cleans up a node."""
 
 from __future__ import annotations
 
@@ -39,19 +39,22 @@ if TYPE_CHECKING:
     from clussvc.setup.bootstrap import Bootstrap
 
 LEVELS = {"0": "critical", "1": "error", "2": "warning", "3": "debug"}
-"""The numbers of MSCS: nothing, errors, warnings as well, everything."""
+"""The log levels of MSCS: nothing, errors, also warnings, everything."""
 TRANSIENT_ERRNOS = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EADDRNOTAVAIL})
 TRANSIENT_PAUSE_S = 3.0
-"""How long a start lasts at least that failed for such a reason. systemd gives up after five within ten seconds, if the
-unit does not say otherwise."""
+"""Delay before exiting after such an error. By default systemd gives up after five starts within ten seconds."""
 STARTUP_GC_THRESHOLD = 50_000
-"""Until the loop begins: what is loaded is no garbage, and searching it often takes a tenth of the start."""
+"""GC threshold until the main loop starts. Imports create no garbage, and frequent collections take a tenth of the
+start-up time.
+"""
 BROKEN_INVARIANT = 70
-"""Exit code of a service that ended itself (EX_SOFTWARE of sysexits)."""
+"""Exit code after a fatal internal error (EX_SOFTWARE of sysexits)."""
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Exit codes: 0 done or stopped in order, 1 an error that was explained, 2 bad arguments, 70 a broken invariant."""
+    """Run the command. Exit codes: 0 success or clean stop, 1 a reported error, 2 bad arguments, 70 a broken
+    invariant.
+    """
     words = list(sys.argv[1:] if arguments is None else arguments)
     if words[:1] == ["demo"]:
         return _demonstrate(words[1:])
@@ -67,7 +70,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         print(f"clussvc: {error}", file=sys.stderr)
         _log_setup(options, words, f"failed: {error}")
         if options is not None and options.run is _run and is_transient(error):
-            # Whoever starts the service again is not to give up after a few attempts within seconds.
+            # Keep the service manager from exhausting its restart attempts within seconds.
             print("clussvc: this may pass; start the service again", file=sys.stderr, flush=True)
             time.sleep(TRANSIENT_PAUSE_S)
         return 1
@@ -88,7 +91,7 @@ def _demonstrate(words: list[str]) -> int:
 
 
 def is_transient(error: BaseException) -> bool:
-    """Whether the system refused what it may allow in a while: a disk is full, or an address is not there yet."""
+    """Return whether the error may clear by itself, such as a full disk or an address that is not assigned yet."""
     cause: BaseException | None = error
     while cause is not None:
         if isinstance(cause, OSError) and cause.errno in TRANSIENT_ERRNOS:
@@ -223,10 +226,10 @@ def _add_machine_arguments(command: argparse.ArgumentParser) -> None:
 
 
 def _speed_up_imports() -> None:
-    """For a process that is this program and nothing else."""
+    """Tune the interpreter for a fast start. Only for a process that runs nothing but this program."""
     gc.set_threshold(STARTUP_GC_THRESHOLD)
     atexit.register(gc.freeze)
-    # structlog loads it wherever it is installed, for colours that no log of ours has: 5 MB that stay locked.
+    # structlog imports rich if it is installed. Our logs use no colours, and it would lock 5 MB in memory.
     sys.modules["rich"] = None  # type: ignore[assignment]
 
 
@@ -259,7 +262,7 @@ def _run(options: argparse.Namespace) -> int:
     flags = _start_flags(options)
     threading.excepthook = _die_with_thread
     with service_lock(file.data):
-        # Between the first look and the lock the node may have been cleaned up, and have become another one.
+        # Read the files again: before the lock was taken, the node may have been cleaned up and set up as another one.
         file = read_node_config(options.config)
         bootstrap = read_bootstrap(file)
         events = configure(file.data / "service.log", level=level, fields={"cluster": file.cluster, "node": file.node})
@@ -286,7 +289,7 @@ def _run(options: argparse.Namespace) -> int:
                 log.critical("service.refused", because=error.message, code=error.code)
                 raise
             except Exception:
-                # The loop's own thread met a broken invariant. What could be ended in order has been ended.
+                # The main loop hit a broken invariant. Whatever could be stopped cleanly has been stopped.
                 log.critical("service.dies", because="the loop ended with an exception", exc_info=True)
                 return BROKEN_INVARIANT
             log.info("service.stopped", because=node.evicted_because or why)
@@ -299,7 +302,9 @@ def _run(options: argparse.Namespace) -> int:
 
 
 def _prepare_start(file: NodeConfig, bootstrap: Bootstrap, flags: StartFlags) -> tuple[Bootstrap, str]:
-    """What switches do before the service itself starts; and why its log cannot be used, if it is to start without."""
+    """Apply the start flags before the service starts. Also returns why the log is unusable, if it must start without
+    one.
+    """
     from clussvc.setup.forced_start import discard_overruled_log, force_quorum, reset_log
     from clussvc.setup.rollback_detection import refuse_outdated
 
@@ -315,9 +320,10 @@ def _prepare_start(file: NodeConfig, bootstrap: Bootstrap, flags: StartFlags) ->
 
 
 def _die_with_thread(ended: threading.ExceptHookArgs) -> None:
-    """A thread of the service died of an exception: the process must not live on without it.
+    """Exit the process when one of its threads dies of an exception.
 
-    Half a service (no heartbeats, or no streams) would look alive to itself. The others take over from a dead one.
+    A partial service (without heartbeats or streams) would consider itself alive. The other nodes take over from a dead
+    one.
     """
     import structlog
 

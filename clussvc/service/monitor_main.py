@@ -1,7 +1,7 @@
-"""The process of a resource monitor: ``python -m clussvc.service.monitor_main --fd N --run-folder P``.
+"""Entry point of a resource monitor process: ``python -m clussvc.service.monitor_main --fd N --run-folder P``.
 
-Started by the service with one end of a socket pair. Little is imported here, since every node runs at least one of
-these; the built-in resource types come in beside the start, so that no failover waits for them.
+The service starts it with one end of a socket pair. It imports little, since every node runs at least one monitor.
+Resource types are preloaded in the background, so that no failover waits for them.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ def _parser() -> argparse.ArgumentParser:
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Run a monitor until its service is gone. 0: nothing was left running; 3: something was."""
+    """Run a monitor until its service is gone. Returns 0 if nothing was left running, and 3 otherwise."""
     options = _parser().parse_args(arguments)
     service = ParentService()
     reset_priority()
@@ -57,8 +57,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
             file=sys.stderr,
         )
         return 2
-    # The service ends this process by closing the connection; a Ctrl-C in its terminal must not come first.
-    # Handlers and not SIG_IGN, which the processes of resources would inherit.
+    # The service stops this process by closing the connection; a Ctrl-C in its terminal must not stop it first. Use
+    # handlers rather than SIG_IGN, which the processes of resources would inherit.
     signal.signal(signal.SIGINT, lambda *_: None)
     signal.signal(signal.SIGTERM, lambda *_: None)
     os.set_inheritable(options.fd, False)
@@ -89,13 +89,13 @@ def main(arguments: Sequence[str] | None = None) -> int:
             monitor.terminate_after_crash()
             status = 70
     monitor.remove_cgroups()
-    # Threads that hang must not hold the process.
+    # Hung threads must not keep the process alive.
     sys.stderr.flush()
     os._exit(status)
 
 
 def _secrets(in_use: Path) -> list[bytes]:
-    from clussvc.comms.key_ring import all_secrets  # Few monitors need it, and it is large.
+    from clussvc.comms.key_ring import all_secrets  # A large import that few monitors need.
 
     return all_secrets(in_use)
 
@@ -103,8 +103,10 @@ def _secrets(in_use: Path) -> list[bytes]:
 def _make_self_fence(
     means: tuple[SelfFenceMethod, ...], budget_ms: int, lease: SharedLease | None
 ) -> SelfFenceTimer | None:
-    """The end of this machine by the means of the node file; None if it has none. Feeding a watchdog is the service's,
-    and a service that is gone feeds none."""
+    """Create the self-fence timer for the configured methods, or None if there are none.
+
+    The watchdog is left out: the service feeds it, and a dead service stops doing so anyway.
+    """
     means = tuple(each for each in means if each.kind != "watchdog")
     if not means:
         return None

@@ -1,8 +1,8 @@
-"""The process of a third-party quorum: ``python -m clussvc.service.quorum_type_main --fd N``.
+"""Process that runs a third-party quorum type: ``python -m clussvc.service.quorum_type_main --fd N``.
 
-Started by the service with one end of a socket pair. It loads the type, arbitrates and releases, reads and writes, as
-it is asked; after the type has called ``lost`` everything is refused until the next arbitration. It ends when the
-service does, and after some time without work while it holds nothing.
+The service starts it with one end of a socket pair. It loads the type, and arbitrates, releases, reads and writes on
+request. After the type has called ``lost``, everything is refused until the next arbitration. The process exits with
+the service, or when it has been idle for a while without owning the quorum.
 """
 
 from __future__ import annotations
@@ -47,14 +47,14 @@ from clussvc.resources.types.quorum import OwnedElsewhere, QuorumType, Storage
 from clussvc.service.priority import reset_priority
 
 IDLE_S: Final = 30.0
-"""After so long without a question a process that holds nothing ends; the next question starts another one."""
+"""A process that does not own the quorum exits after this idle time. The next request starts a new one."""
 FINAL_RELEASE_TIMEOUT_S: Final = 2.0
-"""How long ``release`` may take when the service is gone."""
+"""Timeout of ``release`` after the service is gone."""
 BROKEN: Final = 3
 
 
 class QuorumResource:
-    """What a quorum type knows of its resource: name, properties and the log. It belongs to no group."""
+    """The resource as a quorum type sees it: name, properties and logging. It belongs to no group."""
 
     def __init__(self, name: str, properties: Mapping[str, PropertyValue], log: Callable[[str, str], None]) -> None:
         self.name = name
@@ -62,20 +62,20 @@ class QuorumResource:
         self._log = log
 
     def log_information(self, text: str) -> None:
-        """Write to the log of the service."""
+        """Write to the service log."""
         self._log("info", text)
 
     def log_warning(self, text: str) -> None:
-        """Write to the log of the service."""
+        """Write to the service log."""
         self._log("warning", text)
 
     def log_error(self, text: str) -> None:
-        """Write to the log of the service."""
+        """Write to the service log."""
         self._log("error", text)
 
 
 class QuorumTypeServer:
-    """Answers the service's questions, one after the other."""
+    """Serves the requests of the service one at a time."""
 
     def __init__(self, connection: socket.socket, find: Callable[[str], type[Any]]) -> None:
         self._socket = connection
@@ -89,7 +89,7 @@ class QuorumTypeServer:
         self._lost = ""
 
     def run(self) -> int:
-        """Until the service is gone, or there is nothing to do for long. The exit status."""
+        """Serve until the service is gone or the idle timeout expires. Returns the exit status."""
         threading.Thread(target=self._listen, daemon=True).start()
         while True:
             holds = self._arbitration if self._storage is not None else None
@@ -99,7 +99,7 @@ class QuorumTypeServer:
             except queue.Empty:
                 if holds is None:
                     return 0
-                # A service that is stuck must not keep the others from the quorum.
+                # A hung service must not keep other nodes from taking the quorum.
                 if not self._give_up(f"the service has asked for nothing for {silence_s:g} s"):
                     return BROKEN
                 continue
@@ -108,7 +108,7 @@ class QuorumTypeServer:
             self._send(self._answer(request))
 
     def _give_up(self, because: str) -> bool:
-        """False if the type does not let go; its process has to end then."""
+        """Release the quorum. Returns False if the type fails to; the process must exit then."""
         self._lost = because
         try:
             self._release()
@@ -118,14 +118,14 @@ class QuorumTypeServer:
         return True
 
     def _shut_down(self) -> int:
-        """The service is gone: release, but hang in nothing."""
+        """Release the quorum with a timeout, because the service is gone."""
         self._watchdog(FINAL_RELEASE_TIMEOUT_S)
         with contextlib.suppress(Exception):
             self._release()
         return 0
 
     def _listen(self) -> None:
-        """What the service says. When it is gone, a call of the type that hangs does not keep the process."""
+        """Read requests. Once the service is gone, a hung call of the type cannot keep the process alive."""
         try:
             while True:
                 (length,) = LENGTH.unpack(self._received(LENGTH.size))
@@ -155,7 +155,7 @@ class QuorumTypeServer:
         with self._sending, contextlib.suppress(OSError):
             self._socket.sendall(frame(message))
 
-    # --- questions --------------------------------------------------------------------------------------------------
+    # --- Requests -----------------------------------------------------------------------------------------------------
 
     def _answer(self, question: TypeRequest) -> TypeReply:
         number = question.number
@@ -165,7 +165,7 @@ class QuorumTypeServer:
                     return Done(number, size_bytes=self._arbitrate(question))
                 case ReadAt():
                     data = bytes(self._owned_storage().read(question.at, question.size))
-                    # If the quorum was lost meanwhile, another node may have written, or write over this.
+                    # If the quorum was lost meanwhile, another node may have written this data or may overwrite it.
                     self._owned_storage()
                     return Done(number, data=data)
                 case WriteAt():
@@ -201,7 +201,7 @@ class QuorumTypeServer:
         run = self._run
 
         def lost(because: str) -> None:
-            """Of an arbitration that is over, it means nothing any more."""
+            """Record the loss of the quorum. Ignored if it refers to an earlier arbitration."""
             if run == self._run and not self._lost:
                 self._lost = str(because)[:TEXT_MAX] or "it does not say why"
                 self._send(Lost(self._lost))
@@ -214,7 +214,7 @@ class QuorumTypeServer:
             raise
 
     def _release(self) -> None:
-        """Nothing is won afterwards, whatever the type says."""
+        """Release the quorum. It counts as released whatever the type reports."""
         self._storage = None
         self._run += 1
         if self._type is not None and self._arbitration is not None:
@@ -239,9 +239,9 @@ class QuorumTypeServer:
 
 
 def find_quorum_type(name: str) -> type[Any]:
-    """The type of that name, in which a hyphen may stand for a blank.
+    """Look up a quorum type by name, in which a hyphen may replace a space.
 
-    Raises ClusterError(``device-unsuitable``) when there is none, or it can be no quorum.
+    Raises ClusterError(``device-unsuitable``) if the type does not exist or is not quorum-capable.
     """
     catalogue = TypeCatalogue()
     try:
@@ -286,7 +286,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--fd", type=int, required=True, help="inherited end of the socket pair to the service")
     options = parser.parse_args(arguments)
     reset_priority()
-    # The service ends this process by closing the connection; a Ctrl-C in its terminal must not come first.
+    # The service stops this process by closing the connection; a Ctrl-C in its terminal must not stop it first.
     signal.signal(signal.SIGINT, lambda *_: None)
     signal.signal(signal.SIGTERM, lambda *_: None)
     os.set_inheritable(options.fd, False)
@@ -294,7 +294,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 if __name__ == "__main__":
-    # A thread of the type may hang; nothing is waited for.
+    # Exit without waiting, since a thread of the type may hang.
     status = main()
     sys.stderr.flush()
     os._exit(status)

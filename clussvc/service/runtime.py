@@ -1,7 +1,7 @@
-"""The loop: one thread owns the core, adapters feed its bounded inbox, its actions are performed in order.
+"""Main loop of the service: one thread owns the core, takes events from a bounded inbox, and performs actions in order.
 
-Nothing here decides. Each adapter turns the world into events and actions into the world; this module knows which
-action belongs to which adapter.
+Nothing here makes decisions. Adapters turn outside input into events and perform actions; this module routes each
+action to its adapter.
 """
 
 from __future__ import annotations
@@ -55,56 +55,66 @@ from clussvc.service.known_secrets import KnownSecrets
 from clussvc.service.tracing import Tracing
 
 BROKEN_INVARIANT = 70
-"""Exit code of a service that ended itself (EX_SOFTWARE of sysexits)."""
+"""Exit code after a fatal internal error (EX_SOFTWARE of sysexits)."""
 
 INBOX_MAX = 20_000
-"""Events waiting for the core. More means that the core has stopped working, and the process ends (its peers recover).
-Heartbeats are not among them: the extension keeps them in a queue of its own."""
+"""Maximum number of queued events. More means that the core has stopped working, so the process exits and its peers
+take over.
+
+Heartbeats are not counted; the native extension queues them separately.
+"""
 
 EVENTS_PER_TURN_MAX = 64
 
 LINES_PER_TURN_MAX = 32
-"""Records that go to the service log and to hooks between two turns. An entry may have a thousand, and the lease does
-not wait for them."""
+"""Maximum number of records sent to the service log and the hooks between two turns. One log entry may have a thousand,
+and the lease cannot wait for them.
+"""
 
 CATCH_UP_MS = 2_000
-"""With a disk that takes longer the history is shown without its newest events."""
+"""If the disk takes longer than this, the history is shown without its newest events."""
 
 GATHER_S = 0.3
-"""Pause before a save that nobody waits for. An entry often sets off the start of a server, for which clients wait; the
-copy would take the processor from it, with the priority of the service."""
+"""Delay before a save that no reader waits for. An entry often starts a server that clients are waiting for, and the
+save would compete with it for the CPU at the service's priority.
+"""
 
 SAVE_GAP_S = 0.2
-"""Pause between two saves. One in such a time is enough for a copy of the log; with a save for each entry, every report
-of states would have whole rows written of the same resources again and again."""
+"""Minimum gap between two saves. That suffices for a copy of the log; saving every entry would rewrite the same
+resource rows for each state report.
+"""
 
 SAVE_GAP_S_MAX = 1.0
-"""After a long save the pause is longer, so that the copy leaves most of the interpreter to the log and the core."""
+"""The gap grows up to this after a long save, to leave most of the interpreter time to the log and the core."""
 
 SLOW_TURN_MS = 25
 YIELD_S = 0.5
 YIELD_S_MAX = 5.0
-"""After a slow turn of the core nothing is saved for a moment, and after many in a row for so long at most."""
+"""Saving pauses for YIELD_S after a slow turn of the core, and for at most this long after a series of them."""
 
 SAVE_ATTEMPTS_MAX = 60
 SAVE_PAUSE_S = 1.0
-"""A database that cannot be written for a minute ends the service; its folder also holds the log."""
+"""A database that cannot be written for a minute stops the service, since its directory also holds the
+replicated log.
+"""
 
 ENTRIES_WAITING_MAX = 100_000
-"""Records that wait to be written; beyond it the oldest are dropped from the history (never from the log)."""
+"""Maximum number of unwritten records. Beyond it the oldest are dropped from the history, but never from the replicated
+log.
+"""
 
 log = structlog.get_logger()
 
 
 class SystemClock:
-    """The real clocks."""
+    """The clocks of the operating system."""
 
     def now_ms(self) -> int:
-        """CLOCK_BOOTTIME: runs on through suspend, equal for all processes of this machine."""
+        """Return CLOCK_BOOTTIME, which includes suspend and is the same for all processes of this machine."""
         return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000
 
     def wall_ms(self) -> int:
-        """Milliseconds since 1970."""
+        """Return the milliseconds since 1970."""
         return time.time_ns() // 1_000_000
 
 
@@ -117,7 +127,7 @@ class Inbox:
         self._nudged = False
 
     def put(self, event: Event) -> None:
-        """Add an event; may be called from any thread, never blocks."""
+        """Add an event. Never blocks, and may be called from any thread."""
         with self._ready:
             assert len(self._events) < INBOX_MAX, "the inbox overflowed: the core does not keep up"
             self._events.append(event)
@@ -125,17 +135,17 @@ class Inbox:
 
     @property
     def is_empty(self) -> bool:
-        """At this moment."""
+        """True if no event is queued at the moment."""
         return not self._events
 
     def nudge(self) -> None:
-        """Have the core take a turn now, though there is no event; may be called from any thread, never blocks."""
+        """Wake the core without an event. Never blocks, and may be called from any thread."""
         with self._ready:
             self._nudged = True
             self._ready.notify()
 
     def take(self, *, timeout_s: float) -> list[Event]:
-        """The waiting events, at most EVENTS_PER_TURN_MAX; empty after the time-out and after a nudge."""
+        """Return up to EVENTS_PER_TURN_MAX events. The list may be empty after a timeout or a nudge."""
         with self._ready:
             if not self._events and not self._nudged:
                 self._ready.wait(timeout_s)
@@ -145,10 +155,10 @@ class Inbox:
 
 
 class HistoryWriter:
-    """Writes configurations and records to the store, in its own thread and in batches.
+    """Writes configurations and records to the store in batches, in its own thread.
 
-    The store is not the truth (the log is), so the core does not wait for it; what is not written at a crash is written
-    again when the log is replayed.
+    The replicated log is authoritative, so the core does not wait for the store. Whatever is unwritten at a crash is
+    written again when the log is replayed.
     """
 
     def __init__(
@@ -171,7 +181,7 @@ class HistoryWriter:
         self._thread.start()
 
     def add(self, index: int, config: Config, entries: list[HistoryEntry]) -> None:
-        """Have this written soon."""
+        """Queue a configuration and its history entries for writing."""
         with self._changed:
             if self._pending is None:
                 self._gathered_s = time.monotonic() + GATHER_S
@@ -181,18 +191,18 @@ class HistoryWriter:
             self._added_cursor = entries[-1].cursor if entries else self._added_cursor
 
     def yield_to_core(self) -> None:
-        """The core needs the interpreter more: the lease depends on it."""
+        """Postpone saving, because the core needs the interpreter to keep its lease."""
         self._yield_until_s = time.monotonic() + YIELD_S
 
     def catch_up(self) -> None:
-        """Wait until what was added so far can be read: who has made a change finds it in the history."""
+        """Wait until everything added so far is readable, so that the author of a change finds it in the history."""
         with self._changed:
             self._wanted_cursor = self._added_cursor
             self._changed.notify_all()
         self.wait(after=self._added_cursor - 1, wait_ms=CATCH_UP_MS)
 
     def wait(self, *, after: int, wait_ms: int) -> None:
-        """Wait until something newer than ``after`` was written, or the time is over."""
+        """Wait until an entry newer than ``after`` is written, or the timeout expires."""
         with self._changed:
             self._readers += 1
             self._changed.notify_all()
@@ -200,7 +210,7 @@ class HistoryWriter:
             self._readers -= 1
 
     def close(self) -> None:
-        """Write what is left and end."""
+        """Write what is left and stop the thread."""
         with self._changed:
             self._closing = True
             self._changed.notify_all()
@@ -231,14 +241,16 @@ class HistoryWriter:
                 self._changed.wait_for(lambda: self._closing, gap_s)
 
     def _wait_while_yielding(self) -> None:
-        """Unless somebody waits for what is to be written. Under the lock."""
+        """Wait while yielding to the core, unless a reader needs the pending entries. The caller must hold the lock."""
         latest_s = time.monotonic() + YIELD_S_MAX
         while (left_s := min(self._yield_until_s, latest_s) - time.monotonic()) > 0:
             if self._changed.wait_for(lambda: self._closing or self._wanted_cursor > self._last_cursor, left_s):
                 return
 
     def _save(self, index: int, config: Config, entries: list[HistoryEntry]) -> None:
-        """Write; what may pass (a busy file, a full disk) is tried again, since the log has everything anyway."""
+        """Save, retrying after transient errors such as a busy file or a full disk. The replicated log has everything
+        anyway.
+        """
         for attempt in range(1, SAVE_ATTEMPTS_MAX + 1):
             try:
                 self._store.save(index, config, entries)
@@ -252,7 +264,7 @@ class HistoryWriter:
 
 
 class Runtime:
-    """Owns the core and its thread; implements ports.ClusterAccess together with the assembly."""
+    """Owns the core and its thread, and provides the parts of ``ports.ClusterAccess`` that need no other adapter."""
 
     def __init__(
         self,
@@ -285,23 +297,23 @@ class Runtime:
         self._replies_lock = threading.Lock()
         self.stopped_because = ""
         self._late_max_ms = 0
-        """How late a turn began at most, after the core's deadline, since somebody asked."""
+        """The longest delay of a turn past the core's deadline since the value was last read."""
 
     def register_handlers(self, handlers: Mapping[type[Action], Callable[[Any], None]]) -> None:
-        """Say which adapter performs which action; every action must have exactly one."""
+        """Register the handler of each action type. Every action type must have exactly one."""
         self._handlers = dict(handlers) | {Reply: self._reply, StopService: self._stop}
 
-    # --- the loop ---------------------------------------------------------------------------------------------------
+    # --- Main loop ----------------------------------------------------------------------------------------------------
 
     def run(self) -> None:
-        """Run until the core says stop. Must be called from the thread that is to own the core."""
+        """Run until the core requests a stop. The calling thread becomes the core thread."""
         events: list[Event] = [Tick()]
         gc_scheduler = GcScheduler()
         gc_scheduler.begin(self._clock.now_ms())
         while not self._stopped.is_set():
             for event in coalesce_reports(events):
                 if not self._stopped.is_set():
-                    # What was heard meanwhile decides whether the lease still runs, so it comes before everything.
+                    # New heartbeats decide whether the lease is still valid, so they come before every other event.
                     heard = self._take_heartbeats()
                     if heard:
                         self._turn(HeartbeatsReceived(heard=heard))
@@ -318,12 +330,12 @@ class Runtime:
         self._writer.close()
 
     def _between_turns(self) -> None:
-        """All that the core has wanted is done."""
+        """Hook that is called when all actions of the core have been performed."""
 
     def _turn(self, event: Event) -> None:
         index, begun_ms = self._core.index, self._clock.now_ms()
         actions = self._core.handle(event, now_ms=begun_ms, wall_ms=self._clock.wall_ms())
-        # Whoever is woken by a new index finds it here.
+        # Update the view first, so that threads woken by a new index find it there.
         viewed_ms = self._clock.now_ms()
         self._view = self._core.view(viewed_ms)
         self._quorum_until_ms = viewed_ms + self._view.quorum_lease_ms
@@ -373,14 +385,14 @@ class Runtime:
             self._applied.notify_all()
 
     def die(self, why: str) -> None:
-        """End the process at once: its state cannot be trusted any more. Its monitors terminate its resources."""
+        """Exit immediately because the state can no longer be trusted. The monitors terminate the resources."""
         log.critical("service.dies", because=why)
         os._exit(BROKEN_INVARIANT)
 
-    # --- what administration sees -----------------------------------------------------------------------------------
+    # --- Access for the admin API -------------------------------------------------------------------------------------
 
     def config(self) -> Config:
-        """The configuration at the newest index applied here."""
+        """Return the configuration at the latest index applied on this node."""
         config = self._core.config
         if config is None:
             why = f": {self._view.note}" if self._view.note else ""
@@ -390,12 +402,14 @@ class Runtime:
         return config
 
     def view(self) -> LiveView:
-        """What this node knows besides. Its note may quote the quorum path."""
+        """Return this node's live state. Its note is redacted, since it may quote the quorum path."""
         view = self._view
         return replace(view, note=self._secrets.redactor.redact(view.note)) if view.note else view
 
     def holds_quorum(self) -> bool:
-        """Whether the quorum lease runs at this moment. Unlike the view, this is right while the main loop stalls."""
+        """Return whether the quorum lease is valid now. Unlike the view, this stays correct while the main
+        loop stalls.
+        """
         return self._clock.now_ms() < self._quorum_until_ms
 
     def execute(
@@ -406,10 +420,10 @@ class Runtime:
         author: Author = NOBODY,
         timeout_ms: int = 10_000,
     ) -> Report | None:
-        """See ports.ClusterAccess."""
+        """Propose an update and wait for the outcome; see ``ClusterAccess.execute``."""
         request = request or RequestId(os.urandom(12).hex())
         try:
-            # The core would try again and again what the log can never take.
+            # Otherwise the core would keep retrying a proposal that the log can never accept.
             proposal = Proposal(request=request, proposer=self._view.node, at_ms=0, update=update, author=author)
             codec.encode_proposal(proposal)
         except ClusterError as error:
@@ -436,7 +450,7 @@ class Runtime:
             waiting.done.set()
 
     def history(self, *, after: int, limit: int, wait_ms: int = 0, only: Selection = EVERYTHING) -> list[HistoryEntry]:
-        """See ports.ClusterAccess."""
+        """Read the event history; see ``ClusterAccess.history``."""
         self._writer.catch_up()
         found = self._store.history(after=after, limit=limit, only=only)
         if not found and wait_ms > 0:
@@ -446,23 +460,23 @@ class Runtime:
         return [*map(self._secrets.entry, found)]
 
     def redactor(self) -> Redactor:
-        """See ports.ClusterAccess."""
-        with contextlib.suppress(ClusterError):  # Without its history a node still knows the present secrets.
+        """Return the redactor for all secrets that this node knows."""
+        with contextlib.suppress(ClusterError):  # Without its history a node still knows the current secrets.
             self._secrets.learn_from_history()
         return self._secrets.redactor
 
     def wait_for_index(self, index: int, timeout_ms: int) -> bool:
-        """See ports.ClusterAccess."""
+        """Wait until this node has applied the log up to ``index``, and return whether it has."""
         with self._applied:
             self._applied.wait_for(lambda: self._view.index >= index or self._stopped.is_set(), timeout_ms / 1000)
         return self._view.index >= index
 
     def node_id(self) -> NodeId:
-        """Who this is."""
+        """Return the id of this node."""
         return self._view.node
 
     def stop_service(self) -> None:
-        """Begin an orderly stop."""
+        """Begin a clean stop."""
         self._inbox.put(StopRequested())
 
 

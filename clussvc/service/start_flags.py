@@ -1,4 +1,4 @@
-"""The switches with which a service is started for once (MSCS: ``net start clussvc /fixquorum``)."""
+"""Start flags: options that apply to one start of the service (MSCS: ``net start clussvc /fixquorum``)."""
 
 from __future__ import annotations
 
@@ -10,34 +10,40 @@ from clussvc.model.errors import ClusterError
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StartFlags:
-    """How this start differs from others."""
+    """The flags of this start."""
 
     fixquorum: bool = False
-    """Show what this node has stored, and take no part: for looking, and for mending its node file."""
+    """Show this node's stored state without taking part in the cluster, for inspection and for fixing its configuration
+    file.
+    """
     noquorumlogging: bool = False
-    """As fixquorum; the log is read as well, though nothing is written to it, and what is damaged is named."""
+    """Like fixquorum, but also read the log, without writing to it, and report any damage."""
     resetquorumlog: bool = False
-    """If the log is damaged, make it anew from what this node has stored; else no effect. Where the log is among
-    several nodes this one waits without its part of it until the cluster begins another log."""
+    """Rebuild a damaged log from this node's stored state; no effect on an intact log.
+
+    If the log is replicated on several nodes, this node instead waits until the cluster starts a new log.
+    """
     forcequorum: tuple[str, ...] = ()
-    """Go on with these nodes alone, by force: the quorum is a majority of them from now on. Empty: as always."""
+    """Force quorum: continue with only these nodes, a majority of which is the quorum from now on. Empty for a normal
+    start.
+    """
     nogroupinfoevtlogging: bool = False
-    """Nothing goes into the service log when groups come online or go offline; the history of the cluster has it."""
+    """Leave group online and offline events out of the service log. The event history still has them."""
     norepevtlogging: bool = False
-    """What the original keeps back with it, a node's own event log, is sent to nobody here anyway."""
+    """No effect. In MSCS it stops the replication of a node's event log, which is never replicated here."""
 
     @property
     def without_effect(self) -> tuple[str, ...]:
-        """Switches that are understood and change nothing, and why, in sentences."""
+        """Sentences that explain the given flags that are accepted but have no effect."""
         return (NOREPEVTLOGGING_NOTE,) if self.norepevtlogging else ()
 
     @property
     def observer_flag(self) -> str:
-        """The switch that keeps this node from taking part; empty if none does."""
+        """The flag that keeps this node from taking part in the cluster, or an empty string."""
         return "noquorumlogging" if self.noquorumlogging else "fixquorum" if self.fixquorum else ""
 
     def validate(self) -> None:
-        """Raises ClusterError(``switch-refused``) for switches that contradict each other."""
+        """Raise ClusterError(``switch-refused``) if flags contradict each other."""
         if self.resetquorumlog and self.forcequorum:
             raise ClusterError(
                 "switch-refused", "/forcequorum goes on with a good log, and /resetquorumlog is for a damaged one"
@@ -56,7 +62,7 @@ ABBREVIATIONS: Final = {
     "nq": "noquorumlogging",
     "fo": "forcequorum",
 }
-"""Of Windows Server 2003; fixed words."""
+"""The fixed abbreviations of Windows Server 2003."""
 
 GROUP_EVENTS: Final = frozenset({"group.online", "group.offline", "group.partially_online"})
 
@@ -67,7 +73,7 @@ NOREPEVTLOGGING_NOTE: Final = (
 
 
 def expand_flags(arguments: list[str]) -> list[str]:
-    """The words of a command line with ``/fq`` and ``/fixquorum`` written as options of this program."""
+    """Convert flags such as ``/fq`` and ``/fixquorum`` in a command line to options of this program."""
     found = []
     for argument in arguments:
         name, colon, rest = argument.lstrip("/-").partition(":")

@@ -1,6 +1,7 @@
-"""How much the running service logs, by private properties of the cluster (``cluster log /level /size /trace``).
+"""Log level, log size and tracing of the running service (``cluster log /level /size /trace``).
 
-A trace tells what the core hears and does. It shows chosen fields only, so no value of a property gets into a log.
+They are set by private properties of the cluster. A trace logs the events and actions of the core. It shows only
+selected fields, so no property value gets into the log.
 """
 
 from __future__ import annotations
@@ -21,14 +22,14 @@ log = structlog.get_logger()
 
 
 class Tracing:
-    """Used by the thread of the core."""
+    """Applies the log settings and writes traces. Used by the core thread."""
 
     def __init__(self) -> None:
         self._private: object = None
         self._traced: dict[str, str] = {}
 
     def trace_turn(self, config: Config | None, event: object, actions: Iterable[object]) -> None:
-        """After each one."""
+        """Apply changed settings and trace one turn of the core."""
         if config is not None and config.private is not self._private:
             self._private, size = config.private, config.setting("ClusterLogSize")
             wanted = config.setting("ClusterLogTrace").split(",")

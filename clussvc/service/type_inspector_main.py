@@ -1,7 +1,8 @@
-"""The process in which types of installed packages, and scripts, are asked about themselves.
+"""Inspector process, which queries third-party resource types and scripts.
 
-``python -m clussvc.service.type_inspector_main``: a question a line on standard input, an answer a line on standard
-output, both JSON. What is imported here may do anything, so it is done apart from the service and from the monitors.
+``python -m clussvc.service.type_inspector_main`` reads one JSON request per line from standard input and writes one
+JSON reply per line to standard output. The imported code may do anything, so it runs apart from the service and the
+monitors.
 """
 
 from __future__ import annotations
@@ -27,11 +28,11 @@ from clussvc.resources.types.config_check import ConfigCheck, has_checker, run_c
 from clussvc.service.priority import reset_priority
 
 BACKGROUND_NICE: Final = 5
-"""A third of an ordinary share. With less a busy machine answers too late, and a late answer means "not ready"."""
+"""A third of a normal CPU share. With less, a busy machine replies too late, and a late reply means "not ready"."""
 
 
 def answer(question: dict[str, Any]) -> dict[str, Any]:
-    """What the service wants to know."""
+    """Answer one request from the service."""
     if question["ask"] == "declarations":
         declared, troubles = package_declarations()
         return {"declared": [codec.to_plain(each) for each in declared], "troubles": dict(troubles)}
@@ -55,7 +56,7 @@ def answer(question: dict[str, Any]) -> dict[str, Any]:
 
 
 def _unready(resources: list[tuple[str, Any]], limit_s: float) -> list[tuple[str, ...]]:
-    """For each resource what keeps this node from running it."""
+    """Return, for each resource, why this node cannot run it."""
     catalogue = TypeCatalogue()
     slow: dict[str, tuple[str, ...]] = {}
     found = []
@@ -75,7 +76,7 @@ def _ready(catalogue: TypeCatalogue, name: str, values: Mapping[str, PropertyVal
     except ClusterError as error:
         return (error.message,)
     if missing_values(of_type.info, values):
-        return ()  # It comes online nowhere, whatever this node has.
+        return ()  # It cannot come online on any node, so this is not a readiness problem.
     return call_ready(of_type, complete_private(of_type.info, values), round(limit_s * 1000)).problems
 
 
@@ -92,21 +93,21 @@ def _validate(name: str, plain: Any, runs: bool) -> tuple[tuple[str, ...], str]:
 
 
 def _lower_priority() -> None:
-    """Where the kernel groups processes by session, the number of the group counts as well."""
+    """Lower the priority of this process, and of its session where the kernel schedules by session."""
     os.nice(BACKGROUND_NICE)
     with contextlib.suppress(OSError):
         Path("/proc/self/autogroup").write_text(str(BACKGROUND_NICE))
 
 
 def main() -> int:
-    """Answer until nobody asks any more."""
+    """Answer requests until standard input is closed."""
     reset_priority()
     if "patient" in sys.argv[1:]:
         _lower_priority()
-    # What a type prints must not be taken for an answer.
+    # Output printed by a type must not be mistaken for a reply.
     answers = os.fdopen(os.dup(1), "w", encoding="utf-8")
     os.dup2(2, 1)
-    # The service may die in the middle of a question, or before the answer.
+    # The service may die in the middle of a request, or before the reply.
     with contextlib.suppress(BrokenPipeError), answers:
         while (line := sys.stdin.readline()).endswith("\n"):
             print(json.dumps(answer(json.loads(line))), file=answers, flush=True)
@@ -115,5 +116,5 @@ def main() -> int:
 
 if __name__ == "__main__":
     status = main()
-    # A thread of a type may hang; nothing is waited for.
+    # Exit without waiting, since a thread of a type may hang.
     os._exit(status)

@@ -1,4 +1,4 @@
-"""The last will of the running service: composed when it is admitted, and kept where its last monitor finds it."""
+"""Last will of the running service: composed on admission, and stored where its last monitor will find it."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ log = structlog.get_logger()
 
 
 class WillWriter:
-    """See :mod:`clussvc.resources.monitor.failsafe.last_will`."""
+    """Keeps the last will up to date; see :mod:`clussvc.resources.monitor.failsafe.last_will`."""
 
     def __init__(self, run_dir: Path, compose: Callable[[int], bytes]) -> None:
         self._run_dir, self._compose = run_dir, compose
@@ -23,21 +23,21 @@ class WillWriter:
         self._lock = threading.Lock()
 
     def set_incarnation(self, incarnation: int) -> None:
-        """The end of this one is to be told when the service is dead."""
+        """Set the incarnation whose end is announced if the service dies."""
         self._incarnation = incarnation
         self.write()
 
     def set_targets(self, targets: tuple[tuple[str, int], ...]) -> None:
-        """There the other nodes listen."""
+        """Set the addresses and ports of the other nodes."""
         self._targets = targets
         self.write()
 
     def write(self) -> None:
-        """Under the key that is in use now. For any thread."""
+        """Write the will, signed with the current key. Thread-safe."""
         try:
             with self._lock:
                 if self._incarnation is not None:
                     write_will(self._run_dir, self._compose(self._incarnation), self._targets)
         except OSError as error:
-            # Then the others wait for this node's silence when the service dies.
+            # Without a will, the other nodes wait for the heartbeat timeout if the service dies.
             log.warning("will.unwritten", because=error.strerror)

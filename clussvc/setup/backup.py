@@ -1,4 +1,4 @@
-"""A backup: one ZIP file with the configuration and the keys of the cluster. No node's log or vote is in it."""
+"""Cluster backup: one ZIP file with the configuration and the cluster's keys. It holds no node's log or vote."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ PART_BYTES_MAX: Final = 256 << 20
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Backup:
-    """The configuration at about this index of the log."""
+    """The contents of a backup. The configuration is that of approximately this log index."""
 
     config: Config
     index: int
@@ -32,7 +32,7 @@ class Backup:
 
 
 def pack_backup(backup: Backup) -> bytes:
-    """The file."""
+    """Return the contents of the backup file."""
     head = {"format": FORMAT, "cluster": backup.config.name, "index": backup.index, "at_ms": backup.at_ms}
     parts = {
         "backup.json": json.dumps(head).encode(),
@@ -46,7 +46,7 @@ def pack_backup(backup: Backup) -> bytes:
 
 
 def read_backup(path: Path) -> Backup:
-    """Raises ClusterError(``bad-backup``)."""
+    """Read a backup file. Raises ClusterError(``bad-backup``)."""
     try:
         with zipfile.ZipFile(path) as archive:
             if any(each.file_size > PART_BYTES_MAX for each in archive.infolist()):

@@ -1,17 +1,17 @@
-"""How a machine becomes a node: creating a cluster, joining one, and what is read at every start.
+"""Node bootstrap: creating a cluster, joining one, and the state that is read at every start.
 
-The data folder of a node:
+The data directory of a node:
 
 ```
-  keys/      see clussvc.comms.key_ring                         (0600)
-  birth.json how this node came to be: founder or joiner, with the members of that time
-  boot       the boot counter, raised and synced at every start
-  log/       journal and snapshot of the replicated log; log-N/ of that of a later generation of the quorum
-  cluster.db configuration and event history
-  run/       what the resource monitors must clean up
-  machine    the number of the virtual machine; see memory.py, also for ``forgotten`` and the file beside the folder
+  keys/        see clussvc.comms.key_ring (mode 0600)
+  birth.json   the bootstrap record: founder or joiner, and the known members
+  boot         the boot counter, incremented and synced at every start
+  log/         journal and snapshot of the replicated log; log-N/ for later quorum generations
+  cluster.db   configuration and event history
+  run/         what the resource monitors must clean up
+  machine      the VM Generation ID; see rollback_detection.py, also for ``forgotten`` and ``<data>.past``
   service.log
-  lock       held while the service runs
+  lock         held while the service runs
 ```
 """
 
@@ -56,30 +56,32 @@ from clussvc.setup.quorum_choice import QuorumRequest, choose
 
 CLUSTER_GROUP = GroupId("cluster-group")
 INITIAL_SNAPSHOT_NAME = "beginning"
-"""The file with which a node began to follow the log on a quorum disk that is not the cluster's first log."""
+"""File with the snapshot from which a node joined the log on a quorum disk, unless that is the cluster's first log."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Bootstrap:
-    """How this node came to be; written once, before the node file."""
+    """The bootstrap record (``birth.json``): how this node came to be. It is first written before the configuration
+    file.
+    """
 
     profile: str
     members: dict[int, tuple[str, tuple[str, ...], int]]
-    """Name, addresses and port of every member at that time, this node included."""
+    """Name, addresses and port of every known member, including this node."""
     joining: bool
     found: CreateCluster | None
-    """The first update of the log, on the founder."""
+    """On the founder, the first update of the log."""
     quorum: Quorum = field(default_factory=Quorum)
-    """In whose log this node takes part."""
+    """The quorum whose log this node takes part in."""
     log_made: bool = False
-    """Set when the journal was made: from then on a missing journal is a loss, not a first start."""
+    """Set once the journal has been created. From then on a missing journal is data loss, not a first start."""
 
 
 def create_cluster(path: Path, file: NodeConfig, *, profile: str, wanted: QuorumRequest | None = None) -> Quorum:
-    """Make this machine the first node of a new cluster, and say which quorum was chosen (by default, a majority node
-    set). Nothing runs yet.
+    """Make this machine the first node of a new cluster, without starting it.
 
-    Raises ClusterError: ``already-a-node``, ``unknown-profile``, ``write-failed``, and as quorum_choice.choose.
+    Returns the chosen quorum, by default a majority node set. Raises ClusterError: ``already-a-node``,
+    ``unknown-profile``, ``write-failed``, and the errors of ``quorum_choice.choose``.
     """
     find_profile(profile)
     for kind, name in (("cluster", file.cluster), ("node", file.node)):
@@ -115,14 +117,15 @@ def create_cluster(path: Path, file: NodeConfig, *, profile: str, wanted: Quorum
 
 
 def new_cluster_id() -> str:
-    """An identifier that no other cluster has."""
+    """Return a new unique cluster id."""
     return uuid.uuid4().hex
 
 
 def join_cluster(path: Path, token_text: str, file: NodeConfig) -> NodeConfig:
-    """Make this machine a node of an existing cluster. ``file``'s cluster and number come from the cluster.
+    """Make this machine a node of an existing cluster. The cluster name and node id in ``file`` are replaced by the
+    cluster's.
 
-    Raises ClusterError: ``already-a-node``, ``bad-token``, ``token-refused`` and what the cluster answers.
+    Raises ClusterError: ``already-a-node``, ``bad-token``, ``token-refused``, and any refusal from the cluster.
     """
     token = parse_token(token_text)
     refuse_second_cluster(path, file.data, token.cluster)
@@ -197,7 +200,7 @@ def _as_joined(file: NodeConfig, reply: dict[str, Any], authority: bytes, cluste
 
 
 def refuse_second_cluster(path: Path, data: Path, wanted: str = "") -> None:
-    """Raises ClusterError(``already-a-node``)."""
+    """Raise ClusterError(``already-a-node``) if this machine is already a node."""
     refuse_half_cleaned(path)
     for sign in (path, data / "birth.json"):
         if sign.exists():
@@ -215,7 +218,7 @@ def refuse_second_cluster(path: Path, data: Path, wanted: str = "") -> None:
 def write_keys(
     file: NodeConfig, authority: KeyPair, node: KeyPair, heartbeat_key: bytes, heritage: Mapping[str, bytes]
 ) -> None:
-    """Make the data folder with them."""
+    """Create the data directory and write the keys into it."""
     file.data.mkdir(parents=True, exist_ok=True, mode=0o700)
     file.keys.mkdir(exist_ok=True, mode=0o700)
     for name, content in (
@@ -229,7 +232,7 @@ def write_keys(
         write_atomically(file.keys / name, content, mode=0o600)
 
 
-# --- birth certificate and boot counter ---------------------------------------------------------------------------
+# --- Bootstrap record and boot counter --------------------------------------------------------------------------------
 
 
 def write_bootstrap(file: NodeConfig, bootstrap: Bootstrap) -> None:
@@ -292,20 +295,21 @@ def _read_found(found: dict[str, Any]) -> CreateCluster:
 
 
 def quorum_to_json(quorum: Quorum) -> dict[str, Any]:
-    """A quorum as JSON has it."""
+    """Convert a quorum to its JSON form."""
     return {**asdict(quorum), "kind": quorum.kind.value}
 
 
 def quorum_from_json(content: dict[str, Any] | None) -> Quorum:
-    """The inverse of written_quorum; before there was a choice every cluster was a majority node set.
+    """Convert the JSON form back to a quorum. A missing one means a majority node set, once the only kind.
 
-    Raises ValueError or TypeError for anything else.
+    Raises ValueError or TypeError for invalid content.
     """
     return Quorum(**{**content, "kind": QuorumKind(content["kind"])}) if content else Quorum()
 
 
 def read_initial_snapshot(file: NodeConfig, quorum: Quorum) -> tuple[int, Config] | None:
-    """With what this node began to follow the log on this quorum disk; None if it is not there, or the log keeps all.
+    """Read the snapshot from which this node joined the log on a quorum disk. Returns None if there is none or the
+    quorum is not a disk.
 
     Raises ClusterError(``snapshot-damaged``, ``snapshot-foreign``).
     """
@@ -317,19 +321,19 @@ def read_initial_snapshot(file: NodeConfig, quorum: Quorum) -> tuple[int, Config
 
 
 BOOT_S_MAX: Final = 2**32 - 2**20
-"""Heartbeats have 32 bits for the boot that they have heard of another node; a clock beyond is not believed."""
+"""Heartbeats have 32 bits for a peer's boot number, so a clock beyond this is ignored."""
 
 
 BOOTS_SKIPPED_AFTER_ROLLBACK: Final = 1_000_000
-"""So many boots a node that has forgotten its last ones leaves out, if its clock cannot tell how many there were."""
+"""A reverted node skips this many boot numbers if its clock cannot tell how many it has lost."""
 
 
 def next_boot(file: NodeConfig, at_least: int, *, has_forgotten: bool = False) -> int:
-    """Raise and sync the boot counter; greater than ``at_least``, which comes from the configuration.
+    """Increment and sync the boot counter. The result exceeds ``at_least``, which comes from the configuration.
 
-    Heartbeats of an earlier boot are refused as replays, so this must never go back, not even when the data folder does
-    (a backup, a snapshot of the machine). Therefore it is the time in seconds. A clock that is behind what was counted
-    already makes it go on by one, and then only what others remember shows that it has gone back.
+    Heartbeats with an earlier boot number are rejected as replays, so the counter must never go back, even if the data
+    directory is reverted to a backup or snapshot. It is therefore the time in seconds. If the clock is behind the
+    counter, it is incremented by one, and only the other nodes can then detect that it has gone back.
     """
     path = file.data / "boot"
     try:
@@ -343,16 +347,16 @@ def next_boot(file: NodeConfig, at_least: int, *, has_forgotten: bool = False) -
 
 
 def raise_boot(file: NodeConfig, boot: int) -> None:
-    """The next boot is later than that one."""
+    """Make sure that the next boot number is greater than ``boot``."""
     write_atomically(file.data / "boot", str(boot).encode(), mode=0o600)
 
 
-# --- one service at a time ----------------------------------------------------------------------------------------
+# --- One service at a time --------------------------------------------------------------------------------------------
 
 
 @contextlib.contextmanager
 def service_lock(data: Path) -> Iterator[None]:
-    """Hold the data folder; a second service is refused.
+    """Lock the data directory against a second service.
 
     Raises ClusterError(``already-running``, ``write-failed``).
     """
@@ -374,16 +378,16 @@ def service_lock(data: Path) -> Iterator[None]:
 
 
 def kill_orphaned_monitors(run: Path) -> int:
-    """Kill monitors that an earlier service left behind, and say how many; the lock proves that it is gone.
+    """Kill the monitors left by an earlier service, and return their number. The service lock proves that it is gone.
 
-    They terminate their resources on their own when the service goes; one that is still at it, or hangs, would share
-    its folder with the new one, which cleans up whatever is left.
+    Monitors terminate their resources by themselves when the service exits. One that is still doing so, or hangs, would
+    share its directory with the new monitor, which cleans up whatever is left.
     """
     return sum(_kill(pid) for pid in orphaned_monitors(run))
 
 
 def orphaned_monitors(run: Path) -> list[int]:
-    """The processes of monitors with this run folder."""
+    """Return the pids of the monitors that use this run directory."""
     found = []
     mark = f"CLUSSVC_RUN={run.resolve()}/".encode()
     for entry in Path("/proc").iterdir():

@@ -1,18 +1,18 @@
-"""Giving a node up on the node itself (MSCS: forced cleanup), whatever its cluster thinks, and without any cluster.
+"""Forced cleanup (``/forcecleanup``, as in MSCS): resets a node locally, without contacting its cluster.
 
-Nothing but this machine is touched. What resources left running here is terminated first, as a start would do. Then:
+Only this machine is changed. Leftover resources are terminated first, as at a start. The steps are then:
 
-======================== =============================================================================================
-after this step          a crash leaves a machine that
-======================== =============================================================================================
-``mark``                 refuses everything but to be cleaned (``cleanup-unfinished``), as long as the mark is there
-``node file``            the same
-``birth certificate``    the same; and were a node file put back, no service would start without this one
-each file and folder     the same, with less of the log, the keys, the database; nobody takes part with half of them
-``mark removed``         is no node, and can become one
-======================== =============================================================================================
+  ======================== ===========================================================================================
+  after this step          state of the machine after a crash
+  ======================== ===========================================================================================
+  ``mark``                 refuses everything except a cleanup (``cleanup-unfinished``) while the marker exists
+  ``node file``            the same
+  ``birth.json``           the same; even with a restored configuration file, no service starts without this file
+  each file and directory  the same, with part of the log, keys or database; no service can run with such a part
+  ``mark removed``         not a node, and able to become one
+  ======================== ===========================================================================================
 
-So each step may be repeated, and a clean-up that was interrupted is finished by another one.
+Every step can be repeated, so an interrupted cleanup is finished by the next one.
 """
 
 from __future__ import annotations
@@ -47,38 +47,39 @@ from clussvc.setup.node_config import DEFAULT_DATA, DEFAULT_FILE, NodeConfig, cl
 from clussvc.setup.rollback_detection import high_water_file
 
 WAIT_S: Final = 10.0
-"""How long monitors of a service that is gone may take to end by themselves."""
+"""How long the monitors of a stopped service may take to exit by themselves."""
 WAIT_S_MAX: Final = 86_400.0
 TERMINATE_S: Final = 60.0
-"""How long a monitor may take to terminate what was left. Each of its own steps takes a few seconds at most."""
+"""How long a monitor may take to terminate leftovers. Each of its steps takes a few seconds at most."""
 POLL_INTERVAL_S: Final = 0.1
 STOP_MS: Final = 5_000
 
 BOOTSTRAP_FILE: Final = "birth.json"
 KEPT: Final = re.compile(r"service\.log.*|lock")
-"""The service's own log tells what has happened, and holds no secret. The lock holds nothing: were it removed, another
-process could lock a new one while this clean-up still holds the old one."""
+"""Files that are kept. The service log is a record and holds no secrets. The lock file is empty, and if it were
+removed, another process could lock a new one while this cleanup holds the old one.
+"""
 OWN: Final = re.compile(
     r"birth\.json|keys|log(-\d+)?|cluster\.db(-wal|-shm|-journal)?|run|boot|machine|forgotten|overruled|outdated|lost"
     r"|\.(birth\.json|boot|machine|forgotten|overruled|outdated)\.new"
 )
-"""What a node makes in its data folder. Whatever else lies there is somebody else's, and stays."""
+"""The files that a node creates in its data directory. Anything else there is left alone."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CleanupResult:
-    """What a clean-up did."""
+    """The result of a cleanup."""
 
     node: str
-    """Its name; empty if nobody knows it any more, or if the machine was no node."""
+    """The node's name; empty if it is no longer known or the machine was not a node."""
     removed: tuple[Path, ...]
     remains: tuple[str, ...]
-    """What of the node is left, here and elsewhere, in sentences."""
+    """Sentences about what is left of the node, here and elsewhere."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Plan:
-    """What is to be cleaned. It is written down first, since the files from which it comes are removed."""
+    """The cleanup plan. It is written to the marker first, since the files that it is derived from get removed."""
 
     node: str
     data: Path
@@ -94,13 +95,13 @@ def force_cleanup(
     wait_s: float = WAIT_S,
     reached: Callable[[str], None] = lambda step: None,
 ) -> CleanupResult:
-    """Remove all that makes this machine a node; safe to repeat, and to be interrupted at any point.
+    """Remove everything that makes this machine a node. It is safe to repeat and to interrupt at any point.
 
-    ``path`` is the node file. ``data`` names the data folder if that file is missing or unreadable. ``name``: only if
-    this is the node of that name. ``reached`` is told of each step that was taken.
+    ``path`` is the node configuration file. ``data`` names the data directory if that file is missing or unreadable. If
+    ``name`` is given, this machine must be that node. ``reached`` is called after each step.
 
-    Raises ClusterError: ``service-runs``, ``another-node``, ``data-unknown``, ``resources-left`` (nothing was removed),
-    ``cleanup-failed`` (what the system did not let us remove; to be repeated).
+    Raises ClusterError: ``service-runs``, ``another-node``, ``data-unknown`` or ``resources-left`` if nothing was
+    removed, and ``cleanup-failed`` if the system refused a removal and the cleanup must be repeated.
     """
     plan = _plan(path, data)
     own_name = plan.node if plan is not None else ""
@@ -114,7 +115,7 @@ def force_cleanup(
     return CleanupResult(node=plan.node, removed=removed, remains=(*plan.remains, *_local_leftovers(plan)))
 
 
-# --- what is to be cleaned --------------------------------------------------------------------------------------------
+# --- Planning ---------------------------------------------------------------------------------------------------------
 
 
 def _plan(path: Path, data: Path | None) -> _Plan | None:
@@ -183,7 +184,7 @@ def _refuse_other_node(wanted: str, own: str) -> None:
 
 
 def _own_files(data: Path) -> list[Path]:
-    """What lies in the data folder and is a node's, the birth certificate first."""
+    """Return the node's files in the data directory, birth.json first."""
     try:
         found = [entry for entry in data.iterdir() if OWN.fullmatch(entry.name)]
     except (FileNotFoundError, NotADirectoryError):
@@ -193,13 +194,13 @@ def _own_files(data: Path) -> list[Path]:
     return sorted(found, key=lambda entry: (entry.name != BOOTSTRAP_FILE, entry.name))
 
 
-# --- nobody else, and nothing that runs -------------------------------------------------------------------------------
+# --- Locking and terminating leftovers --------------------------------------------------------------------------------
 
 
 @contextlib.contextmanager
 def _exclusive(plan: _Plan) -> Iterator[None]:
     if not plan.data.is_dir():
-        # Where there is no data there is no service either.
+        # Without a data directory there can be no service.
         yield
         return
     try:
@@ -216,10 +217,9 @@ def _exclusive(plan: _Plan) -> Iterator[None]:
 
 
 def _terminate_resources(run: Path, wait_s: float) -> None:
-    """The monitors of a service that is gone terminate what they run and end. Who does not is killed, and what it has
-    left is terminated by another one in its place, as at any start of the service.
+    """Wait for the monitors of a stopped service to terminate their resources and exit, and kill those that do not.
 
-    Raises ClusterError(``resources-left``).
+    Their leftovers are terminated by new monitors, as at any start. Raises ClusterError(``resources-left``).
     """
     deadline_s = time.monotonic() + wait_s
     while orphaned_monitors(run) and time.monotonic() < deadline_s:
@@ -236,7 +236,7 @@ def _terminate_resources(run: Path, wait_s: float) -> None:
 
 
 def _terminate_leftovers(directory: Path) -> str:
-    """Terminate what a monitor with this folder has left; what could not be, in words."""
+    """Terminate the leftovers of the monitor with this directory. Returns a description of any failure."""
     reports: queue.SimpleQueue[MonitorReport] = queue.SimpleQueue()
     host = MonitorClient((sys.executable, "-m", "clussvc.service.monitor_main"), directory, reports.put)
     try:
@@ -257,24 +257,24 @@ def _terminate_leftovers(directory: Path) -> str:
         host.stop(STOP_MS)
 
 
-# --- the steps --------------------------------------------------------------------------------------------------------
+# --- Removal ----------------------------------------------------------------------------------------------------------
 
 
 def _remove(path: Path, plan: _Plan, reached: Callable[[str], None]) -> Iterator[Path]:
-    """See the table of the module. Yields what was there and is gone."""
+    """Perform the steps in the module docstring, and yield each removed path."""
     mark = cleanup_marker(path)
     write_atomically(mark, _encode_plan(plan), mode=0o600)
     reached("mark")
     if _remove_durably(path):
         yield path
     reached("node file")
-    # Its place may hold what a write left that was interrupted.
+    # An interrupted write may have left its temporary file.
     _remove_durably(path.with_name(f".{path.name}.new"))
     for entry in _own_files(plan.data):
         if _remove_durably(entry):
             yield entry
         reached(entry.name)
-    # It holds nothing of which anybody would want to hear.
+    # Not reported, since it holds nothing of interest.
     _remove_durably(high_water_file(plan.data))
     if plan.socket is not None and _is_socket(plan.socket) and _remove_durably(plan.socket):
         yield plan.socket
@@ -284,7 +284,7 @@ def _remove(path: Path, plan: _Plan, reached: Callable[[str], None]) -> Iterator
 
 
 def _remove_durably(path: Path) -> bool:
-    """Remove a file or folder durably; False: it was not there."""
+    """Remove a file or directory durably. Returns False if it did not exist."""
     try:
         if not os.path.lexists(path):
             return False
@@ -308,7 +308,7 @@ def _is_socket(path: Path) -> bool:
         return False
 
 
-# --- what remains -----------------------------------------------------------------------------------------------------
+# --- Reporting what remains -------------------------------------------------------------------------------------------
 
 _UNKNOWN: Final = (
     "Of which cluster this machine was a node is not known. If its other nodes still count it as one of them, have one"
@@ -317,7 +317,7 @@ _UNKNOWN: Final = (
 
 
 def _remote_leftovers(file: NodeConfig) -> Iterator[str]:
-    """What of the node is left elsewhere, as far as it knows."""
+    """Describe what is left of the node elsewhere, as far as it knows."""
     config = _last_known(file)
     others = _others(file, config)
     if not others:
@@ -344,7 +344,7 @@ def _remote_leftovers(file: NodeConfig) -> Iterator[str]:
 
 
 def _majority_warning(config: Config, own: NodeId) -> Iterator[str]:
-    """Whether the others need this node's vote to do anything, as far as it knows."""
+    """Warn if the other nodes may have no majority without this node's vote."""
     others = config.voters - {own}
     if config.quorum.replicated and others and not is_majority(others, config.voters):
         names = ",".join(config.node_name(node) for node in sorted(others))
@@ -355,7 +355,7 @@ def _majority_warning(config: Config, own: NodeId) -> Iterator[str]:
 
 
 def _last_known(file: NodeConfig) -> Config | None:
-    """What the copy of the configuration says; None if there is none, or it cannot be read."""
+    """Return the locally stored configuration, or None if it is missing or unreadable."""
     if not file.database.exists():
         return None
     with contextlib.suppress(ClusterError):
@@ -373,7 +373,7 @@ def _others(file: NodeConfig, config: Config | None) -> list[str]:
         return [node.name for number, node in sorted(config.nodes.items()) if number != file.node_id]
     with contextlib.suppress(ClusterError):
         bootstrap = read_bootstrap(file)
-        # A node that has taken part in the log may have met others since then.
+        # A node that has taken part in the log may have gained peers since this list was written.
         if not bootstrap.log_made or len(bootstrap.members) > 1:
             return [name for number, (name, _, _) in sorted(bootstrap.members.items()) if number != file.node_id]
     return ["Its other nodes"]

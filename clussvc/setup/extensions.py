@@ -1,7 +1,7 @@
-"""Programs that take part when a machine becomes a node or ceases to: those in ``extensions`` beside the node file.
+"""Setup extensions: programs in ``extensions`` beside the configuration file, run when a node joins or leaves.
 
-Each is called with a moment, the cluster and the node, in the order of their names. At ``check`` one that fails is a
-veto, and nothing has been done; at ``joined`` and ``left`` a failure is only told.
+Each is called with the phase, the cluster and the node, in the order of their names. A failure at ``check`` is a veto,
+and nothing has been changed yet. A failure at ``joined`` or ``left`` is only reported.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ IGNORED_SUFFIXES: Final = ("~", ".bak", ".dpkg-old", ".dpkg-dist", ".dpkg-new", 
 
 
 def call_extensions(config_path: Path, moment: str, cluster: str, node: str) -> None:
-    """Raises ClusterError(``vetoed``)."""
+    """Run the extensions for one phase. Raises ClusterError(``vetoed``)."""
     for program in sorted(config_path.absolute().with_name("extensions").glob("[!.]*")):
         if not program.is_file() or not os.access(program, os.X_OK) or program.name.endswith(IGNORED_SUFFIXES):
             continue
@@ -35,7 +35,9 @@ def call_extensions(config_path: Path, moment: str, cluster: str, node: str) -> 
 
 
 def _permission_problem(program: Path) -> str:
-    """A node file may lie where everybody can make a folder beside it."""
+    """Check the ownership and mode of a program. The configuration file may be in a directory where anyone can create
+    ``extensions``.
+    """
     facts = (program.stat(), program.parent.stat(), program.parent.lstat())
     foreign = any(each.st_uid not in (0, os.geteuid()) for each in facts) or any(
         each.st_mode & 0o022 for each in facts[:2]

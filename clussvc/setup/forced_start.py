@@ -1,17 +1,17 @@
-"""Starting with ``forcequorum`` and ``resetquorumlog``: the log of a new generation, begun from what nodes have stored.
+"""Force quorum and log reset (``forcequorum``, ``resetquorumlog``): starts a new log generation from stored state.
 
-Both go on without what was promised to others, because an administrator says so. They happen before the service itself
-starts, in these steps; a crash between any two leaves the node as it was, or done:
+Both override guarantees given to other nodes, on an administrator's order. They run before the service starts, in the
+following steps. A crash between any two leaves the node either unchanged or done.
 
-1. read what this node has: its part of the log to the last entry, acknowledged or not, or the configuration's copy;
-2. with ``forcequorum``: meet the other listed nodes, and agree who has the newest (:mod:`clussvc.quorum.force_quorum`).
-It
-   makes the beginning of the new log and hands it to the others;
-3. each makes that durable in a folder of its own, then (``birth.json``) that it takes part in that log.
+1. Read this node's state: its log up to the last entry, acknowledged or not, or its copy of the configuration.
+2. With ``forcequorum``, contact the other listed nodes and agree on the one with the newest state
+(:mod:`clussvc.quorum.force_quorum`). That node creates the initial snapshot of the new log and sends it to the others.
+3. Each node makes the snapshot durable in a new directory, and then records in ``birth.json`` that it takes part in
+that log.
 
-The new generation is the time in seconds, so that whoever was left behind follows it, and of two forced starts the
-later one wins. All other nodes learn of it when they meet a node of it, as of any change of the quorum
-(docs/decisions/change-of-quorum.md), and come back as new incarnations. Their old logs are never used again.
+The new generation is the time in seconds, so nodes that were left behind follow it, and the later of two forced starts
+wins. Other nodes learn of it when they contact a node of the new generation, as with any change of quorum
+(docs/decisions/change-of-quorum.md), and rejoin as new incarnations. Their old logs are never used again.
 """
 
 from __future__ import annotations
@@ -50,11 +50,11 @@ from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.rollback_detection import LOST_NAME, OVERRULED_NAME, RollbackDetector
 
 OFFER_INTERVAL_S: Final = 0.5
-"""How often a node says what it has while it waits for the others."""
+"""Interval at which a node sends its offer while it waits for the others."""
 WAIT_LOG_INTERVAL_S: Final = 10.0
-"""How often it says for whom it waits."""
+"""Interval at which it logs the nodes that it is waiting for."""
 SNAPSHOT_INTERVAL_S: Final = 3.0
-"""How often the beginning of the log is handed to those who have not said that they have it."""
+"""Interval at which the initial snapshot is sent to nodes that have not confirmed it."""
 MESSAGE_BYTES_MAX: Final = 2 * CHUNK_BYTES
 
 log = structlog.get_logger()
@@ -62,11 +62,11 @@ log = structlog.get_logger()
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StoredState:
-    """What this node has."""
+    """This node's stored state."""
 
     term: int
     entry: int
-    """Of the last entry in the log; for a log that knows no terms, the same as ``index``."""
+    """Index of the last log entry. For a log without terms it equals ``index``."""
     index: int
     config: Config
 
@@ -74,20 +74,20 @@ class StoredState:
 @tagged("Word")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ForceQuorumMessage:
-    """What nodes say to each other before a forced start."""
+    """The message that nodes exchange before a forced start."""
 
     offer: Offer
     begun: int
-    """The generation whose log the sender has begun; 0: none."""
+    """The generation whose log the sender has created; 0 if none."""
 
 
-# --- what this node has -----------------------------------------------------------------------------------------------
+# --- Stored state -----------------------------------------------------------------------------------------------------
 
 
 def read_stored(file: NodeConfig, bootstrap: Bootstrap) -> StoredState:
-    """All that this node knows.
+    """Read this node's newest state.
 
-    Raises ClusterError for a log that cannot be read, and ``no-configuration`` when the node has nothing.
+    Raises ClusterError if the log cannot be read, and ``no-configuration`` if the node has no state.
     """
     if bootstrap.quorum.replicated:
         return _from_log(file, bootstrap)
@@ -127,14 +127,16 @@ def _no_configuration() -> ClusterError:
 
 
 def reset_log(file: NodeConfig, bootstrap: Bootstrap) -> tuple[Bootstrap, str]:
-    """``resetquorumlog`` where the log is among the nodes. If this node's part of it is good, nothing is done. If it is
-    damaged, it is made anew from the copy of the configuration in a cluster of one node; in others the answer is why it
-    cannot be used, and the node has to wait for another log: it must not vote again under what it has forgotten.
+    """Perform ``resetquorumlog`` for a Raft log. Nothing is done if this node's log is intact.
 
-    Raises ClusterError(``journal-damaged`` and others) when there is not even a copy.
+    In a one-node cluster a damaged log is rebuilt from the stored configuration. Otherwise the second result is the
+    reason why the log is unusable, and the node must wait for a new log: it must not vote again after losing its Raft
+    state.
+
+    Raises ClusterError (``journal-damaged`` and others) if there is no stored configuration either.
     """
     if not bootstrap.quorum.replicated or not bootstrap.log_made:
-        # The log on a quorum disk is made anew by whoever takes the disk over.
+        # A log on a quorum disk is rebuilt by the node that takes over the disk.
         return bootstrap, ""
     try:
         _from_log(file, bootstrap)
@@ -156,13 +158,15 @@ def reset_log(file: NodeConfig, bootstrap: Bootstrap) -> tuple[Bootstrap, str]:
     return bootstrap, ""
 
 
-# --- a log that the others have overruled -----------------------------------------------------------------------------
+# --- A log overruled by the other nodes -------------------------------------------------------------------------------
 
 
 def discard_overruled_log(file: NodeConfig, bootstrap: Bootstrap) -> Bootstrap:
-    """If the others have gone on without what this node has, lay its log and its copy of the configuration aside: it
-    begins like a node that joins, and has no vote until it was admitted (docs/decisions/nodes-put-back.md). May be
-    interrupted at any point, and is finished at the next start."""
+    """Set aside this node's log and database if the other nodes have continued without their contents.
+
+    The node then starts like a joining one, and has no vote until it is admitted (docs/decisions/nodes-put-back.md). If
+    this is interrupted, the next start finishes it.
+    """
     mark = file.data / OVERRULED_NAME
     if not mark.exists():
         return bootstrap
@@ -197,10 +201,10 @@ def discard_overruled_log(file: NodeConfig, bootstrap: Bootstrap) -> Bootstrap:
 def force_quorum(
     file: NodeConfig, bootstrap: Bootstrap, names: tuple[str, ...], *, wait: Callable[[float], None] = time.sleep
 ) -> Bootstrap:
-    """``forcequorum``: go on with the listed nodes alone, as a majority node set. Returns when this node may start: it
-    has begun the new log, or another listed node has, or is about to.
+    """Perform ``forcequorum``: continue with only the listed nodes, as a majority node set.
 
-    Raises ClusterError: ``force-refused`` for a list that makes no sense, and as read_stored.
+    Returns when this node may start, which is when it or another listed node has created the new log or is about to.
+    Raises ClusterError: ``force-refused`` for an invalid list, and the errors of :func:`read_stored`.
     """
     stored = read_stored(file, bootstrap)
     config = stored.config
@@ -236,38 +240,41 @@ def _listed(file: NodeConfig, config: Config, names: tuple[str, ...]) -> tuple[N
 
 
 def _initial_snapshot(file: NodeConfig, stored: StoredState, voters: frozenset[NodeId]) -> Snapshot:
-    """With what the new log begins."""
+    """Create the initial snapshot of the new log."""
     # Frames have 32 bits for the generation, so a clock beyond that is ignored.
     now_s = int(time.time())
     generation = max(stored.config.quorum.generation + 1, now_s if now_s < BOOT_S_MAX else 0)
     return initial_snapshot(
         cluster_id=file.cluster_id,
         members=frozenset(map(int, voters)),
-        # Nodes that were left behind may have applied more than this one, and take what comes after that only.
+        # Nodes that were left behind may have applied more than this one, and accept only later indexes.
         index=stored.index + RESET_INDEX_JUMP,
         image=codec.encode_config(with_forced_quorum(stored.config, voters=voters, generation=generation)),
     )
 
 
 def begin_alone(file: NodeConfig, bootstrap: Bootstrap, stored: StoredState) -> Bootstrap:
-    """A new log of which this node is the only voter."""
+    """Create a new log with this node as its only voter."""
     return _begin(file, bootstrap, _initial_snapshot(file, stored, frozenset({NodeId(file.node_id)})))
 
 
 def _begin(file: NodeConfig, bootstrap: Bootstrap, snapshot: Snapshot) -> Bootstrap:
-    """Make the new log durable, then that this node takes part in it."""
+    """Make the new log durable, and then the fact that this node takes part in it."""
     quorum = codec.decode_config(snapshot.image).quorum
     initialize_offline(file.log_directory(quorum.generation), snapshot, node_id=file.node_id)
     fresh = replace(bootstrap, quorum=quorum, log_made=True)
     write_bootstrap(file, fresh)
-    # In this log nobody has promised anything.
+    # No votes or acknowledgements exist in the new log, so none can have been lost.
     RollbackDetector(file).clear_reverted()
     return fresh
 
 
 class ForceQuorumNegotiation:
-    """The listed nodes before they start. Whoever is chosen begins the new log and hands its beginning to the others,
-    so that none of them is ever in the old one again."""
+    """Negotiation among the listed nodes before they start.
+
+    The chosen node creates the new log and sends its initial snapshot to the others, so that none of them uses the old
+    log again.
+    """
 
     def __init__(
         self,
@@ -284,17 +291,17 @@ class ForceQuorumNegotiation:
         self._lock = threading.Lock()
         self._forcing = ForceQuorumElection(own)
         self._begun: dict[NodeId, int] = {}
-        """Of the other nodes, who has begun which generation."""
+        """The generation that each of the other nodes has created."""
         self._reader = StateAssembler()
         self._snapshot: Snapshot | None = None
-        """With what this node has to begin, or has begun."""
+        """The initial snapshot with which this node starts or has started the new log."""
         self._later = False
-        """A node that takes part in a later log was met."""
+        """A node that already takes part in a later log has been seen."""
         config = stored.config
         self._others = [config.nodes[node] for node in own.listed if node != own.node]
 
     def run(self) -> Bootstrap:
-        """Until this node may start."""
+        """Negotiate until this node may start."""
         own = self._forcing.own
         if not self._others:
             return _begin(
@@ -333,7 +340,7 @@ class ForceQuorumNegotiation:
                 streams.send(int(node.id), FrameKind.FORCE, message)
             missing = [node for node in self._others if begun.get(node.id, 0) != generation]
             if snapshot is not None and (chosen != own.node or not missing):
-                # What was said last is on its way.
+                # Give the last message time to leave.
                 self._wait(OFFER_INTERVAL_S)
                 return bootstrap
             now_s = time.monotonic()
@@ -352,7 +359,7 @@ class ForceQuorumNegotiation:
             streams.send(node, FrameKind.FORCE, codec.encode_value(piece, max_bytes=MESSAGE_BYTES_MAX))
 
     def receive(self, sender: int, kind: FrameKind, payload: bytes) -> None:
-        """Something has come from an authenticated node; called on the thread of the streams."""
+        """Handle a message from an authenticated node. Called in the stream transport's thread."""
         try:
             if kind is FrameKind.FORCE:
                 message = codec.decode_one_of(ForceQuorumMessage | StateChunk, payload, MESSAGE_BYTES_MAX)

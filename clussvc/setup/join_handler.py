@@ -1,4 +1,4 @@
-"""A member's answer to a machine that wants to join: use the token through the log, then sign its certificate."""
+"""Join handler: admits a new node by redeeming its token through the replicated log and signing its certificate."""
 
 from __future__ import annotations
 
@@ -22,33 +22,33 @@ ADDRESSES_MAX = 8
 
 
 class JoinHandler:
-    """Admits nodes."""
+    """Answers join requests."""
 
     def __init__(
         self, *, access: ClusterAccess, keys: Callable[[], AbstractContextManager[KeyRing]], clock: Clock
     ) -> None:
-        """``keys`` gives them, and keeps them from being exchanged meanwhile."""
+        """``keys`` yields the key ring and blocks key rotation meanwhile."""
         self._access = access
         self._keys = keys
         self._clock = clock
         self._expiry_ms: dict[str, int] = {}
-        """When tokens expire that were made while this node looked on, on its boot-time clock."""
+        """Expiry, on this node's boot-time clock, of the tokens whose creation it has seen."""
 
     def track_token(self, made: AddJoinToken) -> None:
-        """A token was made at this moment. How long it is valid does not depend on clocks that show the same time."""
+        """Record that a token was created just now, so that its validity does not depend on synchronised clocks."""
         known = self._access.config().tokens
         self._expiry_ms = {token: end_ms for token, end_ms in self._expiry_ms.items() if token in known}
         self._expiry_ms[made.token] = self._clock.now_ms() + made.expires_ms - made.at_ms
 
     def _date_ms(self, token: str) -> int:
-        """The time of day by the clock of the node that made the token, as far as this one can know it."""
+        """Estimate the wall time on the node that created the token."""
         known = self._access.config().tokens.get(token)
         if known is None or token not in self._expiry_ms:
             return self._clock.wall_ms()
         return known.expires_ms - (self._expiry_ms[token] - self._clock.now_ms())
 
     def answer(self, request: bytes) -> bytes:
-        """The reply to a join request; blocks until the cluster has decided."""
+        """Answer a join request. Blocks until the cluster has decided."""
         try:
             question = json.loads(request)
             with self._keys() as ring:
@@ -102,8 +102,9 @@ class JoinHandler:
         }
 
     def _check_level(self, question: dict[str, Any]) -> None:
-        """A release that cannot read what the nodes write is told so before its token is used. Releases before the
-        first level say nothing of it."""
+        """Refuse a release that cannot read the cluster's log, before its token is used. Level 0 releases send no
+        level.
+        """
         level, known = self._access.config().level, int(question.get("level", 0))
         if known < level:
             raise ClusterError(

@@ -1,7 +1,7 @@
-"""Whether the addresses that a new node is given are ones by which the others can reach it.
+"""Validation of a new node's addresses: other nodes must be able to reach them.
 
-Checked before a cluster is made or a token is used: a node with a wrong address is admitted and never heard. What is
-refused names the addresses that this machine has, the best one first.
+They are checked before a cluster is created or a token is used, because a node with a wrong address would be admitted
+and stay unreachable. A refusal lists this machine's addresses, the best one first.
 """
 
 from __future__ import annotations
@@ -15,9 +15,9 @@ from clussvc.linux.net import rtnetlink
 from clussvc.model.errors import ClusterError
 
 HOST_NAME_ADDRESS = "127.0.1.1"
-"""What Debian writes into /etc/hosts for the machine's own name, so that 'hostname -i' prints it."""
+"""The address that Debian puts in /etc/hosts for the machine's own name, which 'hostname -i' therefore prints."""
 _REMOTE_ADDRESSES = ("192.0.2.1", "2001:db8::1")
-"""Addresses of nobody: the way to them begins at the card that leads out of here."""
+"""Documentation addresses, used only to look up the interface of the default route."""
 
 Address = IPv4Address | IPv6Address
 
@@ -25,11 +25,11 @@ Address = IPv4Address | IPv6Address
 def check_local_addresses(
     typed: Sequence[str], *, contacts: Sequence[str] = (), on_loopback: bool = False
 ) -> tuple[str, ...]:
-    """The addresses of a new node in their usual form. ``contacts`` are members of the cluster that it joins.
+    """Validate and normalise the addresses of a new node. ``contacts`` are members of the cluster that it joins.
 
-    An address of the loopback makes a node that only others on the same machine reach. It is taken for the first node
-    of a cluster, where that is what a try-out wants (see :func:`note_on`), and where all contacts are there as well;
-    HOST_NAME_ADDRESS only if loopback is known to be meant (``on_loopback``). Raises ClusterError(``bad-address``).
+    A loopback address is reachable only by nodes on the same machine. It is accepted for the first node of a test
+    cluster (see :func:`loopback_note`), and if all contacts are on loopback too. HOST_NAME_ADDRESS is accepted only if
+    loopback is known to be intended (``on_loopback``). Raises ClusterError(``bad-address``).
     """
     found: list[Address] = []
     for text in typed:
@@ -47,7 +47,7 @@ def check_local_addresses(
 
 
 def loopback_note(addresses: Sequence[str]) -> str:
-    """What to tell of a node with these addresses; empty: nothing."""
+    """Return a note for a node that has only loopback addresses, or an empty string."""
     if not all(ipaddress.ip_address(each).is_loopback for each in addresses):
         return ""
     best = next(iter(reachable_addresses(())), "")
@@ -56,7 +56,7 @@ def loopback_note(addresses: Sequence[str]) -> str:
 
 
 def _address_problem(address: Address, contacts: Sequence[str], *, on_loopback: bool) -> str:
-    """The end of a sentence that begins with the address; empty: it can be that of a node."""
+    """Return why a node cannot use the address, as the end of a sentence; empty if it can."""
     if address.is_unspecified:
         return "stands for all addresses of a machine, and the other nodes need one that leads to this one"
     if address.is_loopback:
@@ -83,8 +83,9 @@ def _refused(why: str, contacts: Sequence[str]) -> ClusterError:
 
 
 def reachable_addresses(contacts: Sequence[str]) -> list[tuple[str, str]]:
-    """Addresses of this machine that others may reach, with their cards; first the one that leads to the contacts, or
-    out of here."""
+    """Return this machine's externally reachable addresses with their interfaces. The source address for the contacts
+    or for the default route comes first.
+    """
     names = {link.index: link.name for link in rtnetlink.links() if link.works}
     found = [
         (str(each.address), names[each.index])

@@ -1,18 +1,18 @@
-"""The one small TOML file from which a node boots; everything else lives in the configuration database.
+"""Node configuration file (``node.toml``), from which a node boots. Everything else is in the configuration database.
 
 ```toml
-cluster = "PAYROLL"          # name of the cluster, for messages; the identifier decides
-cluster_id = "c3f0..."
-node = "NODE1"
-node_id = 1
-addresses = ["10.0.0.1"]     # one for each network that carries heartbeats
-port = 3343                  # heartbeats (UDP) and streams (TCP)
-admin_port = 3344            # remote administration (TCP, mutual TLS); 0 for none
-data = "/var/lib/clussvc"
-socket = "/run/clussvc/admin.sock"
-parallel_starts = 16         # resources that one monitor starts or stops at the same time
-self_fence = ["watchdog", "sysrq"]  # how to end this machine when resources cannot be terminated in time
-quorum_device = "/dev/sdc"   # where this node finds the quorum disk, if not under the name that the cluster knows
+  cluster = "PAYROLL"          # cluster name, for messages; the id is authoritative
+  cluster_id = "c3f0..."
+  node = "NODE1"
+  node_id = 1
+  addresses = ["10.0.0.1"]     # one for each network that carries heartbeats
+  port = 3343                  # heartbeats (UDP) and streams (TCP)
+  admin_port = 3344            # remote administration (TCP, mutual TLS); 0 for none
+  data = "/var/lib/clussvc"
+  socket = "/run/clussvc/admin.sock"
+  parallel_starts = 16         # resources that one monitor starts or stops at the same time
+  self_fence = ["watchdog", "sysrq"]  # how to self-fence if resources cannot be terminated in time
+  quorum_device = "/dev/sdc"   # this node's path of the quorum disk, if it differs from the cluster's
 ```
 """
 
@@ -40,7 +40,7 @@ PARALLEL_STARTS_MAX = 1_000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeConfig:
-    """The values of the file, checked."""
+    """The validated contents of the node configuration file."""
 
     cluster: str
     cluster_id: str
@@ -52,40 +52,43 @@ class NodeConfig:
     data: Path
     socket: Path
     parallel_starts: int = DEFAULT_PARALLEL_STARTS
-    """How many entry points one monitor has begin together, 1..1000; see ``resources.monitor.turns``."""
+    """How many entry points one monitor starts at once, 1..1000; see ``resources.monitor.calls.throttle``."""
     quorum_device: str = ""
-    """Where this node finds the quorum disk, if not under the name that the cluster knows."""
+    """This node's path of the quorum disk, if it differs from the cluster's."""
     self_fence: tuple[str, ...] = ()
-    """How the node ends its machine; see ``clussvc.fencing.self_fence``. The file may also hold one text, or "none"."""
+    """The self-fencing methods; see :mod:`clussvc.fencing.self_fence`. The file may also hold a single string, or
+    "none".
+    """
 
     @property
     def keys(self) -> Path:
-        """Folder of the certificates and keys."""
+        """Directory of the certificates and keys."""
         return self.data / "keys"
 
     @property
     def database(self) -> Path:
-        """The configuration database."""
+        """Path of the configuration database."""
         return self.data / "cluster.db"
 
     def log_directory(self, generation: int) -> Path:
-        """Folder of the log of that generation of the quorum: journal and snapshot, or with what the node began to
-        follow the log on a quorum disk."""
+        """Return the log directory of a quorum generation. It holds the Raft journal and snapshot, or the initial
+        snapshot of a log on a quorum disk.
+        """
         return self.data / (f"log-{generation}" if generation else "log")
 
     @property
     def run(self) -> Path:
-        """Folder where the monitors keep what they must clean up."""
+        """Directory in which the monitors record what they must clean up."""
         return self.data / "run"
 
 
 def cleanup_marker(path: Path) -> Path:
-    """Beside the node file: while this is there the node is being cleaned up, and nothing else is done with it."""
+    """Return the marker file beside the configuration file. While it exists, only a cleanup may run."""
     return path.with_name(f"{path.name}.cleanup")
 
 
 def refuse_half_cleaned(path: Path) -> None:
-    """Raise ClusterError(``cleanup-unfinished``) if a clean-up of this node was begun and has not ended."""
+    """Raise ClusterError(``cleanup-unfinished``) if a cleanup of this node was started but not finished."""
     if cleanup_marker(path).exists():
         raise ClusterError(
             "cleanup-unfinished",
@@ -96,10 +99,10 @@ def refuse_half_cleaned(path: Path) -> None:
 
 
 def read_node_config(path: Path) -> NodeConfig:
-    """Read and check the file.
+    """Read and validate the configuration file.
 
-    Raises ClusterError(``node-file-missing``, ``node-file-bad``) that names the file, the key and what is expected,
-    and ``cleanup-unfinished``.
+    Raises ClusterError: ``node-file-missing``, ``cleanup-unfinished``, or ``node-file-bad`` with the file, the key and
+    the expected value.
     """
     refuse_half_cleaned(path)
     try:
@@ -175,7 +178,7 @@ def _check(path: Path, values: dict[str, Any]) -> NodeConfig:
 
 
 def _texts(path: Path, key: str, value: object) -> tuple[str, ...]:
-    """A list of texts, or a single one."""
+    """Accept a list of strings or a single string."""
     texts = [value] if isinstance(value, str) else value
     if not isinstance(texts, list) or not all(isinstance(each, str) for each in texts):
         raise ClusterError("node-file-bad", f"{path}: {key} must be a list of texts, not {value!r}")
@@ -183,7 +186,7 @@ def _texts(path: Path, key: str, value: object) -> tuple[str, ...]:
 
 
 def write_node_config(path: Path, file: NodeConfig) -> None:
-    """Write the file whole or not at all, readable by its owner."""
+    """Write the file atomically, readable only by its owner."""
     lines = [
         f"cluster = {json.dumps(file.cluster)}",
         f"cluster_id = {json.dumps(file.cluster_id)}",

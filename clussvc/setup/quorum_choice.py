@@ -1,7 +1,7 @@
-"""The choice of a quorum: which disk, is it free to be used, and its preparation.
+"""Quorum selection: chooses a quorum disk, checks that it is free, and prepares it.
 
-Only the machine itself can look at its disks, so this is done by the program that creates a cluster, and by the service
-of the node that is asked to change the quorum.
+Only a machine itself can examine its disks. This code therefore runs in the command that creates a cluster, and in the
+service of the node that is asked to change the quorum.
 """
 
 from __future__ import annotations
@@ -37,10 +37,11 @@ from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.quorum_suitability import check_free
 
 DEVICE_TIMEOUT_MS = 1_000
-"""How long a quorum disk may take to answer before it is called lost for the moment."""
+"""I/O timeout after which a quorum disk counts as temporarily lost."""
 PREPARATION_TIMEOUT_MS = 15_000
-"""How long a disk may take to answer while it is looked at and prepared. Nobody's service waits for it, and a storage
-system that writes megabytes for others at the same moment may need more than a second."""
+"""I/O timeout while a disk is examined and prepared. No running service depends on it, and storage that is busy with
+large writes may need more than a second.
+"""
 NEW_FILE_BYTES = 4 * DISK_BYTES_MIN
 """Room for a log three times as long as the default, so that /maxlogsize can be raised."""
 KEYWORDS = {
@@ -55,25 +56,28 @@ AUTOMATIC = "auto"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class QuorumRequest:
-    """What an administrator asks for."""
+    """The quorum that an administrator has requested."""
 
     place: str = AUTOMATIC
-    """``auto``, ``majority``, ``local``, or where the quorum disk is found."""
+    """``auto``, ``majority``, ``local``, or the path or URL of the quorum disk."""
     max_log_kb: int = 0
-    """0: MaxLogSize of MSCS, or as much as the disk has room for."""
+    """0 means the MaxLogSize default of MSCS, or as much as fits on the disk."""
     hold_ms: int = 0
     force: bool = False
-    """Overwrite what lies on the disk, and clear what others have reserved, if nobody can be seen to use it."""
+    """Overwrite existing data and clear foreign reservations, unless the disk is visibly in use."""
 
 
 def initiator_name(file: NodeConfig) -> str:
-    """This node's name for iSCSI targets; reservations belong to it."""
+    """Return this node's iSCSI initiator name, to which its reservations belong."""
     return f"iqn.2026-11.net.clussvc:{file.cluster_id[:12]}:{file.node_id}"
 
 
 def opener(file: NodeConfig, quorum: Quorum) -> Callable[[], QuorumDevice]:
-    """How this node opens its quorum disk: where the node file says, or else, as after a change to another disk, under
-    the name that the cluster knows."""
+    """Return a function that opens the quorum disk.
+
+    It tries ``quorum_device`` from the configuration file first, and falls back to the cluster's path, as after a
+    change to another disk.
+    """
     timeout_ms = max(DEVICE_TIMEOUT_MS, quorum.hold_ms)
     named = device_opener(quorum.device, initiator=initiator_name(file), timeout_ms=timeout_ms)
     if file.quorum_device in ("", quorum.device):
@@ -100,12 +104,14 @@ def opener(file: NodeConfig, quorum: Quorum) -> Callable[[], QuorumDevice]:
 
 
 def standbys_can_read(quorum: Quorum) -> bool:
-    """Whether a node can open the quorum disk while another owns it. Opening a quorum of a type would arbitrate."""
+    """Return whether a node can open the quorum disk while another owns it. Opening a third-party quorum would
+    arbitrate.
+    """
     return quorum.on_disk and (quorum.device.startswith("iscsi:") or not names_quorum_type(quorum.device))
 
 
 def _is_another_disk(device: QuorumDevice, quorum: Quorum) -> bool:
-    """Whether it certainly is not the quorum disk; a damaged one may be."""
+    """Return whether the device is certainly not the quorum disk. A damaged one might be."""
     try:
         block = decode_superblock(device.read(0, 1))
     except ClusterError as error:
@@ -124,13 +130,14 @@ def choose(
     present: Quorum | None = None,
     pause: Callable[[float], None] = time.sleep,
 ) -> Quorum:
-    """The quorum that is asked for; its disk is prepared then. ``present``: the quorum of the running cluster, whose
-    disk is not prepared again, but is the answer.
+    """Return the requested quorum, after preparing its disk.
 
-    ``auto`` is the smallest suitable shared disk larger than 50 MB, else a local quorum (MSCS 2003: default at
-    creation). ``base_index``: what who begins the log must have applied; ``generation``: how many quorums were before.
+    ``auto`` selects the smallest suitable shared disk above 50 MB, or else a local quorum, as MSCS 2003 does at
+    creation. ``present`` is the running cluster's quorum; if its disk is requested, it is returned without being
+    prepared again. ``base_index`` is the index that a node must have applied to start the log, and ``generation`` is
+    the number of earlier quorums.
 
-    Raises ClusterError: ``device-unsuitable`` (with the reason and the way out; nothing was written), ``device-lost``.
+    Raises ClusterError: ``device-unsuitable`` (with reason and remedy; nothing was written), ``device-lost``.
     """
     kind = KEYWORDS.get(wanted.place.casefold())
     if kind is not None:
@@ -142,9 +149,9 @@ def choose(
 
 
 def choose_on_running(wanted: QuorumRequest, file: NodeConfig, config: Config, *, base_index: int) -> Quorum:
-    """The next quorum of a running cluster, of which ``config`` is known here at ``base_index``.
+    """Choose the next quorum of a running cluster whose configuration at ``base_index`` is ``config``.
 
-    Raises ClusterError as :func:`choose`, or with the code of the refusal that such a change would meet.
+    Raises ClusterError like :func:`choose`, or with the code with which the change would be refused.
     """
     present = config.quorum
     generation = present.generation + 1
@@ -154,7 +161,7 @@ def choose_on_running(wanted: QuorumRequest, file: NodeConfig, config: Config, *
         least = DISK_BYTES_MIN // SECTOR_BYTES
         example = replace(example, device=wanted.place, disk="f" * 16, sectors=least, max_log_kb=LOG_KB_RANGE[0])
     if not example.same_log(present):
-        # Before anything is written: would such a change be refused?
+        # Check whether the change would be refused before writing anything.
         refusal = set_quorum(config, SetQuorum(quorum=example, voters_version=config.voters_version))
         if isinstance(refusal, Report):
             raise ClusterError(refusal.code, refusal.message)
@@ -171,16 +178,16 @@ def prepare(
     present: Quorum | None = None,
     pause: Callable[[float], None] = time.sleep,
 ) -> Quorum:
-    """Make the disk at ``place`` the cluster's: slots are emptied, then the superblock is written. Before that it is
-    looked at (:mod:`clussvc.setup.quorum_suitability`); ``pause`` waits for so many seconds.
+    """Prepare the disk at ``place`` for this cluster: clear the slots, then write the superblock.
 
-    A disk that a running cluster has prepared for this very generation, and never used, is taken as it is: the change
-    for which it was prepared may have an unknown outcome, and come to be yet.
+    The disk is examined first (:mod:`clussvc.setup.quorum_suitability`); ``pause`` sleeps for a number of seconds. A
+    disk that this cluster has prepared for the same generation and never used is accepted unchanged, because the change
+    that it was prepared for may have an unknown outcome and still be committed.
 
-    Raises ClusterError as :func:`choose`.
+    Raises ClusterError like :func:`choose`.
     """
     if present is not None and present.on_disk and place == present.device:
-        # Its owner has it open, and another look would only disturb it.
+        # Its owner has it open, and examining it would only interfere.
         return present
     created = _is_new_file(place)
     if created:
@@ -205,7 +212,7 @@ def _prepare_existing(
 ) -> Quorum:
     facts = examine(place)
     if facts.used_by:
-        # Not even force helps: something works with it at this moment.
+        # Force does not override this: the disk is in use right now.
         raise ClusterError(
             "device-unsuitable", f"{place} is in use: {facts.used_by}. Choose another disk, or end that use first"
         )
@@ -232,7 +239,7 @@ def _prepare_existing(
             place, facts, device, cluster_id=file.cluster_id, node=NodeId(file.node_id), force=wanted.force, pause=pause
         )
         quorum = replace(quorum, reservations=_can_reserve(place, device))
-        # The old superblock goes first: half a preparation is no quorum disk at all.
+        # Erase the old superblock first, so that a half-prepared disk is not a quorum disk.
         device.write(0, bytes(SECTOR_BYTES))
         device.write(FIRST_SLOT_SECTOR, bytes((FIRST_AREA_SECTOR - FIRST_SLOT_SECTOR) * SECTOR_BYTES))
         device.write(0, encode_superblock(block))
@@ -259,8 +266,11 @@ def _quorum_of(block: Superblock, wanted: QuorumRequest, place: str, device: Quo
 
 
 def _can_reserve(place: str, device: QuorumDevice) -> bool:
-    """Whether this machine can really register with the disk, which one that tells who is registered may refuse: some
-    targets do not keep registrations over a loss of power, and Linux asks for nothing less."""
+    """Return whether this machine can really register with the disk.
+
+    A disk that lists its registrants may still refuse: some targets cannot keep registrations across a power failure,
+    which Linux always requests.
+    """
     if not device.reservations or is_multipath(place):
         return False
     key = secrets.randbits(63) + 1
@@ -273,7 +283,7 @@ def _can_reserve(place: str, device: QuorumDevice) -> bool:
 
 
 def _own_block(device: QuorumDevice, file: NodeConfig) -> Superblock | None:
-    """The superblock, if this cluster has prepared the disk."""
+    """Return the superblock if this cluster has prepared the disk."""
     try:
         block = decode_superblock(device.read(0, 1))
     except ClusterError as error:
@@ -284,14 +294,14 @@ def _own_block(device: QuorumDevice, file: NodeConfig) -> Superblock | None:
 
 
 def _never_used(device: QuorumDevice, block: Superblock, sectors: int, generation: int) -> bool:
-    """Whether the disk was prepared for this, and no node has written its slot there."""
+    """Return whether the disk was prepared for this generation and no node has written its slot."""
     if block.left or (block.sectors, block.generation) != (sectors, generation):
         return False
     return not any(device.read(FIRST_SLOT_SECTOR, FIRST_AREA_SECTOR - FIRST_SLOT_SECTOR))
 
 
 def _is_new_file(place: str) -> bool:
-    """Whether it is a path where nothing is yet, in a folder that exists; never below /dev."""
+    """Return whether the path does not exist yet, is in an existing directory, and is not below /dev."""
     path = Path(place)
     return path.is_absolute() and not path.exists() and path.parent.is_dir() and not place.startswith("/dev/")
 

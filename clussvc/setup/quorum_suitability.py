@@ -1,8 +1,8 @@
-"""Whether a disk may become the quorum disk of a cluster: what lies on it, and who else has it.
+"""Quorum disk suitability: checks a disk for existing data, foreign reservations and current use.
 
-Nothing is written before every question is answered. What speaks against a disk is told with the way out. ``force``
-overrules what lies there, never a use that can be seen: this machine's own (mounted, swap, a part of something else),
-or another machine's, whose slot moves or whose registrations change while we look.
+Nothing is written until all checks have passed, and every objection comes with a remedy. ``force`` overrides existing
+data but never visible use, whether by this machine (a mount, swap, or a member of another device) or by another machine
+whose slot or registrations change while the disk is watched.
 """
 
 from __future__ import annotations
@@ -28,12 +28,13 @@ from clussvc.quorum.disk.layout import (
 )
 
 INSPECTED_SECTORS = 32
-"""So much at the beginning of a disk must be empty: whatever systems keep there of what lies on it."""
+"""This many sectors at the start of the disk must be empty. Systems keep their signatures there."""
 WATCHED_SECTORS = FIRST_AREA_SECTOR
-"""So much is compared to see whether somebody writes: the slots of a cluster, the beginning of anything else."""
+"""The sectors that are compared to detect a writer. They cover a cluster's slots and the start of anything else."""
 WATCH_MS = 2_000
-"""For how long a disk on which something lies is watched before it is overwritten. An owner renews its slot several
-times in a hold; one with a longer hold than this is watched for that long."""
+"""How long a disk with existing data is watched before it is overwritten. An owner renews its slot several times per
+disk lease; if its lease is longer than this, the disk is watched for that long.
+"""
 _KEY_SHIFT = 40
 
 
@@ -47,9 +48,9 @@ def check_free(
     force: bool,
     pause: Callable[[float], None] = time.sleep,
 ) -> None:
-    """Whether the cluster may have the disk. Registrations of other machines are gone when this returns.
+    """Check that the cluster may use the disk, and clear other machines' registrations.
 
-    Raises ClusterError(``device-unsuitable``) with the reason and the way out, or ``device-lost``.
+    Raises ClusterError(``device-unsuitable``) with the reason and the remedy, or ``device-lost``.
     """
     objections = [*_content(place, facts, device, cluster_id), *_reserved(place, device, cluster_id, node)]
     if objections and not force:
@@ -59,7 +60,7 @@ def check_free(
     _clear_registrations(device, cluster_id, node, force=force)
 
 
-# --- what lies there -------------------------------------------------------------------------------------------------
+# --- Existing data ----------------------------------------------------------------------------------------------------
 
 
 def _content(place: str, facts: DeviceFacts, device: QuorumDevice, cluster_id: str) -> list[str]:
@@ -73,12 +74,12 @@ def _content(place: str, facts: DeviceFacts, device: QuorumDevice, cluster_id: s
             " cluster start with /resetquorumlog; else use /force to overwrite it, or choose another disk."
         ]
     if block is not None and block.left:
-        # Whoever used it has another quorum now.
+        # Its former cluster has moved to another quorum.
         return []
     if block is not None:
         return [_describe_owner(place, block, cluster_id)]
     if not facts.signature and any(device.read(0, INSPECTED_SECTORS)):
-        # Not every kind of data is known by a signature, and nobody looks for one on iSCSI disks.
+        # Not all data has a known signature, and iSCSI disks are not scanned for signatures.
         facts = replace(facts, signature="data")
     if facts.signature:
         return [f"{place} holds {facts.signature}; use /force to overwrite it, or choose another disk."]
@@ -97,7 +98,7 @@ def _describe_owner(place: str, block: Superblock, cluster_id: str) -> str:
     )
 
 
-# --- who else has it -------------------------------------------------------------------------------------------------
+# --- Foreign reservations ---------------------------------------------------------------------------------------------
 
 
 def _is_ours(key: int, cluster_id: str) -> bool:
@@ -127,7 +128,7 @@ def _reserved(place: str, device: QuorumDevice, cluster_id: str, node: NodeId) -
 
 
 def _can_be_reserved(device: QuorumDevice, key: int) -> bool:
-    """Found out by doing it, on a device that does not tell; nothing of it is left, and no data is written."""
+    """Try a reservation on a device that does not list registrants. It is undone, and no data is written."""
     device.register(key)
     try:
         device.reserve(key)
@@ -142,7 +143,7 @@ def _can_be_reserved(device: QuorumDevice, key: int) -> bool:
 
 
 def _clear_registrations(device: QuorumDevice, cluster_id: str, node: NodeId, *, force: bool) -> None:
-    """Who stays registered could write on the disk whoever owns it."""
+    """Clear all registrations, since any registrant could write to the disk regardless of its owner."""
     if not device.reservations:
         return
     known = device.registrants()
@@ -152,7 +153,7 @@ def _clear_registrations(device: QuorumDevice, cluster_id: str, node: NodeId, *,
         device.clear(key)
 
 
-# --- is it used at this moment ---------------------------------------------------------------------------------------
+# --- Current use ------------------------------------------------------------------------------------------------------
 
 
 def _refuse_if_in_use(place: str, device: QuorumDevice, pause: Callable[[float], None]) -> None:

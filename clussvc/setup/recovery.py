@@ -1,7 +1,7 @@
-"""A cluster from nothing: an empty machine becomes one of the nodes of a backup, and its only voter.
+"""Disaster recovery from a backup: an empty machine becomes one of the backup's nodes and the only voter.
 
-It is a forced start (docs/decisions/forced-start.md) with what the backup has. Other lost nodes are not made in this
-way but join anew: by a new number they are free of whatever the old one had promised, saved or been in step with.
+This is a forced start (docs/decisions/forced-start.md) from the backup's configuration. The other lost nodes join again
+instead. Their new node ids free them from the votes, checkpoints and synchronous sets of the old ones.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from clussvc.setup.node_config import NodeConfig, write_node_config
 
 
 def recover(path: Path, backup: Backup, *, data: Path, socket: Path, self_fence: tuple[str, ...]) -> NodeConfig:
-    """Raises ClusterError: ``already-a-node``, ``bad-address``, ``cluster-lives``."""
+    """Recreate a node from a backup. Raises ClusterError: ``already-a-node``, ``bad-address``, ``cluster-lives``."""
     config = backup.config
     refuse_second_cluster(path, data, config.name)
     node = _of_this_machine(config)
@@ -58,7 +58,7 @@ def recover(path: Path, backup: Backup, *, data: Path, socket: Path, self_fence:
         request, node_id=node.id, node_name=node.name
     )
     write_keys(file, authority, KeyPair(certificate=signed, key=key), backup.keys["heartbeat.key"], backup.keys)
-    # The boot number is the time of day, and the log admits only a later one than the backup has.
+    # The boot number comes from the wall clock, and the log admits only one that is greater than the backup's.
     raise_boot(file, node.boot)
     members = {int(each.id): (each.name, each.addresses, each.port) for each in config.nodes.values()}
     birth = Bootstrap(profile=config.timing.profile, members=members, joining=False, found=None)
@@ -83,7 +83,7 @@ def _of_this_machine(config: Config) -> Node:
 
 
 def _all_stopped(config: Config) -> Config:
-    """Record that no node runs and no group has an owner, as the administrator has made sure."""
+    """Record that no node runs and no group has an owner, as the administrator has ensured."""
     for node in [each for each in config.nodes.values() if each.up]:
         stopped = NodeDown(
             node=node.id,
@@ -99,7 +99,7 @@ def _all_stopped(config: Config) -> Config:
 
 
 def without_stale_state(config: Config) -> Config:
-    """Drop what resources had noted about themselves at the time of the backup, where that would now mislead them."""
+    """Drop the private state that resources had stored at the time of the backup, where it would now mislead them."""
     resources = {}
     for key, each in config.resources.items():
         private = {name: value for name, value in each.private.items() if survives_recovery(each.type, name)}
@@ -108,7 +108,9 @@ def without_stale_state(config: Config) -> Config:
 
 
 def _quiesced(config: Config) -> Config:
-    """Nothing starts before somebody has looked at the data, no old token works, and no node has the files."""
+    """Keep everything offline until the data has been checked, void old tokens, and mark checkpoints as not present on
+    any node.
+    """
     return replace(
         config,
         groups={key: replace(each, persistent_state=False) for key, each in config.groups.items()},

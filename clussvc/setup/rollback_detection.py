@@ -1,17 +1,16 @@
-"""How a node notices that its data folder is that of an earlier moment: a backup, or a snapshot of its machine.
+"""Rollback detection: how a node notices that its data directory was reverted to a backup or a VM snapshot.
 
-Such a node has promised more than it knows of: votes, and entries that it said were safe. Three things tell on the
-machine itself:
+A reverted node has forgotten votes that it cast and log entries that it acknowledged. Three local signs reveal that:
 
-* *beside the folder*, in ``<data>.past``, stands how far the node has gone. Whoever puts the folder back leaves that
-  file where it is. It is written after every promise and not synced, so after a loss of power it may lack the last half
-  minute, which only makes it know less;
-* *the number of the virtual machine* (VM Generation ID), which the hypervisor changes when it puts a machine back, or
-  copies it. The folder keeps the one that it was used with, in ``machine``;
-* what was noticed once stands in the folder, in ``forgotten``, until the node has everything again.
+* ``<data>.past``, *beside* the directory, holds the node's highest log position. Restoring the directory leaves this
+  file in place. It is written after every vote and acknowledgement but not synced, so a power failure may lose the last
+  half minute, which only makes the check less sensitive.
+* The hypervisor changes the VM Generation ID when it reverts or clones a machine. The file ``machine`` in the directory
+  holds the id with which it was last used.
+* Once a rollback is detected, the file ``forgotten`` records it until the node has caught up.
 
-What other nodes remember of this one is told by them (docs/decisions/nodes-put-back.md). And when too many others have
-forgotten what this node knows, and have gone on, it gives up its own log (``overruled``), and begins with theirs.
+Other nodes also report what they remember of this one (docs/decisions/nodes-put-back.md). If too many other nodes were
+reverted and have continued without what this node knows, it discards its own log (``overruled``) and adopts theirs.
 """
 
 from __future__ import annotations
@@ -36,28 +35,28 @@ MACHINE_NAME: Final = "machine"
 OVERRULED_NAME: Final = "overruled"
 OUTDATED_NAME: Final = "outdated"
 LOST_NAME: Final = "lost"
-"""The folder in which the log and the database lie of a node that was overruled, for who wants to see what is lost."""
+"""Directory that keeps the log and the database of an overruled node, for anyone who wants to see what was lost."""
 
 QEMU_GENERATION_ID: Final = Path("/sys/firmware/qemu_fw_cfg/by_name/etc/vmgenid_guid/raw")
-"""Where QEMU shows the number of the virtual machine, as the kernel's qemu_fw_cfg passes it on."""
+"""The VM Generation ID of QEMU, as exposed by the kernel's qemu_fw_cfg."""
 _GENERATION_ID_BYTES: Final = slice(40, 56)
-"""Its place there (QEMU, include/hw/acpi/vmgenid.h)."""
+"""Position of the id in that file (QEMU, include/hw/acpi/vmgenid.h)."""
 
 _RECORD_BYTES: Final = 256
 
 LogPosition = tuple[int, int, int, int]
-"""How far a node has gone in the log: generation of the quorum, term, term and index of the last entry."""
+"""A node's position in the log: quorum generation, current term, and term and index of the last entry."""
 
 log = structlog.get_logger()
 
 
 def high_water_file(data: Path) -> Path:
-    """Where the past of the node with that data folder stands."""
+    """Return the file that holds the highest log position of the node with this data directory."""
     return data.with_name(data.name + HIGH_WATER_SUFFIX)
 
 
 def vm_generation_id(source: Path = QEMU_GENERATION_ID) -> str:
-    """The number that the hypervisor gave this virtual machine; empty if there is none to be seen."""
+    """Return the VM Generation ID of this machine, or an empty string if none is visible."""
     try:
         number = source.read_bytes()[_GENERATION_ID_BYTES]
     except OSError:
@@ -66,7 +65,9 @@ def vm_generation_id(source: Path = QEMU_GENERATION_ID) -> str:
 
 
 def refuse_outdated(file: NodeConfig) -> None:
-    """Raises ClusterError(``node-outdated``) for a node that knows none of the others, and so cannot follow them."""
+    """Raise ClusterError(``node-outdated``) for a reverted node that knows none of its peers and so cannot
+    rejoin them.
+    """
     mark = file.data / OUTDATED_NAME
     if mark.exists():
         raise ClusterError(
@@ -78,10 +79,10 @@ def refuse_outdated(file: NodeConfig) -> None:
 
 
 class RollbackDetector:
-    """Of one node. ``note`` is called by the thread of the log, everything else before that runs or by it, too."""
+    """Rollback detection for one node. Call it from the log's thread, or before that thread starts."""
 
     def __init__(self, file: NodeConfig, *, machine: Callable[[], str] = vm_generation_id) -> None:
-        """Look at what stands in the folder and at the machine. Raises ClusterError(``write-failed``)."""
+        """Read the markers and compare the VM Generation ID. Raises ClusterError(``write-failed``)."""
         self._node_config = file
         self._directory = file.data
         self._high_water_file = high_water_file(file.data)
@@ -89,7 +90,7 @@ class RollbackDetector:
         self._handle = -1
         self._recorded: LogPosition | None = None
         self.reverted_reason = self._read(REVERTED_NAME)
-        """Why the promises of this node are void, in words; empty: they are not."""
+        """Why this node's votes and acknowledgements are void; empty if they are valid."""
         known, present = self._read(MACHINE_NAME), machine()
         if present and known != present:
             if known:
@@ -97,7 +98,9 @@ class RollbackDetector:
             write_atomically(self._directory / MACHINE_NAME, present.encode(), mode=0o600)
 
     def detect_rollback(self, found: LogPosition) -> bool:
-        """Whether the folder lacks something that the node had; ``found``: how far its log goes."""
+        """Return whether the log, which ends at ``found``, is behind the recorded position. If so, mark the node as
+        reverted.
+        """
         before = self._read_high_water()
         if before is not None and before > found:
             self.mark_reverted("its data folder was put back to an earlier state")
@@ -105,7 +108,7 @@ class RollbackDetector:
         return False
 
     def mark_reverted(self, why: str) -> None:
-        """Make it durable that the promises of this node are void."""
+        """Durably record that this node's votes and acknowledgements are void."""
         if self.reverted_reason:
             return
         write_atomically(self._directory / REVERTED_NAME, why.encode(), mode=0o600)
@@ -117,24 +120,24 @@ class RollbackDetector:
         )
 
     def clear_reverted(self) -> None:
-        """The node has everything again that it can have promised."""
+        """Record that the node again has everything that it can have acknowledged."""
         if self.reverted_reason:
             (self._directory / REVERTED_NAME).unlink(missing_ok=True)
             self.reverted_reason = ""
             log.info("node.remembers", because="it has everything that the others have, and has a vote again")
 
     def mark_overruled(self, why: str) -> None:
-        """The node has to begin with the log of the others when it is started next."""
+        """Record that the node must adopt the other nodes' log at its next start."""
         write_atomically(self._directory / OVERRULED_NAME, why.encode(), mode=0o600)
 
     def mark_outdated(self, why: str) -> None:
-        """The folder is of a moment at which the node was alone in its cluster, and it is not any more."""
+        """Record that the directory dates from a time when the node was alone, and that the cluster has grown since."""
         write_atomically(self._directory / OUTDATED_NAME, why.encode(), mode=0o600)
 
     def record_position(self, reached: LogPosition) -> None:
-        """The node has gone so far. Nobody waits for the disk, and nothing depends on its success."""
+        """Record the node's log position. The write is not synced, and nothing depends on its success."""
         if self._recorded is not None and (reached == self._recorded or reached[0] < self._recorded[0]):
-            # A log that was left goes on for a moment.
+            # The previous generation's log keeps running for a moment.
             return
         self._recorded = reached
         content = json.dumps({"node": self._owner, "reached": reached}).encode()
@@ -149,7 +152,7 @@ class RollbackDetector:
                 self._recorded = None
 
     def close(self) -> None:
-        """Make durable what was noted."""
+        """Sync and close the position file."""
         if self._handle >= 0:
             with contextlib.suppress(OSError):
                 os.fsync(self._handle)
@@ -157,7 +160,7 @@ class RollbackDetector:
             self._handle = -1
 
     def _read_high_water(self) -> LogPosition | None:
-        """None if nothing is known, or it is another node's."""
+        """Return the recorded position, or None if there is none or it belongs to another node."""
         try:
             content, _, checksum = self._high_water_file.read_bytes().rstrip().rpartition(b" ")
             if zlib.crc32(content) != int(checksum, 16):

@@ -1,4 +1,6 @@
-"""What was done to make this machine a node, or none any more. It lies apart from the data, which may never be made."""
+"""Setup log: records when this machine was made a node or cleaned up. It is outside the data directory, which may never
+be created.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +21,7 @@ DEFAULT_PATH: Final = "/var/log/clussvc-setup.log"
 
 
 def log_setup(config_path: Path, argv: Sequence[str], outcome: str) -> None:
-    """One line. Nodes for a trial, whose files are elsewhere, have such a log only where CLUSSVC_SETUP_LOG says."""
+    """Append one line. Test nodes with a non-default configuration file log only if CLUSSVC_SETUP_LOG is set."""
     path = os.environ.get("CLUSSVC_SETUP_LOG") or (DEFAULT_PATH if config_path == DEFAULT_FILE else "")
     if path:
         line = f"{stamp(time.time_ns() // 1_000_000)}Z uid={os.getuid()} clussvc {shlex.join(argv)}: {outcome}"

@@ -1,4 +1,4 @@
-"""What a machine says of itself; before it is a node, as ``clussvc survey``, to whoever is about to make it one."""
+"""Machine inventory: the facts that a machine reports about itself, also as ``clussvc survey`` before it is a node."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from clussvc.setup.node_config import DEFAULT_DATA, DEFAULT_FILE
 
 
 def inventory(directory: Path) -> dict[str, Any]:
-    """With the room and the speed of the disk of that folder."""
+    """Return the machine's version, hardware, and the free space and sync latency of the directory's disk."""
     with tempfile.TemporaryFile(dir=directory, buffering=0) as trial:
         began_s = time.monotonic()
         for _ in range(3):
@@ -49,12 +49,14 @@ _CURRENT = Path(sys.prefix).parent / "current"
 
 
 def installed_prefix() -> Path:
-    """The environment from which a service would start now."""
+    """Return the Python environment from which a service would start now."""
     return _CURRENT.resolve() if _CURRENT.is_symlink() and _CURRENT.parent.name == "clussvc" else Path(sys.prefix)
 
 
 def releases() -> dict[str, str]:
-    """The one that ``runs`` and the one that is ``installed``; the Debian package keeps them side by side."""
+    """Return the release that ``runs`` and the one that is ``installed``. The Debian package keeps them side
+    by side.
+    """
     from importlib import metadata
 
     if _CURRENT.is_symlink() and _CURRENT.parent.name == "clussvc":
@@ -63,7 +65,9 @@ def releases() -> dict[str, str]:
 
 
 def survey() -> None:
-    """A line of JSON for each that comes in: ``facts``, ``clock``, ``listen``, and then the ``ways`` to the others."""
+    """Answer each JSON line on standard input. The topics are ``facts``, ``clock``, ``listen`` and ``ways`` (path
+    tests).
+    """
     with contextlib.ExitStack() as listeners:
         for request in map(json.loads, sys.stdin):
             reply: dict[str, Any] = {}

@@ -1,11 +1,11 @@
-"""Asking whether somebody has an address, and telling that we have it now: ARP over a packet socket.
+"""ARP over a packet socket: duplicate address detection and gratuitous ARP.
 
-The probe is that of RFC 5227 (sender address zero, so that nobody's table is changed) at a shorter pace: the RFC gives
-a new host seven seconds, while an address that fails over is wanted back within a fraction of one. A host on a local
-network answers within a millisecond; one that does not is heard while the address is announced (RFC 5227, 2.4).
+The probe follows RFC 5227 (the sender address is zero, so no ARP table changes) but is faster. The RFC gives a new host
+seven seconds, while an address that fails over is needed within a fraction of one. A host on the local network replies
+within a millisecond, and a slower one is detected while the address is announced (RFC 5227, 2.4).
 
-Who is heard is told by the link address, and may be another card of this very machine: Linux answers on each of them
-for all addresses that it has. Whether that is a stranger is for :mod:`clussvc.linux.net.ipv4_claim` to say.
+A reply is identified by its MAC address and may come from another interface of this machine, because Linux answers on
+every interface for all its addresses. :mod:`clussvc.linux.net.ipv4_claim` decides whether it is a conflict.
 """
 
 from __future__ import annotations
@@ -22,11 +22,12 @@ from typing import Final, Self
 
 PROBES: Final = 3
 PROBE_INTERVAL_S: Final = 0.01
-"""Between probes, and once more after the last: all in all the check takes 0.03 s. Whoever answers later is noticed by
-those who listen while the address is announced."""
+"""Wait after each probe, 0.03 s in total. A later reply is detected by the listener during the announcements."""
 
 ANNOUNCEMENT_DELAYS_S: Final = (0.0, 0.1, 0.5, 1.0, 3.0)
-"""When, after the address was added, it is announced. Repeated, since a switch may still be learning or a host busy."""
+"""Times of the gratuitous ARPs after the address was added. They are repeated, since a switch may still be learning or
+a host may be busy.
+"""
 
 _ETHERTYPE: Final = 0x0806
 _BROADCAST: Final = b"\xff" * 6
@@ -42,9 +43,9 @@ def _frame(operation: int, hardware: bytes, sender: bytes, target_hardware: byte
 
 
 def find_duplicate(interface: str, hardware: bytes, own: Collection[bytes], address: ipaddress.IPv4Address) -> str:
-    """The hardware address of a host that has ``address``, or that is probing for it as well; empty: nobody answered.
+    """Return the MAC address of a host that has ``address`` or is also probing for it; empty if there is none.
 
-    ``own`` are those of all cards of this machine. Takes PROBES * PROBE_INTERVAL_S. Raises OSError.
+    ``own`` holds the MAC addresses of this machine. Takes PROBES * PROBE_INTERVAL_S. Raises OSError.
     """
     with ArpListener(interface, hardware, address) as listener:
         for _ in range(PROBES):
@@ -57,7 +58,7 @@ def find_duplicate(interface: str, hardware: bytes, own: Collection[bytes], addr
 
 
 class ArpListener:
-    """Hears on one interface who claims an address. Use it in a ``with`` statement. Raises OSError."""
+    """Listens on one interface for claims to an address. Use it as a context manager. Raises OSError."""
 
     def __init__(self, interface: str, hardware: bytes, address: ipaddress.IPv4Address) -> None:
         self._hardware = hardware
@@ -78,13 +79,16 @@ class ArpListener:
         _close_in_background(self.wire)
 
     def probe(self) -> None:
-        """Ask whether somebody has the address, in the name of nobody; a host that has it answers whatever it thinks of
-        announcements."""
+        """Send an ARP probe with a zero sender address. A host that has the address replies even if it ignores
+        announcements.
+        """
         self.wire.send(_frame(_REQUEST, self._hardware, _UNSPECIFIED, bytes(6), self._address))
 
     def wait(self, limit_s: float, *, probes_count: bool = False) -> bytes:
-        """The hardware address of the next card but this that claims the address (or, if they count, probes for it);
-        empty after the time."""
+        """Return the MAC address of the next other interface that claims the address; empty on timeout.
+
+        With ``probes_count``, a probe for the address also counts as a claim.
+        """
         deadline_s = time.monotonic() + limit_s
         while (left_s := deadline_s - time.monotonic()) > 0:
             if self._poller.poll(left_s * 1000):
@@ -95,7 +99,7 @@ class ArpListener:
 
 
 def _claimant(frame: bytes, hardware: bytes, address: bytes, *, probes_count: bool) -> bytes:
-    """Who claims the address in that frame, this card apart; empty: nobody."""
+    """Return the MAC address of another interface that claims the address in this frame; empty if none does."""
     if len(frame) < 14 + _ARP.size:
         return b""
     kind, protocol, *_, operation, sender_hardware, sender, _, target = _ARP.unpack_from(frame, 14)
@@ -106,7 +110,7 @@ def _claimant(frame: bytes, hardware: bytes, address: bytes, *, probes_count: bo
 
 
 def announce(interface: str, hardware: bytes, address: ipaddress.IPv4Address) -> None:
-    """Tell all neighbours, as a request and as a reply, since some heed only one of the two. Raises OSError."""
+    """Send a gratuitous ARP as both request and reply, since some neighbours accept only one form. Raises OSError."""
     wire = _packet_socket()
     try:
         wire.bind((interface, 0))
@@ -117,10 +121,14 @@ def announce(interface: str, hardware: bytes, address: ipaddress.IPv4Address) ->
 
 
 def _packet_socket() -> socket.socket:
-    """It hears nothing until it is bound. To bind one that hears already takes as long as to close it."""
+    """Open a packet socket that receives nothing until it is bound. Binding a receiving socket is as slow as closing
+    it.
+    """
     return socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_CLOEXEC, 0)
 
 
 def _close_in_background(wire: socket.socket) -> None:
-    """The kernel lets whoever closes it wait for all processors, 5 to 15 ms, while clients wait for the address."""
+    """Close a packet socket in a thread. The close waits 5 to 15 ms for all CPUs, while clients wait for the
+    address.
+    """
     threading.Thread(target=os.close, args=(wire.detach(),), name="closer", daemon=True).start()

@@ -1,7 +1,7 @@
-"""An address of this machine that goes away by itself when nobody is left who could remove it.
+"""Expiring IP address: a floating address that disappears by itself when no process is left to remove it.
 
-It has a short lifetime in the kernel, which this process extends again and again: a monitor that was killed together
-with its service, or a machine whose processes are frozen while its kernel still answers for the address, loses it.
+The address has a short lifetime in the kernel, which this process keeps extending. It therefore expires if a monitor is
+killed together with its service, or if all processes are frozen while the kernel still answers for it.
 """
 
 from __future__ import annotations
@@ -19,16 +19,16 @@ from clussvc.linux.net.rtnetlink import Address
 from clussvc.model.errors import ClusterError
 
 LIFETIME_S: Final = 3
-"""How long the kernel keeps the address of a process that runs no more; whole seconds are what it counts in."""
+"""How long the kernel keeps the address after the last extension. It counts in whole seconds."""
 EXTENSION_INTERVAL_S: Final = 0.5
-"""Six extensions fit into a lifetime, so that a busy machine does not lose an address that it may have."""
+"""Six extensions fit into a lifetime, so that a busy machine does not lose an address that it owns."""
 
 
 class ExpiringAddress:
-    """One address on one interface; ``add`` may be called once."""
+    """One address on one interface. ``add`` may be called once."""
 
     def __init__(self, address: Address, how: int = 0) -> None:
-        """``how`` it is added; see :mod:`clussvc.linux.net.rtnetlink`."""
+        """``how`` holds the address flags of :mod:`clussvc.linux.net.rtnetlink`."""
         self.address = address
         self._how = how
         self._extended_s = 0.0
@@ -36,7 +36,7 @@ class ExpiringAddress:
         self._removed = threading.Event()
 
     def add(self) -> None:
-        """Add it, and extend its lifetime from now on. Raises OSError."""
+        """Add the address and keep extending its lifetime. Raises OSError."""
         rtnetlink.add_address(self.address, lifetime_s=LIFETIME_S, how=self._how)
         self._extended_s = time.clock_gettime(time.CLOCK_BOOTTIME)
         threading.Thread(target=self._extend, name="extender", daemon=True).start()
@@ -44,7 +44,8 @@ class ExpiringAddress:
     def restore(self) -> bool:
         """Add the address again after something else has removed it. Raises OSError.
 
-        Returns False if it was given up, or if this process was stalled for so long that it may have expired.
+        Returns False if ``remove`` was called, or if this process was stalled for so long that the address may have
+        expired.
         """
         with self._lock:
             if self._removed.is_set() or time.clock_gettime(time.CLOCK_BOOTTIME) - self._extended_s >= LIFETIME_S:
@@ -58,20 +59,20 @@ class ExpiringAddress:
             return True
 
     def remove(self) -> None:
-        """Take it away. Raises OSError; even then it is extended no more."""
+        """Remove the address. Raises OSError, but stops extending it even then."""
         self._removed.set()
         with self._lock:
             rtnetlink.delete_address(self.address)
 
     @property
     def present(self) -> bool:
-        """Whether the interface has it. Raises OSError."""
+        """True if the interface has the address. Raises OSError."""
         return self.address in rtnetlink.addresses(self.address.address.version)
 
     def _extend(self) -> None:
-        """Until the address is taken away, and never after it may have run out.
+        """Extend the lifetime until the address is removed, but never after it may have expired.
 
-        A machine that was frozen must not bring an address back that another one has by now.
+        A machine that was frozen must not restore an address that another one has by now.
         """
         while not self._removed.wait(EXTENSION_INTERVAL_S):
             with self._lock:
@@ -86,7 +87,7 @@ class ExpiringAddress:
 
 
 def find_interface(address: IPv4Address | IPv6Address, interface: str, typed: int) -> InterfaceChoice:
-    """The interface that is named, or the one whose subnet holds the address; and the prefix that it gets there.
+    """Choose the named interface, or the one whose subnet contains the address, and the prefix length to use there.
 
     Raises ClusterError: ``no-interface``, ``link-down``.
     """

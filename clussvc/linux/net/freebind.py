@@ -1,8 +1,7 @@
-"""Sockets on addresses of this machine that may come later: a cable that is out at boot, a DHCP server that is late, an
-IPv6 address of which the kernel still asks whether another host has it.
+"""Binding to addresses that are not assigned yet (IP_FREEBIND).
 
-The system lets a socket be bound to any address (IP_FREEBIND). It hears what is sent there as soon as the machine has
-the address, and before that cannot send.
+An address may appear late: a cable is unplugged at boot, a DHCP server is slow, or IPv6 duplicate address detection is
+still running. The socket receives as soon as the machine has the address, and cannot send before that.
 """
 
 from __future__ import annotations
@@ -12,11 +11,11 @@ from typing import Any
 
 _IP_FREEBIND = 15
 _IPV6_FREEBIND = 78
-"""Linux; Python has no names for them."""
+"""Linux constants that Python does not define."""
 
 
 def bind_early(opened: socket.socket, where: Any) -> None:
-    """Bind to an address that this machine has, or will have. Raises OSError, for a port that is taken say."""
+    """Bind to an address that this machine has or will have. Raises OSError, for example if the port is in use."""
     if opened.family == socket.AF_INET6:
         opened.setsockopt(socket.IPPROTO_IPV6, _IPV6_FREEBIND, 1)
     else:

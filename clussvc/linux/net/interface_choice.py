@@ -1,4 +1,4 @@
-"""Which network card of this machine an address belongs on: plain values in, a choice out."""
+"""Choice of the network interface (NIC) on which an address belongs. Pure."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from clussvc.linux.net.rtnetlink import Address, Link
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class InterfaceChoice:
-    """A card on whose subnet an address lies."""
+    """The interface chosen for an address."""
 
     link: Link
     prefix: int
-    """That of the subnet, as the card itself has it."""
+    """The prefix length of the subnet on that interface."""
     in_subnet: bool = True
-    """False: the card has no address in that subnet, and was chosen all the same."""
+    """False if the interface has no address in that subnet but was chosen anyway."""
 
 
 def choose_interface(
@@ -27,12 +27,12 @@ def choose_interface(
     *,
     routed: int = 0,
 ) -> InterfaceChoice | None:
-    """The card whose own subnet holds the address; None: there is none.
+    """Return the interface whose subnet contains the address, or None.
 
-    The narrowest subnet wins, since it is the most exact word about where the address lies. Several cards in one subnet
-    are on one segment: one that works is better than one that does not, and then the one through which the machine
-    reaches that subnet (``routed``, its number). What it answers to clients leaves there, and where packets are checked
-    for the way by which they came (``rp_filter``), those of clients that come by another card are dropped.
+    The longest prefix wins, as the most specific. Several interfaces in one subnet are on the same segment. Among them
+    a working one is preferred, and then the one through which the subnet is routed (``routed``, its index). Replies to
+    clients leave through that interface, and with reverse path filtering (``rp_filter``) client packets that arrive on
+    another one are dropped.
     """
     by_index = {link.index: link for link in links}
     found = [

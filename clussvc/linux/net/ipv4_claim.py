@@ -1,12 +1,12 @@
-"""Claims an IPv4 address on a network segment: announces it, listens, and defends it (RFC 5227, section 2.4).
+"""IPv4 address conflict detection: announces an address by gratuitous ARP and defends it (RFC 5227, section 2.4).
 
-Another machine that claims the address is answered once; when it insists, the address is lost to it. Only a link
-address that is none of this machine's own tells of another machine. Several cards may be on one segment, and Linux
-answers on each of them for all addresses that it has, whichever card has them. Clients would then learn one card or the
-other, and lose the address when the cable of the wrong one is pulled. So a card that is heard to answer for an address
-of another is told to answer for its own alone (``arp_ignore``), and not to speak in the name of others
-(``arp_announce``). No other card is touched. The settings stay as they are then: who else relies on them by now is not
-known.
+A claim from another machine is answered once. If that machine claims the address again, the address is lost. Only a MAC
+address that is not this machine's indicates another machine.
+
+Several interfaces may be on one segment, and Linux answers on each of them for all its addresses (ARP flux). Clients
+would learn either interface, and lose the address when the wrong one's cable is pulled. An interface that is seen
+answering for another one's address is therefore restricted to its own addresses (``arp_ignore``, ``arp_announce``). No
+other interface is changed. The settings are never reverted, since others may rely on them by then.
 """
 
 from __future__ import annotations
@@ -23,17 +23,17 @@ from clussvc.linux.net import arp, rtnetlink
 from clussvc.linux.net.rtnetlink import Link
 
 DEFEND_INTERVAL_S: Final = 10.0
-"""For so long after the first announcement the claims of others count, as in the RFC."""
+"""Conflicting claims count for this long after the first announcement, as in the RFC."""
 LISTENING_PAUSE_S: Final = 0.2
-"""How soon the listener notices that the claim is over."""
+"""How soon the listener notices that the claim has ended."""
 
 _SETTINGS: Final = Path("/proc/sys/net/ipv4/conf")
 _STRICT_ARP_IGNORE: Final = (1, 2, 8)
-"""Values of ``arp_ignore`` with which a card does not answer for the addresses of others."""
+"""Values of ``arp_ignore`` with which an interface does not answer for other interfaces' addresses."""
 
 
 class Ipv4Claim:
-    """One address on one card, from the moment in which it was added."""
+    """Announces and defends one IPv4 address on one interface, from the moment it was added."""
 
     def __init__(
         self,
@@ -44,8 +44,9 @@ class Ipv4Claim:
         warn: Callable[[str], None],
         heeds_others: bool = True,
     ) -> None:
-        """``lost`` is called, once, with the link address of another machine that insists on having the address, and
-        never without ``heeds_others``; ``tell`` with what the administrator should know."""
+        """``lost`` is called once with the MAC address of a machine that keeps claiming the address, but only with
+        ``heeds_others``. ``warn`` receives messages for the administrator.
+        """
         self._link = link
         self._address = address
         self._lost = lost
@@ -54,13 +55,13 @@ class Ipv4Claim:
         self._lock = threading.Lock()
         self._announcing = False
         self._series = 0
-        """The newest series of announcements, whose thread is the one that listens."""
+        """Number of the latest series of announcements. Only its thread keeps listening."""
         self._ended = threading.Event()
         self._answering: set[str] = set()
-        """Other cards that could not be kept from answering."""
+        """Other interfaces that could not be stopped from answering."""
 
     def announce(self) -> None:
-        """Tell all neighbours now, and again for some seconds. Nothing happens while that is under way.
+        """Send a gratuitous ARP now and repeat it for some seconds. Does nothing during such a series.
 
         Raises OSError.
         """
@@ -79,7 +80,7 @@ class Ipv4Claim:
         threading.Thread(target=self._follow_up, args=(series, begin_s), name="announcer", daemon=True).start()
 
     def end(self) -> None:
-        """Claim the address no more."""
+        """Stop claiming the address."""
         self._ended.set()
 
     def _follow_up(self, series: int, begin_s: float) -> None:
@@ -87,7 +88,7 @@ class Ipv4Claim:
         due_s = [begin_s + delay_s for delay_s in arp.ANNOUNCEMENT_DELAYS_S[1:]]
         end_s = begin_s + DEFEND_INTERVAL_S
         try:
-            # A link that goes down meanwhile is reported by the kernel's event.
+            # If the link goes down meanwhile, the kernel's link event reports that.
             with contextlib.suppress(OSError), arp.ArpListener(link.name, link.hardware, self._address) as listener:
                 listener.probe()
                 while (now_s := time.monotonic()) < end_s and self._series == series:
@@ -107,7 +108,7 @@ class Ipv4Claim:
                     if due_s and time.monotonic() >= due_s[0]:
                         again = True
                         del due_s[0]
-                        # What happens from now on is worth a series of its own.
+                        # After the last announcement, a new event starts a new series.
                         self._announcing = bool(due_s)
                     if again:
                         arp.announce(link.name, link.hardware, self._address)
@@ -117,7 +118,7 @@ class Ipv4Claim:
                 self._announcing = False
 
     def _restrict_arp_replies(self, interfaces: list[Link]) -> bool:
-        """Have these cards answer for their own addresses alone; whether anything has changed by that."""
+        """Restrict these interfaces to answering for their own addresses. Returns whether anything has changed."""
         changed = False
         for interface in interfaces:
             if interface.name in self._answering:
@@ -139,19 +140,21 @@ class Ipv4Claim:
 
 
 def _interfaces_with(hardware: bytes) -> list[Link]:
-    """The cards of this machine with that link address. One that is a port of another may share it with that."""
+    """Return this machine's interfaces with this MAC address. A port of a bridge or bond may share it with
+    its master.
+    """
     return [link for link in rtnetlink.links() if link.hardware == hardware]
 
 
 def _set_arp_ignore(interface: str) -> str:
-    """Why the card goes on answering for the addresses of others; empty: it does no more."""
+    """Stop an interface from answering for other interfaces' addresses. Returns the reason if that fails."""
     try:
         _raise_setting(interface, "arp_announce", 2)
         if _setting(interface, "arp_ignore") not in _STRICT_ARP_IGNORE:
             _raise_setting(interface, "arp_ignore", 1)
     except OSError as error:
         return error.strerror or str(error)
-    # The greater one of the card's value and that of all cards holds.
+    # The kernel uses the greater of the interface's value and that of "all".
     held = max(_setting(interface, "arp_ignore"), _setting("all", "arp_ignore"))
     return "" if held in _STRICT_ARP_IGNORE else f"net.ipv4.conf.all.arp_ignore is {held}"
 

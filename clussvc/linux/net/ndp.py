@@ -1,9 +1,9 @@
-"""Asking whether somebody has an IPv6 address, and telling that we have it now: neighbour discovery (RFC 4861).
+"""IPv6 neighbour discovery (RFC 4861): duplicate address detection and unsolicited neighbour advertisements.
 
-The kernel asks by itself (RFC 4862), but takes one to two seconds for it. So an address that fails over is asked for
-here first, as with ARP (:mod:`clussvc.linux.net.arp`): whoever has it answers within a millisecond. Then the kernel
-lets it be used while it asks anew (RFC 4429), and takes it away when somebody is late. Other than with IPv4, no card of
-Linux answers for the address of another.
+The kernel's own detection (RFC 4862) takes one to two seconds. An address that fails over is therefore probed here
+first, as with ARP (:mod:`clussvc.linux.net.arp`); its holder replies within a millisecond. The kernel then allows the
+address to be used while it probes again (optimistic DAD, RFC 4429), and removes it if a late reply arrives. Unlike with
+IPv4, a Linux interface never answers for another interface's address.
 """
 
 from __future__ import annotations
@@ -25,10 +25,10 @@ from clussvc.linux.net.rtnetlink import Link
 _ETHERTYPE: Final = 0x86DD
 _SOLICITATION, _ADVERTISEMENT = 135, 136
 _TARGET_LINK: Final = 2
-"""The option with the link address of who has the address."""
+"""The target link-layer address option."""
 _IS_ROUTER, _OVERRIDES = 0x80000000, 0x20000000
 _HOPS: Final = 255
-"""No router lets such a packet through."""
+"""The hop limit that proves that a packet has not passed a router."""
 _HEADER: Final = struct.Struct("!IHBB16s16s")
 _MESSAGE: Final = struct.Struct("!BBHI16s")
 _PSEUDO: Final = struct.Struct("!16s16sII")
@@ -39,14 +39,14 @@ _ICMP_FILTER: Final = 1
 
 
 def find_duplicate(link: Link, own: Collection[bytes], address: IPv6Address) -> str:
-    """The hardware address of a host that has ``address``, or its other address; empty: nobody answered.
+    """Return the MAC address, or else the source address, of a host that has ``address``; empty if there is none.
 
-    ``own`` are the hardware addresses of this machine. Takes PROBES * PROBE_INTERVAL_S. Raises OSError.
+    ``own`` holds the MAC addresses of this machine. Takes PROBES * PROBE_INTERVAL_S. Raises OSError.
     """
     solicited = IPv6Address(_SOLICITED_NODE_PREFIX | int(address) & 0xFFFFFF)
     with socket.socket(socket.AF_INET6, socket.SOCK_RAW | socket.SOCK_CLOEXEC, socket.IPPROTO_ICMPV6) as answers:
         answers.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, link.name.encode())
-        # One bit for each kind of message that is not wanted.
+        # The filter has one bit for each message type to block.
         wanted = (1 << 256) - 1 ^ 1 << _ADVERTISEMENT
         words = [wanted >> 32 * number & 0xFFFFFFFF for number in range(8)]
         answers.setsockopt(socket.IPPROTO_ICMPV6, _ICMP_FILTER, struct.pack("=8I", *words))
@@ -65,7 +65,7 @@ def find_duplicate(link: Link, own: Collection[bytes], address: IPv6Address) -> 
 
 
 def announce(link: Link, address: IPv6Address) -> None:
-    """Tell all neighbours that the address is at this card, whatever they knew. Raises OSError."""
+    """Advertise the address to all neighbours, overriding their caches. Raises OSError."""
     router = False
     with contextlib.suppress(OSError):
         router = Path(f"/proc/sys/net/ipv6/conf/{link.name}/forwarding").read_text().strip() != "0"
@@ -75,14 +75,14 @@ def announce(link: Link, address: IPv6Address) -> None:
 
 
 class Ipv6Claim:
-    """One address on one card, from the moment in which it was added.
+    """Announces and defends one IPv6 address on one interface, from the moment it was added.
 
-    It is announced, and asked for again each time. Another host that has it is answered once; when it insists, the
-    address is lost to it.
+    Each repeated announcement comes with a new probe. Another host that has the address is answered once. If it claims
+    the address again, the address is lost.
     """
 
     def __init__(self, link: Link, address: IPv6Address, *, lost: Callable[[str], None], heeds_others: bool) -> None:
-        """``lost`` is called with what :func:`find_duplicate` says, and never without ``heeds_others``."""
+        """``lost`` is called with the result of :func:`find_duplicate`, but only with ``heeds_others``."""
         self._link = link
         self._address = address
         self._lost = lost
@@ -92,7 +92,7 @@ class Ipv6Claim:
         self._ended = threading.Event()
 
     def announce(self) -> None:
-        """Tell all neighbours now, and again for some seconds. Nothing happens while that is under way.
+        """Advertise the address now and repeat that for some seconds. Does nothing during such a series.
 
         Raises OSError.
         """
@@ -108,12 +108,12 @@ class Ipv6Claim:
         threading.Thread(target=self._follow_up, args=(time.monotonic(),), name="announcer", daemon=True).start()
 
     def end(self) -> None:
-        """Claim the address no more."""
+        """Stop claiming the address."""
         self._ended.set()
 
     def _follow_up(self, begin_s: float) -> None:
         claims = 0
-        # A link that goes down meanwhile is reported by the kernel's event.
+        # If the link goes down meanwhile, the kernel's link event reports that.
         with contextlib.suppress(OSError):
             for delay_s in ANNOUNCEMENT_DELAYS_S[1:]:
                 if self._ended.wait(max(begin_s + delay_s - time.monotonic(), 0)):

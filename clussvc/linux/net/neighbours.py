@@ -1,4 +1,4 @@
-"""Which network card has an IPv4 address, as far as this machine knows, and a way to sleep until that may change."""
+"""Neighbour (ARP) table: looks up the MAC address of an IPv4 address, and waits until it may have changed."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _NDA_DST: Final = 1
 
 
 class Neighbour:
-    """One address. For one thread."""
+    """Watches the neighbour entry of one address. Not thread-safe."""
 
     def __init__(self, address: str) -> None:
         self._address = address
@@ -30,16 +30,18 @@ class Neighbour:
 
     @property
     def is_tracked(self) -> bool:
-        """False for what is no IPv4 address: then there is neither a card nor news."""
+        """False if the address is not IPv4; there is then neither a MAC address nor any notification."""
         return self._mention is not None
 
     def mac_address(self) -> str:
-        """Its link address; empty if the table has no entry."""
+        """Return the MAC address; empty if the table has no entry."""
         lines = (line.split() for line in ARP_TABLE.read_text().splitlines())
         return next((words[3] for words in lines if words and words[0] == self._address), "")
 
     def wait(self, limit_s: float, *, or_readable: int) -> None:
-        """Until the kernel has news of the address, or the descriptor can be read; at most so long."""
+        """Wait for a kernel notification about the address, for the descriptor to become readable, or for the
+        timeout.
+        """
         until_s = time.monotonic() + limit_s
         poll = select.poll()
         poll.register(self._news, select.POLLIN)
@@ -51,9 +53,9 @@ class Neighbour:
                 news = self._news.recv(netlink.RECEIVE_BYTES)
                 if self._mention and self._mention in news:
                     return
-            except OSError:  # There was more than the kernel keeps, so anything may have been among it.
+            except OSError:  # The buffer has overflowed, so any notification may have been lost.
                 return
 
     def close(self) -> None:
-        """Listen no more."""
+        """Close the notification socket."""
         self._news.close()

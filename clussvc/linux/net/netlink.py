@@ -1,8 +1,8 @@
-"""Questions to the kernel over netlink sockets, spoken directly (docs/decisions/netlink.md).
+"""Minimal netlink client (docs/decisions/netlink.md).
 
-A list that does not fit into one message is read in several steps, and the kernel lets it change in between: entries
-may then be missing though they were there all the time. It marks such an answer (NLM_F_DUMP_INTR), which is thrown
-away here and asked for anew. So whatever is not in a list was not there.
+A dump that does not fit into one message is read in several steps, and may change in between. Entries that existed
+throughout may then be missing. The kernel flags such a dump (NLM_F_DUMP_INTR), and this module discards and repeats it.
+An entry that is missing from a dump therefore did not exist.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ ROUTE: Final = socket.NETLINK_ROUTE
 SOCK_DIAG: Final = 4
 
 REPLACE, EXCL, CREATE = 0x100, 0x200, 0x400
-"""What a change may do: take the place of what is there, refuse if something is there, or make something new."""
+"""Flags of a change: replace an existing object, fail if it exists, or create it."""
 _REQUEST, _ACK, _DUMP = 0x1, 0x4, 0x300
 _INTERRUPTED: Final = 0x10
 _ERROR, _DONE = 2, 3
@@ -28,29 +28,27 @@ _ATTRIBUTE: Final = struct.Struct("=HH")
 RECEIVE_BYTES: Final = 1 << 17
 REPLY_TIMEOUT_S: Final = 5.0
 DUMPS_MAX: Final = 50
-"""How often a list is asked for that changes each time while it is read. A thousand addresses take some two
-milliseconds."""
+"""Maximum attempts at a dump that keeps being interrupted. A thousand addresses take about two milliseconds."""
 
 Message = tuple[int, bytes]
-"""What it is, and what stands behind the header."""
+"""The type and the payload of a message."""
 
 
 def change(protocol: int, kind: int, flags: int, body: bytes) -> None:
-    """Have the kernel do something. Raises OSError when it does not."""
+    """Send a change request. Raises OSError if the kernel refuses it."""
     _exchange(protocol, kind, _REQUEST | _ACK | flags, body)
 
 
 def query(protocol: int, kind: int, body: bytes) -> Message:
-    """The answer to a question about one thing. Raises OSError, for a thing that is not there as well."""
+    """Query a single object. Raises OSError, also if it does not exist."""
     (answer,) = _exchange(protocol, kind, _REQUEST, body, parts=False)
     return answer
 
 
 def dump(protocol: int, kind: int, body: bytes) -> list[Message]:
-    """A whole list, as it was at one moment.
+    """Return a consistent dump.
 
-    Raises OSError; with EAGAIN when it changed DUMPS_MAX times while it was read, so that nobody can say what was not
-    in it.
+    Raises OSError, with EAGAIN if the dump was interrupted DUMPS_MAX times, so that its completeness is unknown.
     """
     for _ in range(DUMPS_MAX):
         try:
@@ -61,9 +59,9 @@ def dump(protocol: int, kind: int, body: bytes) -> list[Message]:
 
 
 def _exchange(protocol: int, kind: int, flags: int, body: bytes, *, parts: bool = True) -> list[Message]:
-    """Ask, and read the answer: until the kernel says that it is complete, or without ``parts`` a single one.
+    """Send a request and read the reply to its end, or only one message without ``parts``.
 
-    Raises OSError: InterruptedError for a list that changed meanwhile.
+    Raises OSError, and InterruptedError for a dump that changed meanwhile.
     """
     found: list[Message] = []
     interrupted = False
@@ -75,7 +73,7 @@ def _exchange(protocol: int, kind: int, flags: int, body: bytes, *, parts: bool 
             for answer, marks, payload in _messages(kernel.recv(RECEIVE_BYTES)):
                 interrupted = interrupted or bool(marks & _INTERRUPTED)
                 if answer in (_ERROR, _DONE):
-                    # Both begin with what went wrong, as a negative number; 0: nothing.
+                    # Both begin with a negated errno, which is 0 on success.
                     (negative,) = struct.unpack_from("=i", payload)
                     if negative < 0:
                         raise OSError(-negative, os.strerror(-negative))
@@ -98,20 +96,20 @@ def _messages(chunk: bytes) -> Iterator[tuple[int, int, bytes]]:
 
 
 def attribute(kind: int, value: bytes) -> bytes:
-    """One attribute as it stands in a message."""
+    """Encode one attribute."""
     length = _ATTRIBUTE.size + len(value)
     return _ATTRIBUTE.pack(length, kind) + value + bytes(-length % 4)
 
 
 def attributes(data: bytes) -> dict[int, bytes]:
-    """All attributes that stand one after the other, by their kind."""
+    """Decode a sequence of attributes, by type."""
     found = {}
     at = 0
     while at + _ATTRIBUTE.size <= len(data):
         length, kind = _ATTRIBUTE.unpack_from(data, at)
         if length < _ATTRIBUTE.size:
             break
-        # The two highest bits say how the value is meant, not which it is.
+        # The two highest bits are flags, not part of the type.
         found[kind & 0x3FFF] = data[at + _ATTRIBUTE.size : at + length]
         at += (length + 3) & ~3
     return found

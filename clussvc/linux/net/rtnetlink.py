@@ -1,6 +1,7 @@
-"""Addresses and links of this network namespace, asked of the kernel through rtnetlink.
+"""Links, addresses and routes of this network namespace, through rtnetlink.
 
-Only what is needed: list links and addresses, add and delete an address, hear of changes.
+It covers only what is needed: listing links and addresses, adding and deleting an address, looking up a route, and
+change notifications.
 """
 
 from __future__ import annotations
@@ -28,22 +29,23 @@ _IFLA_ADDRESS, _IFLA_IFNAME, _IFLA_LINKINFO = 1, 3, 18
 _IFLA_INFO_KIND, _IFLA_INFO_DATA = 1, 2
 _IFA_ADDRESS, _IFA_LOCAL, _IFA_BROADCAST, _IFA_CACHEINFO, _IFA_FLAGS = 1, 2, 4, 6, 8
 _IFA_F_SECONDARY, _IFA_F_DADFAILED = 0x01, 0x08
-"""The first one marks temporary addresses of IPv6."""
+"""For IPv6, the first flag marks temporary addresses."""
 NO_DUPLICATE_CHECK: Final = 0x02
 OPTIMISTIC: Final = 0x04
 NO_ROUTE: Final = 0x200
-"""How an IPv6 address is added: the kernel does not ask whether somebody has it; it is used while the kernel asks; its
-subnet is reached as before."""
+"""Flags for adding an IPv6 address: skip duplicate address detection, use the address during it, and add no prefix
+route.
+"""
 _SCOPE_HOST = 254
 _SO_ATTACH_FILTER = 26
 _INSTRUCTION: Final = struct.Struct("=HBBI")
 _ALL_BUT_ADDITIONS: Final = (
-    (0x28, 0, 0, 4),  # load the kind of the message, as if it were in network order
-    (0x15, 0, 1, socket.htons(_RTM_NEWADDR)),  # is it that one?
+    (0x28, 0, 0, 4),  # load the message type, as if in network byte order
+    (0x15, 0, 1, socket.htons(_RTM_NEWADDR)),  # is it RTM_NEWADDR?
     (0x06, 0, 0, 0),  # then drop it
-    (0x06, 0, 0, 0xFFFFFFFF),  # else take all of it
+    (0x06, 0, 0, 0xFFFFFFFF),  # else accept the whole message
 )
-"""A filter of the kernel (classic BPF): operation, steps to jump if so and if not, operand."""
+"""A classic BPF filter. Each instruction is opcode, jump if true, jump if false, operand."""
 _GROUP_LINK, _GROUP_IPV4_ADDRESS, _GROUP_IPV6_ADDRESS = 0x1, 0x10, 0x100
 _LINK: Final = struct.Struct("=BxHiII")
 _ADDRESS: Final = struct.Struct("=BBBBi")
@@ -60,16 +62,16 @@ class Link:
     name: str
     flags: int
     hardware: bytes
-    """Its hardware address, six bytes on Ethernet."""
+    """The hardware address, six bytes on Ethernet."""
 
     @property
     def works(self) -> bool:
-        """Administratively up, and with a carrier as far as the system can tell."""
+        """True if the link is administratively up and has a carrier, as far as the system can tell."""
         return self.flags & (IFF_UP | IFF_RUNNING) == IFF_UP | IFF_RUNNING
 
     @property
     def uses_arp(self) -> bool:
-        """Whether neighbours on it are found by ARP."""
+        """True if neighbours on this link are resolved by ARP."""
         return not self.flags & (IFF_LOOPBACK | IFF_NOARP) and len(self.hardware) == 6
 
 
@@ -84,34 +86,34 @@ class Address:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OwnAddress:
-    """An address of either family of an interface."""
+    """An IPv4 or IPv6 address of an interface, with its flags."""
 
     index: int
     address: ipaddress.IPv4Address | ipaddress.IPv6Address
-    """Without the interface of a link-local one, which is ``index``."""
+    """A link-local address has no scope here; its interface is ``index``."""
     prefix: int
     duplicate: bool
-    """Another host of the network has this IPv6 address, so the kernel does not let it be used."""
+    """Another host has this IPv6 address, so the kernel does not allow its use."""
     secondary: bool = False
-    """The interface had another IPv4 address in that subnet before this one."""
+    """The interface already had another IPv4 address in this subnet."""
     temporary: bool = False
-    """An IPv6 address that the kernel made, and will give up soon."""
+    """A temporary IPv6 address that the kernel has generated and will soon drop."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Route:
-    """How this machine reaches an address."""
+    """The route to an address."""
 
     index: int
-    """The interface through which it goes."""
+    """The outgoing interface."""
     local: bool
-    """It is one of the machine's own."""
+    """True if the address is one of this machine's own."""
     source: ipaddress.IPv4Address | ipaddress.IPv6Address | None
-    """The machine's address from which packets to it are sent by default."""
+    """The default source address."""
 
 
 def links() -> list[Link]:
-    """All interfaces. Raises OSError."""
+    """Return all interfaces. Raises OSError."""
     found = []
     for kind, body in netlink.dump(netlink.ROUTE, _RTM_GETLINK, _LINK.pack(socket.AF_UNSPEC, 0, 0, 0, 0)):
         if kind == _RTM_NEWLINK:
@@ -123,8 +125,11 @@ def links() -> list[Link]:
 
 
 def kind_of_link(index: int) -> tuple[str, dict[int, bytes]]:
-    """Which kind of virtual interface that is, such as ``veth``, and the attributes of that kind; empty for a physical
-    one, or none. Raises OSError."""
+    """Return the kind of a virtual interface, such as ``veth``, and its attributes; empty for a physical or missing
+    one.
+
+    Raises OSError.
+    """
     try:
         _, body = netlink.query(netlink.ROUTE, _RTM_GETLINK, _LINK.pack(socket.AF_UNSPEC, 0, index, 0, 0))
     except OSError as error:
@@ -137,7 +142,7 @@ def kind_of_link(index: int) -> tuple[str, dict[int, bytes]]:
 
 
 def addresses(version: int = 4) -> list[Address]:
-    """All addresses of that version of IP of all interfaces. Raises OSError."""
+    """Return the addresses of this IP version on all interfaces. Raises OSError."""
     return [
         Address(index=each.index, address=each.address, prefix=each.prefix)
         for each in _addresses(socket.AF_INET if version == 4 else socket.AF_INET6)
@@ -145,7 +150,7 @@ def addresses(version: int = 4) -> list[Address]:
 
 
 def own_addresses() -> list[OwnAddress]:
-    """All addresses of both families. Raises OSError."""
+    """Return all IPv4 and IPv6 addresses. Raises OSError."""
     return _addresses(socket.AF_UNSPEC)
 
 
@@ -171,7 +176,7 @@ def _addresses(wanted: int) -> list[OwnAddress]:
 
 
 def route_to(address: ipaddress.IPv4Address | ipaddress.IPv6Address) -> Route | None:
-    """How packets to that address leave; None: they cannot. Raises OSError."""
+    """Return the route to an address, or None if it is unreachable. Raises OSError."""
     family = socket.AF_INET if address.version == 4 else socket.AF_INET6
     body = _ROUTE.pack(family, address.max_prefixlen, 0, 0, 0, 0, 0, 0, 0) + netlink.attribute(_RTA_DST, address.packed)
     try:
@@ -188,23 +193,25 @@ def route_to(address: ipaddress.IPv4Address | ipaddress.IPv6Address) -> Route | 
 
 
 def add_address(address: Address, *, lifetime_s: int, how: int = 0) -> None:
-    """The kernel takes it away again after ``lifetime_s`` unless :func:`extend_address` is called before.
+    """Add an address that expires after ``lifetime_s`` unless :func:`extend_address` is called.
 
-    Raises OSError: FileExistsError when the interface has the address already.
+    Raises OSError, and FileExistsError if the interface already has the address.
     """
     body = _address_body(address, how) + _lifetimes_of(address, lifetime_s)
     netlink.change(netlink.ROUTE, _RTM_NEWADDR, netlink.CREATE | netlink.EXCL, body)
 
 
 def extend_address(address: Address, *, lifetime_s: int, how: int = 0) -> None:
-    """Let an address live on for ``lifetime_s`` from now; one that is gone would come back. ``how`` is that with which
-    it was added. Raises OSError."""
+    """Set the remaining lifetime of an address. This would re-create an address that is gone.
+
+    ``how`` must be the flags with which it was added. Raises OSError.
+    """
     body = _address_body(address, how & ~OPTIMISTIC) + _lifetimes_of(address, lifetime_s)
     netlink.change(netlink.ROUTE, _RTM_NEWADDR, netlink.REPLACE, body)
 
 
 def delete_address(address: Address) -> bool:
-    """False when the interface has no such address, or there is no such interface. Raises OSError."""
+    """Delete an address. Returns False if the address or the interface does not exist. Raises OSError."""
     try:
         netlink.change(netlink.ROUTE, _RTM_DELADDR, 0, _address_body(address))
     except OSError as error:
@@ -215,14 +222,16 @@ def delete_address(address: Address) -> bool:
 
 
 def hold_address(index: int, address: ipaddress.IPv4Address | ipaddress.IPv6Address, *, lifetime_s: int) -> None:
-    """Let an interface have that address alone, without a subnet, for ``lifetime_s`` from now on; it may have it
-    already. Its scope is this host: no connection begins from it by itself. Raises OSError."""
+    """Add or extend a host address without a subnet for ``lifetime_s``.
+
+    It has host scope, so it is never chosen as a source address. Raises OSError.
+    """
     body = _host_body(index, address) + _lifetimes(lifetime_s)
     netlink.change(netlink.ROUTE, _RTM_NEWADDR, netlink.CREATE | netlink.REPLACE, body)
 
 
 def drop_address(index: int, address: ipaddress.IPv4Address | ipaddress.IPv6Address) -> None:
-    """The inverse; nothing happens when the interface does not have it. Raises OSError."""
+    """Undo :func:`hold_address`. Does nothing if the interface does not have the address. Raises OSError."""
     try:
         netlink.change(netlink.ROUTE, _RTM_DELADDR, 0, _host_body(index, address))
     except OSError as error:
@@ -231,10 +240,10 @@ def drop_address(index: int, address: ipaddress.IPv4Address | ipaddress.IPv6Addr
 
 
 def open_changes(*, additions: bool = True) -> socket.socket:
-    """A non-blocking socket that becomes readable when a link or an address changes. Raises OSError.
+    """Return a non-blocking socket that becomes readable when a link or an address changes. Raises OSError.
 
-    Without ``additions`` it says nothing of addresses that came. The kernel tells of each extension of a lifetime in
-    the same words, so that otherwise every address that lives by extensions wakes all who watch, twice a second.
+    Without ``additions``, new addresses are filtered out. The kernel reports each lifetime extension as a new address,
+    so every expiring address would otherwise wake all watchers twice a second.
     """
     changes = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, socket.NETLINK_ROUTE)
     try:
@@ -252,7 +261,7 @@ def open_changes(*, additions: bool = True) -> socket.socket:
 
 
 def drain_changes(changes: socket.socket) -> None:
-    """Read away what has been told; the caller then looks for itself, so overflows do no harm."""
+    """Discard the pending notifications. The caller then reads the current state, so overflows are harmless."""
     while True:
         try:
             changes.recv(netlink.RECEIVE_BYTES)
@@ -277,14 +286,16 @@ def _address_body(address: Address, how: int = 0) -> bytes:
 
 
 def _lifetimes_of(address: Address, lifetime_s: int) -> bytes:
-    """The machine begins no connection at an IPv6 address that is never preferred, unless it has no other."""
+    """Encode the lifetimes. IPv6 addresses are never preferred, so they are used as a source only if there is
+    no other.
+    """
     return _lifetimes(lifetime_s, preferred_s=lifetime_s if address.address.version == 4 else 0)
 
 
 def _host_body(index: int, address: ipaddress.IPv4Address | ipaddress.IPv6Address) -> bytes:
     family = socket.AF_INET if address.version == 4 else socket.AF_INET6
     raw = address.packed
-    # Of IPv6 the kernel knows the scope from the address.
+    # For IPv6 the kernel derives the scope from the address.
     body = _ADDRESS.pack(family, address.max_prefixlen, 0, _SCOPE_HOST, index)
     return body + netlink.attribute(_IFA_LOCAL, raw) + netlink.attribute(_IFA_ADDRESS, raw)
 

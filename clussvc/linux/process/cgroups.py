@@ -1,7 +1,7 @@
-"""Control groups (version 2) as sets of processes: whoever is born in one stays in it, whatever it does to itself.
+"""Control groups (cgroup v2) as sets of processes. A process stays in its cgroup whatever it does to itself.
 
-No controller is needed, only the right to make groups below the one that this process is in. The file system is found
-through ``/proc/self/mountinfo``, since it is mounted at ``/sys/fs/cgroup`` on some machines and below it on others.
+No controller is needed, only permission to create cgroups below this process's own. The file system is located through
+the mount table, since it is mounted at ``/sys/fs/cgroup`` on some machines and below it on others.
 """
 
 from __future__ import annotations
@@ -19,23 +19,23 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 
 REMOVE_RETRY_S: Final = 0.005
-"""A process that was just killed may hold its group for a moment."""
+"""A process that was just killed may keep its cgroup busy for a moment."""
 
 
 class ControlGroup:
-    """One group with all below it. Everything bears that the group does not exist (any more)."""
+    """A cgroup with its descendants. All methods tolerate that it does not exist."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
 
     def make(self) -> None:
-        """Make it, unless it exists. Raises OSError."""
+        """Create the cgroup unless it exists. Raises OSError."""
         self.path.mkdir(mode=0o755, exist_ok=True)
 
     def add(self, pid: int) -> bool:
-        """Move a process here; what it has forked before stays where it is. False: it is gone, or cannot be moved.
+        """Move a process here, without its existing children. Returns False if it is gone or cannot be moved.
 
-        The kernel may take some 20 ms for the first move after a while.
+        The first move after a while may take the kernel about 20 ms.
         """
         try:
             (self.path / "cgroup.procs").write_text(str(pid))
@@ -44,26 +44,27 @@ class ControlGroup:
         return True
 
     def members(self) -> set[int]:
-        """The living processes in it and below it, by the numbers that they have for this process."""
+        """Return the live processes in the cgroup and its descendants, by their pids in this namespace."""
         if not self.populated():
             return set()
         groups = [ControlGroup(path) for path in self._all()]
         found = {pid for group in groups for pid in group.direct_members()}
-        # One whose threads have all begun to end may be listed no more, while the last still has its files and ports.
+        # A process whose threads are all exiting may no longer be listed, while the last one still holds its files and
+        # ports.
         return found or {_process_of(thread) for group in groups for thread in group._listed("cgroup.threads")} - {0}
 
     def populated(self) -> bool:
-        """Whether anybody lives in it or below it."""
+        """Return whether the cgroup or a descendant contains a live process."""
         try:
             return b"populated 1" in (self.path / "cgroup.events").read_bytes()
         except OSError:
             return False
 
     def wait_empty(self, limit_ms: int) -> None:
-        """Wait until nobody lives there, or the limit has passed."""
+        """Wait until the cgroup is empty or the timeout expires."""
         deadline_s = time.monotonic() + limit_ms / 1000
         with contextlib.suppress(OSError), open(self.path / "cgroup.events", "rb", buffering=0) as events:
-            # The kernel tells of changes as of an exceptional condition.
+            # The kernel signals changes as an exceptional condition.
             poller = select.poll()
             poller.register(events, select.POLLPRI)
             while b"populated 1" in os.pread(events.fileno(), 256, 0):
@@ -72,7 +73,7 @@ class ControlGroup:
                 poller.poll(left_s * 1000)
 
     def direct_members(self) -> set[int]:
-        """The same without those below it."""
+        """Return the processes in this cgroup only."""
         return self._listed("cgroup.procs")
 
     def _listed(self, name: str) -> set[int]:
@@ -81,13 +82,14 @@ class ControlGroup:
                 lines = b"".join(iter(lambda: listed.read(65536), b"")).split()
         except OSError:
             return set()
-        # What lives in a PID namespace beside this one has no number here.
+        # A process in an unrelated PID namespace is listed as 0.
         return {int(line) for line in lines} - {0}
 
     def kill(self) -> bool:
-        """Kill all in it and below it in one step, which nobody can outrun by forking; Linux 5.14 or newer.
+        """Kill all processes in the cgroup and its descendants atomically, so that none can escape by forking (Linux
+        5.14).
 
-        False: they have to be killed one by one.
+        Returns False if they have to be killed one by one.
         """
         try:
             (self.path / "cgroup.kill").write_text("1")
@@ -96,7 +98,7 @@ class ControlGroup:
         return True
 
     def remove(self, limit_ms: int = 0) -> bool:
-        """Remove it with all that its processes made below it; False when somebody is in it after the limit."""
+        """Remove the cgroup and its descendants. Returns False if it is still populated after the timeout."""
         deadline_s = time.monotonic() + limit_ms / 1000
         while True:
             busy = False
@@ -112,13 +114,13 @@ class ControlGroup:
             time.sleep(REMOVE_RETRY_S)
 
     def _all(self) -> Iterator[Path]:
-        """The group and those below it, each before its own."""
+        """Yield the cgroup and its descendants, parents first."""
         for directory, _, _ in os.walk(self.path):
             yield Path(directory)
 
 
 def _process_of(thread: int) -> int:
-    """0: it is gone."""
+    """Return the process of a thread, or 0 if it is gone."""
     with contextlib.suppress(OSError):
         if found := re.search(rb"^Tgid:\s*(\d+)$", Path(f"/proc/{thread}/status").read_bytes(), re.MULTILINE):
             return int(found[1])
@@ -126,25 +128,27 @@ def _process_of(thread: int) -> int:
 
 
 def own_group() -> ControlGroup:
-    """The group that this process is in. Raises ClusterError(``no-cgroups``) with the reason when it cannot be used."""
+    """Return this process's cgroup. Raises ClusterError(``no-cgroups``) with the reason if it is unusable."""
     path = _own_path()
     if path is None or not any(_mounts()):
         raise _unusable("no file system of type cgroup2 is mounted")
     for group in _visible_groups(path):
-        # With namespaces around, a path may lead to a group of the same name and not to this one.
+        # With namespaces, the path may lead to another cgroup of the same name.
         if os.getpid() in group.direct_members():
             return _usable(group)
     raise _unusable("the control group of this process cannot be seen in any file system of type cgroup2")
 
 
 def find_group(name: str) -> ControlGroup | None:
-    """The group that systemd calls by that name, such as ``/system.slice/cron.service``; it need not exist. None: this
-    machine does not show its groups."""
+    """Return the cgroup with this systemd name, such as ``/system.slice/cron.service``, which need not exist.
+
+    Returns None if this machine does not expose its cgroups.
+    """
     return next(_visible_groups(name), None)
 
 
 def _visible_groups(path: str) -> Iterator[ControlGroup]:
-    """Where a group of that path can be seen."""
+    """Yield every location at which the cgroup with this path is mounted."""
     for root, mount_point in _mounts():
         if path == root or root == "/" or path.startswith(f"{root}/"):
             yield ControlGroup(Path(mount_point + "/" + path.removeprefix(root if root != "/" else "").lstrip("/")))
@@ -166,7 +170,7 @@ def _unusable(why: str) -> ClusterError:
 
 
 def _own_path() -> str | None:
-    """What ``/proc/self/cgroup`` says of version 2, such as ``/system.slice/clussvc.service``."""
+    """Return this process's cgroup v2 path, such as ``/system.slice/clussvc.service``."""
     with contextlib.suppress(OSError):
         for line in Path("/proc/self/cgroup").read_text().splitlines():
             if line.startswith("0::"):
@@ -175,7 +179,7 @@ def _own_path() -> str | None:
 
 
 def _mounts() -> Iterator[tuple[str, str]]:
-    """Which part of the hierarchy is mounted where."""
+    """Yield the root and the mount point of each cgroup2 mount."""
     with contextlib.suppress(OSError):
         for line in Path("/proc/self/mountinfo").read_text().splitlines():
             mount, _, file_system = line.partition(" - ")

@@ -1,8 +1,8 @@
-"""Programs that run as somebody else than the monitor: another user, other limits, a host name of their own.
+"""Running programs as another user, with other resource limits (ulimit), or with their own host name.
 
-Nothing of root stays with a program that is started as another user: it gets the groups of that user, no capabilities,
-and an environment in which only the language, the time zone and the path to programs are the monitor's. setpriv(1) and
-prlimit(1), which become the program, see to that.
+A program started as another user keeps nothing of root. It gets that user's groups, no capabilities, and an environment
+that inherits only the locale, the time zone and PATH from the monitor. setpriv(1) and prlimit(1) arrange that and then
+exec the program.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ LIMITS: Final[Mapping[str, int]] = {
     "core": resource.RLIMIT_CORE,
     "stack": resource.RLIMIT_STACK,
 }
-"""Open files, processes of the user, locked memory, core dumps, the stack; the last three in bytes."""
+"""Open files, processes of the user, locked memory, core dumps and stack. The last three are in bytes."""
 
 _KEPT: Final = re.compile(r"PATH|TZ|LANG|LANGUAGE|LC_\w+")
 _CAP_SYS_RESOURCE: Final = 24
@@ -34,7 +34,7 @@ _CAP_SYS_RESOURCE: Final = 24
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunAs:
-    """What a program is to be; everything empty: what the monitor is."""
+    """The identity and limits of a program. Empty fields are inherited from the monitor."""
 
     user: str | int = ""
     group: str | int = ""
@@ -43,7 +43,7 @@ class RunAs:
     host_name: str = ""
 
     def environment(self) -> dict[str, str]:
-        """What the program inherits. Raises ClusterError(``user-not-found``)."""
+        """Return the environment that the program inherits. Raises ClusterError(``user-not-found``)."""
         if self.user == "":
             return dict(os.environ)
         account = _account(self.user)
@@ -57,7 +57,7 @@ class RunAs:
         }
 
     def setpriv_options(self) -> tuple[str, ...]:
-        """Options of setpriv. Raises ClusterError: ``user-not-found``, ``not-permitted``."""
+        """Return the options for setpriv. Raises ClusterError: ``user-not-found``, ``not-permitted``."""
         if self.user == "" and self.group == "":
             return ()
         account = _account(self.user) if self.user != "" else None
@@ -77,7 +77,7 @@ class RunAs:
         return ("--reuid", str(uid), "--regid", str(gid), "--init-groups", *bare)
 
     def prlimit_command(self) -> tuple[str, ...]:
-        """The words before a program that give it its limits. Raises ClusterError: ``bad-limit``, ``not-permitted``."""
+        """Return the command prefix that applies the limits. Raises ClusterError: ``bad-limit``, ``not-permitted``."""
         if not self.limits:
             return ()
         prlimit = shutil.which("prlimit")

@@ -1,12 +1,12 @@
-"""The processes of a resource: how they are found, and ended so that none is left.
+"""Process trees: finds the processes of a resource and kills them so that none is left.
 
-Every process is started in a session of its own, with two markers in its environment that its descendants inherit:
-``CLUSSVC_RESOURCE`` (the resource) and ``CLUSSVC_RUN`` (the run folder of the monitor). What belongs to a resource is
-found in five ways, and all count: members of its control group (``groups``), processes with its mark (``marks``),
-descendants of what was started, members of the sessions that were started, and holders of the markers. The first two
-leave no way out; where there are no control groups, the others have to do. Killing is repeated until a look at /proc
-finds none, so a process that forks meanwhile is found by the next look. Signals go through pidfds, whose process has
-been checked to be the one that was seen.
+Every process is started in a new session, with two environment markers that its descendants inherit:
+``CLUSSVC_RESOURCE`` (the resource) and ``CLUSSVC_RUN`` (the monitor's run directory). A process belongs to a resource
+if any of five tests applies: it is in the resource's cgroup, carries its tag, descends from a started process, is in a
+started session, or has the markers. The first two cannot be evaded; without cgroups, the others have to suffice.
+
+Killing is repeated until a scan of /proc finds nothing, so a process forked meanwhile is found by the next scan.
+Signals are sent through pidfds, after checking that the process is the one that was seen.
 """
 
 from __future__ import annotations
@@ -25,27 +25,29 @@ from clussvc.linux.syscalls import monotonic_ms
 RESOURCE_MARKER: Final = "CLUSSVC_RESOURCE"
 RUN_MARKER: Final = "CLUSSVC_RUN"
 KILL_ROUND_MS: Final = 50
-"""How long one round of killing waits for the processes to be gone before it looks again."""
+"""How long one round of killing waits for the processes to exit before it scans again."""
 _PF_KTHREAD: Final = 0x0020_0000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ProcessInfo:
-    """One line of /proc/PID/stat."""
+    """The fields of /proc/PID/stat that are used here."""
 
     pid: int
     parent: int
     session: int
     started: int
-    """Clock ticks since boot; with the pid it names a process for ever."""
+    """Start time in clock ticks since boot. Together with the pid it identifies a process uniquely."""
     dead: bool
-    """It only waits to be reaped. What /proc calls a zombie is not, while another of its threads runs or ends."""
+    """The process only waits to be reaped. A zombie does not count as dead while another of its threads still
+    exists.
+    """
     environment_at: int
-    """Under which number /proc has its environment. 0: it is dead, or a thread of the kernel, as most are."""
+    """The id under which /proc shows its environment; 0 for dead processes and for kernel threads, which most are."""
 
 
 def list_processes() -> dict[int, ProcessInfo]:
-    """All processes there are, by pid."""
+    """Return all processes by pid."""
     seen = {}
     for name in os.listdir("/proc"):
         if name.isdecimal():
@@ -64,7 +66,7 @@ def _read_stat(pid: int) -> ProcessInfo | None:
             os.close(stat)
     except OSError:
         return None
-    # The name of the program stands in parentheses and may hold anything, so fields are counted from the last one.
+    # The program name is in parentheses and may contain anything, so count fields from the last parenthesis.
     fields = text[text.rfind(b")") + 2 :].split(maxsplit=20)
     if len(fields) < 20:
         return None
@@ -88,13 +90,13 @@ def _other_thread(pid: int) -> int:
 
 
 def started_at(pid: int) -> int | None:
-    """When the process was started, in clock ticks since boot; None: there is none, or it is dead."""
+    """Return the start time of a process in clock ticks since boot, or None if it is missing or dead."""
     process = _read_stat(pid)
     return None if process is None or process.dead else process.started
 
 
 def has_markers(pid: int, markers: Sequence[bytes]) -> bool:
-    """Whether each ``NAME=value`` stands in the environment that the process was started with."""
+    """Return whether every ``NAME=value`` is in the initial environment of the process."""
     try:
         with open(f"/proc/{pid}/environ", "rb", buffering=0) as environ:
             text = b"".join(iter(lambda: environ.read(65536), b""))
@@ -105,7 +107,7 @@ def has_markers(pid: int, markers: Sequence[bytes]) -> bool:
 
 
 def marker_of(pid: int, name: str) -> str | None:
-    """The value of a marker in the environment of a process."""
+    """Return the value of a variable in the initial environment of a process."""
     with contextlib.suppress(OSError):
         for entry in Path(f"/proc/{pid}/environ").read_bytes().split(b"\0"):
             if entry.startswith(name.encode() + b"="):
@@ -114,7 +116,7 @@ def marker_of(pid: int, name: str) -> str | None:
 
 
 def descendants(seen: Mapping[int, ProcessInfo], roots: Iterable[int]) -> set[int]:
-    """``roots`` and everything below them."""
+    """Return ``roots`` and all their descendants."""
     children: dict[int, list[int]] = {}
     for process in seen.values():
         children.setdefault(process.parent, []).append(process.pid)
@@ -129,8 +131,8 @@ def descendants(seen: Mapping[int, ProcessInfo], roots: Iterable[int]) -> set[in
 
 
 def children_of_thread(native_id: int) -> set[int]:
-    """What one thread of this process forked by itself and nobody has reaped; empty where the kernel does not tell."""
-    # Read twice for every call of an entry point, and nearly always empty.
+    """Return the unreaped children of one thread of this process; empty if the kernel does not list them."""
+    # This runs twice for every entry point call, and the file is nearly always empty.
     try:
         listed = os.open(f"/proc/self/task/{native_id}/children", os.O_RDONLY | os.O_CLOEXEC)
     except OSError:
@@ -150,17 +152,19 @@ ProcessSelector = Callable[[Mapping[int, ProcessInfo]], set[int]]
 
 
 class ProcessOrigin(Protocol):
-    """What the kernel knows of where processes come from, whatever they do to hide it."""
+    """Kernel information about the origin of processes, which they cannot hide."""
 
     def members(self) -> set[int]:
-        """Those in the control groups."""
+        """Return the processes in the cgroups."""
 
     def has_tag(self, pid: int) -> bool | None:
-        """Whether a descendant of this process has the mark, or that of another resource; None: it has none."""
+        """Return True if a descendant of this process has the tag, False if it has another one, and None if it has
+        none.
+        """
 
 
 def tree_of(roots: Callable[[], Iterable[int]], *markers: str, origin: ProcessOrigin | None = None) -> ProcessSelector:
-    """Chooses the processes of one resource; see the module's docstring."""
+    """Return a selector for the processes of one resource; see the module docstring."""
     wanted = [os.fsencode(marker) for marker in markers]
 
     def select_pids(seen: Mapping[int, ProcessInfo]) -> set[int]:
@@ -174,7 +178,7 @@ def tree_of(roots: Callable[[], Iterable[int]], *markers: str, origin: ProcessOr
             if process.session in started:
                 chosen.add(pid)
             elif process.environment_at and pid not in chosen:
-                # Reading an environment takes far longer, so whoever has a mark is believed.
+                # Trust the tag if there is one, since reading the environment is much slower.
                 marked = origin.has_tag(pid) if origin is not None and pid in below else None
                 if marked or (marked is None and wanted and has_markers(process.environment_at, wanted)):
                     chosen.add(pid)
@@ -186,9 +190,9 @@ def tree_of(roots: Callable[[], Iterable[int]], *markers: str, origin: ProcessOr
 def everything_of(
     run_dir: str, members: Callable[[], set[int]] = set, helpers: Callable[[], set[int]] = set
 ) -> ProcessSelector:
-    """Chooses all descendants of this process, and all that ever belonged to a monitor of that run folder.
+    """Return a selector for all descendants of this process and all processes of any monitor with this run directory.
 
-    ``members`` tells who is in the control groups of these monitors; ``helpers`` are left alone with all below them.
+    ``members`` returns the processes in these monitors' cgroups. ``helpers`` and their descendants are excluded.
     """
     wanted = [os.fsencode(f"{RUN_MARKER}={run_dir}")]
 
@@ -203,7 +207,7 @@ def everything_of(
 
 
 def living(select_pids: ProcessSelector) -> tuple[ProcessInfo, ...]:
-    """The chosen processes that run, this one never among them."""
+    """Return the selected processes that are alive, excluding this one."""
     seen = list_processes()
     return tuple(
         seen[pid] for pid in sorted(select_pids(seen)) if pid in seen and not seen[pid].dead and pid != os.getpid()
@@ -211,9 +215,10 @@ def living(select_pids: ProcessSelector) -> tuple[ProcessInfo, ...]:
 
 
 def send_signal(process: ProcessInfo, number: int) -> int | None:
-    """Signal exactly the process that was seen; a pidfd that becomes readable at its end, or None when it is gone.
+    """Signal exactly the process that was seen. Returns a pidfd that becomes readable at its exit, or None if it is
+    gone.
 
-    The caller closes the pidfd.
+    The caller must close the pidfd.
     """
     try:
         pidfd = os.pidfd_open(process.pid)
@@ -231,15 +236,15 @@ def send_signal(process: ProcessInfo, number: int) -> int | None:
 def kill_all(
     select_pids: ProcessSelector, limit_ms: int, at_once: Callable[[], None] = lambda: None
 ) -> tuple[int, ...]:
-    """Kill the chosen processes until none is found; the pids still there after ``limit_ms`` (normally none).
+    """Kill the selected processes until none is found. Returns the pids left after ``limit_ms``, normally none.
 
-    ``at_once`` kills most of them in one step, before anybody has looked.
+    ``at_once`` is called before each scan to kill most of them in one step.
     """
     deadline_ms = monotonic_ms() + limit_ms
     found: tuple[ProcessInfo, ...] = ()
 
     def with_dying(seen: Mapping[int, ProcessInfo]) -> set[int]:
-        # Their environment goes before their files do.
+        # An exiting process loses its environment before it closes its files.
         dying = (each.pid for each in found if each.pid in seen and seen[each.pid].started == each.started)
         return select_pids(seen).union(dying)
 
@@ -255,7 +260,7 @@ def kill_all(
 
 
 def _wait_for_all(pidfds: list[int], limit_ms: int) -> None:
-    """Wait until every pidfd is readable or the limit has passed, then close them all."""
+    """Wait until every pidfd is readable or the timeout has passed, then close them all."""
     deadline_ms = monotonic_ms() + limit_ms
     poller = select.poll()
     waiting = set(pidfds)

@@ -1,8 +1,8 @@
-"""File systems as a cluster needs them: what lies on a disk, whether it is whole, and how it grows while it is used.
+"""File system tools: identifies the file system on a disk, checks it (fsck), and grows it online.
 
-Each kind has its own idea of a check. Those of ext2, ext3 and ext4 are meant to be checked before every mount, which
-takes a moment unless there is damage. XFS and btrfs repair at the mount what a crash has left, and their checkers are
-for damage alone; they read all of it.
+Checking differs by type. ext2, ext3 and ext4 are meant to be checked before every mount, which is quick unless there is
+damage. XFS and btrfs recover from a crash at mount time; their checkers are only for damage and read the whole file
+system.
 """
 
 from __future__ import annotations
@@ -21,37 +21,37 @@ from clussvc.model.errors import ClusterError
 
 
 class FsckResult(Enum):
-    """What a checker has found."""
+    """The result of a file system check."""
 
     CLEAN = "clean"
     REPAIRED = "repaired"
     DAMAGED = "damaged"
     UNKNOWN = "not checked"
-    """It could not look."""
+    """The checker could not run."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FileSystemTools:
-    """One kind of file system; commands lack the device or the mount point at their end."""
+    """The commands for one file system type. The device or mount point is appended to each."""
 
     package: str = ""
-    """Of Debian, with these programs."""
+    """The Debian package with these programs."""
     quick: Sequence[str] = ()
-    """The check that belongs before every mount; empty: there is none."""
+    """The check to run before every mount; empty if there is none."""
     thorough: Sequence[str] = ()
-    """All of it, and repairs where nothing can be lost by that."""
+    """A full check, with the repairs that cannot lose data."""
     read_only_check: Sequence[str] = ()
-    """All of it, without changing anything."""
+    """A full check that changes nothing."""
     replay: Sequence[str] = ()
-    """Replays the journal after a crash. Until then, ``look`` mistakes unfinished changes for damage."""
+    """Replays the journal after a crash. Until then, ``read_only_check`` mistakes unfinished changes for damage."""
     replays_by_mount: bool = False
     """Only a mount replays the journal."""
     repair: str = ""
-    """What a person does about damage."""
+    """The command with which an administrator repairs damage."""
     verdicts: Mapping[int, FsckResult] = field(default_factory=dict)
     grow: Sequence[str] = ()
     grows_by: str = "point"
-    """What ``grow`` is told: the mount point, or the device."""
+    """The argument of ``grow``: the mount point or the device."""
 
 
 _EXT: Final = FileSystemTools(
@@ -61,7 +61,7 @@ _EXT: Final = FileSystemTools(
     read_only_check=("e2fsck", "-f", "-n"),
     replay=("e2fsck", "-p", "-E", "journal_only"),
     repair="e2fsck -f",
-    # The statuses are sums; 2 only asks for a restart of the machine whose root was repaired.
+    # The status is a bit mask; 2 only requests a reboot after the root file system was repaired.
     verdicts={0: FsckResult.CLEAN, 1: FsckResult.REPAIRED, 2: FsckResult.REPAIRED, 3: FsckResult.REPAIRED}
     | dict.fromkeys(range(4, 8), FsckResult.DAMAGED),
     grow=("resize2fs",),
@@ -90,16 +90,16 @@ KINDS: Final[Mapping[str, FileSystemTools]] = {
     ),
 }
 ENCRYPTED: Final = "crypto_LUKS"
-"""What lies on an encrypted disk, by the word of blkid(8)."""
+"""The type that blkid(8) reports for an encrypted disk."""
 UNKNOWN_KIND: Final = FileSystemTools(repair="the checker of that file system")
 
 Run = Callable[[Sequence[str]], tuple[int, str]]
-"""Runs a command to its end: status and output."""
+"""Runs a command and returns its status and output."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FileSystem:
-    """What lies on a disk."""
+    """The file system on a disk."""
 
     kind: str
     uuid: str = ""
@@ -107,12 +107,14 @@ class FileSystem:
 
     @property
     def tools(self) -> FileSystemTools:
-        """What there is for its kind."""
+        """The commands for this file system type."""
         return KINDS.get(self.kind, UNKNOWN_KIND)
 
 
 def recognise(device: str, run: Run) -> FileSystem:
-    """What lies on that device. Raises ClusterError(``no-file-system``), which says what is there instead."""
+    """Identify the file system on a device. Raises ClusterError(``no-file-system``), which describes what is there
+    instead.
+    """
     status, output = run(("blkid", "-p", "-o", "export", device))
     facts = dict(line.split("=", 1) for line in output.splitlines() if "=" in line)
     if facts.get("TYPE") == ENCRYPTED or (facts.get("USAGE") == "filesystem" and facts.get("TYPE")):
@@ -131,12 +133,12 @@ def recognise(device: str, run: Run) -> FileSystem:
 
 
 def fsck_result(found: FileSystem, status: int) -> FsckResult:
-    """What the exit status of a checker means."""
+    """Interpret the exit status of a checker."""
     return found.tools.verdicts.get(status, FsckResult.UNKNOWN)
 
 
 def size_of(device: str) -> int:
-    """The bytes of a block device now. Raises OSError."""
+    """Return the current size of a block device in bytes. Raises OSError."""
     file = os.open(device, os.O_RDONLY | os.O_CLOEXEC)
     try:
         return os.lseek(file, 0, os.SEEK_END)
@@ -145,13 +147,13 @@ def size_of(device: str) -> int:
 
 
 def rescan_size(device: str) -> None:
-    """Have the kernel ask a SCSI disk for its size, which it does not do by itself; others tell theirs."""
+    """Have the kernel re-read the size of a SCSI disk. Other disks report changes by themselves."""
     with contextlib.suppress(OSError):
         Path("/sys/class/block", os.path.basename(device), "device", "rescan").write_text("1")
 
 
 def sync_mount_point(point: str) -> None:
-    """Raises OSError when the file system does not write any more."""
+    """Sync the mount point. Raises OSError if the file system no longer accepts writes."""
     directory = os.open(point, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         os.fsync(directory)
@@ -172,7 +174,7 @@ def read_directly(device: str) -> None:
 
 
 def io_statistics(device: str) -> str:
-    """What the kernel counts of a device: it changes as long as something is read or written. Empty: it is gone."""
+    """Return the kernel's I/O counters for a device, which change with every read or write; empty if it is gone."""
     try:
         number = os.stat(device).st_rdev
         return Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}/stat").read_text()
@@ -181,13 +183,14 @@ def io_statistics(device: str) -> str:
 
 
 def is_write_protected(device: str) -> bool:
-    """Whether nobody can write to the device at all. Raises OSError."""
+    """Return whether the device is read-only. Raises OSError."""
     number = os.stat(device).st_rdev
     return Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}/ro").read_text().strip() == "1"
 
 
 def is_free(device: str) -> bool:
-    """Whether nothing of this machine has claimed the device: no mount in any namespace, nothing built on it.
+    """Return whether the device is unclaimed on this machine: not mounted in any namespace, and with nothing stacked on
+    it.
 
     Raises OSError.
     """

@@ -31,7 +31,7 @@ _LIBC: Final = ctypes.CDLL(None, use_errno=True)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FileSystemIdentity:
-    """What identifies the files of one file system."""
+    """The identifiers of the files of one file system."""
 
     devices: frozenset[int]
     """Its device numbers."""
@@ -48,7 +48,7 @@ class _Status:
 
 
 def _status(path: str) -> _Status | None:
-    """Like stat(2), but from the kernel's cache, so that a dead NFS server or FUSE daemon cannot block it."""
+    """Like stat(2), but served from the kernel's cache, so that a dead NFS server or FUSE daemon cannot block it."""
     buffer = ctypes.create_string_buffer(_STATX.size)
     if _LIBC.statx(_AT_FDCWD, os.fsencode(path), _AT_STATX_DONT_SYNC, _STATX_TYPE, buffer):
         return None
@@ -58,7 +58,7 @@ def _status(path: str) -> _Status | None:
 
 
 def file_system_users(identity: FileSystemIdentity) -> list[int]:
-    """The processes, in any namespace, with a file, a program, a directory or a Unix socket on the file system."""
+    """Return the processes, in any namespace, with a file, program, directory or Unix socket on the file system."""
     sockets = unix_sockets.bound_on(identity.devices)
     with current_view() as inside:
         return [
@@ -95,7 +95,7 @@ def _maps(pid: int, identity: FileSystemIdentity) -> bool:
 
 
 def raw_writers(device: int, limit_s: float) -> list[int]:
-    """The processes that have the block device itself open for writing. The search ends after ``limit_s``.
+    """Return the processes that have the block device itself open for writing. The search ends after ``limit_s``.
 
     Readers are left out: they cannot change the disk, and daemons such as multipathd keep every disk open.
     """
@@ -118,7 +118,7 @@ def _writes_to(link: str, device: int) -> bool:
 
 
 def loop_devices_on(device: int) -> list[str]:
-    """The loop devices that are backed by the block device or by a file on it."""
+    """Return the loop devices that are backed by the block device or by a file on it."""
     found = []
     for path in Path("/sys/block").glob("loop*/loop/backing_file"):
         with contextlib.suppress(OSError):
@@ -129,7 +129,7 @@ def loop_devices_on(device: int) -> list[str]:
 
 
 def kernel_users(device: int) -> list[str]:
-    """Descriptions of the devices and swap areas that are built on the block device or on its files."""
+    """Describe the devices and swap areas that are built on the block device or on its files."""
     stacked = entries(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/holders")
     found = [f"the device /dev/{os.path.basename(each)}" for each in stacked] + loop_devices_on(device)
     with contextlib.suppress(OSError):

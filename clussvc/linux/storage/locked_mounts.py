@@ -1,6 +1,6 @@
-"""Removes the mounts that a user namespace has inherited, without ending its processes.
+"""Removes the locked mounts that a user namespace has inherited, without killing its processes.
 
-The kernel locks such mounts, so that not even root can unmount them. But it detaches a mount when the directory that it
+The kernel locks such mounts, so that not even root can unmount them. It does detach a mount when the directory that it
 covers is deleted from another namespace.
 """
 
@@ -41,7 +41,7 @@ def _covered(mount: Mount, parent: Mount | None) -> Directory | None:
 
 
 def _path_of(directory: Directory, own: Sequence[Mount]) -> str:
-    """The path of a directory in this namespace; empty if it has none."""
+    """Return the path of a directory in this namespace; empty if it has none."""
     device, inner = directory
     with current_view() as inside:
         for mount in own:

@@ -1,8 +1,8 @@
-"""Files as block devices: loop devices (loop(4)) that go away with their last user, and whose file is locked meanwhile.
+"""Loop devices (loop(4)) that lock their backing file and detach when their last user closes them.
 
-The lock is the kernel's, and held by the loop device itself: the device keeps the very open file on which the lock was
-taken. So the lock is there exactly as long as anything can still be written, also when the process that made it was
-killed, and it ends with the machine. Cluster file systems and NFS tell other machines of it.
+The lock is a kernel file lock held by the loop device itself, which keeps the open file on which it was taken. It
+therefore exists exactly as long as anything can still be written, even if the process that took it is killed, and it
+ends with the machine. Cluster file systems and NFS make it visible to other machines.
 """
 
 from __future__ import annotations
@@ -24,12 +24,12 @@ _SET_CAPACITY: Final = 0x4C07
 _AUTOCLEAR: Final = 4
 _DIRECT: Final = 16
 _NUMBERS: Final = struct.Struct("=II5Q4I64s64s32s2Q64x")
-"""struct loop_config of linux/loop.h: the file and the size of a block, struct loop_info64, and room for later."""
+"""struct loop_config of linux/loop.h: the file, the block size, struct loop_info64, and reserved space."""
 _ATTEMPTS: Final = 20
 
 
 def lock(path: str) -> int:
-    """Open and lock a file; raises ClusterError(``owned-elsewhere``) when somebody else has locked it, and OSError."""
+    """Open and lock a file. Raises ClusterError(``owned-elsewhere``) if it is already locked, and OSError."""
     file = os.open(path, os.O_RDWR | os.O_CLOEXEC)
     try:
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -46,9 +46,10 @@ def lock(path: str) -> int:
 
 
 def attach(path: str) -> tuple[str, int]:
-    """Show a file as a device; the name of the device, and a descriptor of it that keeps it until it is used.
+    """Attach a file to a loop device. Returns the device name, and a descriptor that keeps it attached until it is
+    used.
 
-    Raises what ``lock`` raises, and ClusterError(``no-loop-device``).
+    Raises the errors of ``lock``, and ClusterError(``no-loop-device``).
     """
     file = lock(path)
     try:
@@ -60,7 +61,7 @@ def attach(path: str) -> tuple[str, int]:
                     info = (0, 0, 0, 0, 0, 0, 0, 0, _AUTOCLEAR | _DIRECT, os.fsencode(path)[-63:], b"", b"", 0, 0)
                     fcntl.ioctl(found, _CONFIGURE, _NUMBERS.pack(file, 0, *info))
                 except OSError:
-                    os.close(found)  # Somebody else was quicker.
+                    os.close(found)  # Another process took the device first.
                     raise
                 return device, found
         raise ClusterError(
@@ -80,7 +81,7 @@ def _free_device() -> str:
 
 
 def devices_of(file: str) -> list[str]:
-    """The loop devices that show a file."""
+    """Return the loop devices that are backed by a file."""
     found = []
     for backing_file in Path("/sys/block").glob("loop*/loop/backing_file"):
         with contextlib.suppress(OSError):
@@ -90,14 +91,14 @@ def devices_of(file: str) -> list[str]:
 
 
 def attachment(device: str) -> str:
-    """A value that changes whenever a loop device is attached or detached; empty before Linux 5.15."""
+    """Return a value that changes whenever a loop device is attached or detached; empty before Linux 5.15."""
     with contextlib.suppress(OSError):
         return Path("/sys/block", os.path.basename(device), "diskseq").read_text().strip()
     return ""
 
 
 def is_attached(device: str, file: str, known: str) -> bool:
-    """Whether a loop device still shows the file. ``known`` is its earlier ``attachment``, or empty if unknown."""
+    """Return whether a loop device is still backed by the file. ``known`` is its earlier ``attachment``, or empty."""
     if known:
         return attachment(device) == known
     with contextlib.suppress(OSError):
@@ -107,7 +108,7 @@ def is_attached(device: str, file: str, known: str) -> bool:
 
 
 def update_size(device: str) -> None:
-    """Have a loop device take notice that its file has grown. Raises OSError."""
+    """Update the size of a loop device after its file has grown. Raises OSError."""
     found = os.open(device, os.O_RDONLY | os.O_CLOEXEC)
     try:
         fcntl.ioctl(found, _SET_CAPACITY, 0)

@@ -37,17 +37,17 @@ OWN: Final = Namespace(handle="", description="")
 
 
 class MountView:
-    """The mounts as the calling thread sees them. It does not need /proc to be mounted in the thread's namespace."""
+    """The mounts as the calling thread sees them. /proc need not be mounted in the thread's namespace."""
 
     def __init__(self, proc: int) -> None:
         self._proc = proc
 
     def mounts(self) -> list[Mount]:
-        """The whole mount table, including what a chroot hides from the processes of the namespace."""
+        """Return the whole mount table, including what a chroot hides from the processes of the namespace."""
         return mounts(self._read("thread-self/mountinfo"))
 
     def mount_id(self, path: str) -> int | None:
-        """The id of the mount that a path leads to, or None if it leads nowhere."""
+        """Return the id of the mount that a path leads to, or None if the path cannot be opened."""
         try:
             file = os.open(path, os.O_PATH | os.O_CLOEXEC)
         except OSError:
@@ -64,7 +64,7 @@ class MountView:
 
 @contextlib.contextmanager
 def current_view() -> Iterator[MountView]:
-    """The view of the calling thread. Enter the context before the thread changes its namespace."""
+    """Yield the view of the calling thread. Enter the context before the thread changes its namespace."""
     proc = os.open("/proc", os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         yield MountView(proc)
@@ -73,7 +73,7 @@ def current_view() -> Iterator[MountView]:
 
 
 def run_in(namespace: Namespace, work: Callable[[MountView], T]) -> T | None:
-    """Run ``work`` in a namespace. Returns None if another namespace is gone, cannot be entered or does not answer.
+    """Run ``work`` in a namespace. Returns None if another namespace is gone, cannot be entered or does not respond.
 
     ``work`` must not import modules or start programs, because all paths refer to that namespace.
     """
@@ -100,7 +100,7 @@ def run_in(namespace: Namespace, work: Callable[[MountView], T]) -> T | None:
 
 
 def other_namespaces() -> list[Namespace]:
-    """All namespaces but this one that a thread runs in, or that an open file or a bind mount keeps alive."""
+    """Return all other mount namespaces that a thread runs in, or that an open file or a bind mount keeps alive."""
     found = {os.readlink("/proc/self/ns/mnt"): OWN}
     pids = other_processes()
     for directory, suffix in (("task", "/ns/mnt"), ("fd", "")):
@@ -115,20 +115,20 @@ def other_namespaces() -> list[Namespace]:
 
 
 def other_processes() -> list[int]:
-    """The ids of all processes but this one."""
+    """Return the pids of all processes except this one."""
     own = os.getpid()
     return [int(name) for name in os.listdir("/proc") if name.isdecimal() and int(name) != own]
 
 
 def describe_process(pid: int) -> str:
-    """The name and the id of a process."""
+    """Return the name and pid of a process for messages."""
     with contextlib.suppress(OSError), open(f"/proc/{pid}/comm", encoding="utf-8", errors="replace") as file:
         return f"{file.read().strip()} (process {pid})"
     return f"process {pid}"
 
 
 def entries(directory: str) -> list[str]:
-    """The paths in a directory; none if it has disappeared."""
+    """Return the paths in a directory; none if it has disappeared."""
     try:
         return [f"{directory}/{name}" for name in os.listdir(directory)]
     except OSError:
@@ -136,7 +136,7 @@ def entries(directory: str) -> list[str]:
 
 
 def link_target(link: str) -> str:
-    """The text of a link; empty if it has disappeared."""
+    """Return the target of a link; empty if it has disappeared."""
     try:
         return os.readlink(link)
     except OSError:

@@ -1,4 +1,4 @@
-"""Has the kernel parse mount options without mounting anything, with fsopen(2) and fsconfig(2)."""
+"""Validation of mount options by the kernel without mounting, with fsopen(2) and fsconfig(2)."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _LIBC: Final = ctypes.CDLL(None, use_errno=True)
 
 
 def rejected(kind: str, options: str) -> list[str]:
-    """The options that the driver of a file system rejects. Older kernels accept everything until the mount."""
+    """Return the options that the file system's driver rejects. Older kernels accept everything until the mount."""
     context = _LIBC.syscall(_FSOPEN, kind.encode(), _FSOPEN_CLOEXEC)
     if context < 0:
         return []

@@ -1,4 +1,4 @@
-"""What is mounted where on this machine, by the kernel's own table (proc_pid_mountinfo(5))."""
+"""Mount table: the parser for ``/proc/PID/mountinfo`` (proc_pid_mountinfo(5))."""
 
 from __future__ import annotations
 
@@ -11,27 +11,29 @@ from pathlib import Path
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Mount:
-    """One line of the table."""
+    """One line of the mount table."""
 
     number: int
-    """By which the kernel knows this mount, in this mount namespace alone."""
+    """The mount id, valid only in this mount namespace."""
     parent: int
-    """The number of the mount that it is attached to."""
+    """The id of the parent mount."""
     root: str
-    """The directory of the file system that it shows; not ``/`` for the bind mount of a subdirectory."""
+    """The directory of the file system that is mounted; not ``/`` for the bind mount of a subdirectory."""
     device: str
-    """MAJOR:MINOR of the file system; for btrfs a number of its own."""
+    """MAJOR:MINOR of the file system. btrfs uses an anonymous number."""
     point: str
     kind: str
-    """The file system as the kernel calls it."""
+    """The file system type."""
     source: str
-    """What is mounted: a device, or a server and what it serves."""
+    """The mounted device, or a server and its export."""
     options: tuple[str, ...]
-    """Those of the mount, then those of the file system, in which ``ro`` says that the kernel writes no more."""
+    """The mount options followed by the file system's options, in which ``ro`` means that the kernel has stopped
+    writing.
+    """
 
     @property
     def read_only(self) -> bool:
-        """Whether nothing can be written there. After an error, ext4 of newer kernels does not report ``ro``."""
+        """True if nothing can be written. After an error, ext4 in newer kernels does not report ``ro``."""
         return not {"ro", "emergency_ro", "shutdown"}.isdisjoint(self.options)
 
     @property
@@ -41,12 +43,12 @@ class Mount:
         return os.makedev(int(major), int(minor))
 
     def shows(self, device: str) -> bool:
-        """Whether that device is mounted there, whichever of its names the kernel was told."""
+        """Return whether this is a mount of that device, under any of its names."""
         return os.path.realpath(self.source) == os.path.realpath(device)
 
 
 def mounts(mountinfo: str | None = None) -> list[Mount]:
-    """All mounts, in the order in which they were made; ``mountinfo``: the text of such a table."""
+    """Return all mounts in the order of their creation. ``mountinfo`` replaces the kernel's table with this text."""
     text = os.fsdecode(Path("/proc/self/mountinfo").read_bytes()) if mountinfo is None else mountinfo
     return list(_parsed(text))
 
@@ -71,12 +73,12 @@ def _parsed(text: str) -> Iterator[Mount]:
 
 
 def unescaped(text: str) -> str:
-    """A path of the kernel's tables, which write blanks and the like as \\040."""
+    """Decode a path from the kernel's tables, which escape spaces and similar characters in octal."""
     return re.sub(r"\\([0-7]{3})", lambda found: chr(int(found[1], 8)), text)
 
 
 def mount_over(path: str, mountinfo: str | None = None) -> Mount | None:
-    """The mount on which a path lies: the longest one above it, the latest if several were made there."""
+    """Return the mount that contains a path: the deepest one, and the latest if several share its mount point."""
     where = Path(path).resolve()
     best = None
     for mount in mounts(mountinfo):
@@ -87,6 +89,6 @@ def mount_over(path: str, mountinfo: str | None = None) -> Mount | None:
 
 
 def mount_at(point: str, source: str = "") -> Mount | None:
-    """What is mounted at exactly that folder, the latest if there are several; of that source, if one is given."""
+    """Return the latest mount at exactly this directory, optionally only of this source."""
     found = [mount for mount in mounts() if mount.point == point and (not source or mount.shows(source))]
     return found[-1] if found else None

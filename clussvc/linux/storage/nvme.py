@@ -1,10 +1,10 @@
-"""What is said to NVMe disks about reservations, and how their answers are read (NVM Express base specification).
+"""NVMe reservation commands and the parsing of their replies (NVM Express base specification).
 
-Values only, as in ``scsi``. Linux offers no call that ends a registration: its own "register nothing" leaves one behind
-with the key 0. So that is said to the disk itself, like the question who is registered.
+This module is pure, like ``scsi``. Linux has no call that removes a registration: its "register nothing" leaves one
+with key 0. That command is therefore sent to the disk directly, as is the query for registrants.
 
-A host whose identifier has 128 bits, as all have over a fabric, gets the extended form of the report; others the short
-one.
+A host with a 128-bit identifier, as all have over a fabric, gets the extended form of the report. Others get the short
+form.
 """
 
 from __future__ import annotations
@@ -17,9 +17,9 @@ from clussvc.ports import Registrants
 RESERVATION_REGISTER: Final = 0x0D
 RESERVATION_REPORT: Final = 0x0E
 EXTENDED: Final = 1
-"""Wanted of a report: identifiers of 128 bits."""
+"""Requests a report with 128-bit host identifiers."""
 UNREGISTER: Final = 1 | 1 << 3
-"""The action, whatever the present key is."""
+"""The unregister action, ignoring the current key."""
 
 _HEAD = struct.Struct("<IBH")
 """Generation, type of the reservation, number of registrants."""
@@ -32,12 +32,12 @@ _LONG_HEAD_BYTES: Final = 64
 
 
 def no_key() -> bytes:
-    """The data of a command that ends a registration: neither key counts."""
+    """Return the data of an unregister command, in which neither key is used."""
     return bytes(16)
 
 
 def registrants_of(report: bytes, *, extended: bool) -> Registrants:
-    """Who is registered, as the report says."""
+    """Parse a reservation report."""
     generation, kind, count = _HEAD.unpack_from(report)
     form, at = (_LONG, _LONG_HEAD_BYTES) if extended else (_SHORT, _SHORT_HEAD_BYTES)
     keys, holder = [], 0

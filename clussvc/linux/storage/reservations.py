@@ -1,7 +1,7 @@
-"""Persistent reservations of a disk, as the kernel offers them (linux/pr.h): the disk itself keeps others from writing.
+"""Persistent reservations through the kernel (linux/pr.h), with which a disk itself rejects other hosts' writes.
 
-They are of the whole disk: the kernel offers none on partitions. A device mapper with several paths passes them to all
-of its paths. The kernel is the registrant and remains it however often the device is opened.
+A reservation covers the whole disk; the kernel offers none on partitions. A multipath device passes it to all its
+paths. The kernel is the registrant, and remains so however often the device is opened.
 """
 
 from __future__ import annotations
@@ -34,15 +34,17 @@ PREEMPT: Final = _iow(203, _PREEMPT.size)
 CLEAR: Final = _iow(205, _RESERVATION.size)
 IGNORE_KEY: Final = 1
 WRITE_EXCLUSIVE_REG_ONLY: Final = 3
-"""The kernel's number for what SCSI calls type 5."""
+"""The kernel's number for SCSI reservation type 5."""
 CONFLICTS: Final = (0x18, 0x118, 0x83, 0x4083)
-"""SAM-5 status RESERVATION CONFLICT, the same with a mark that kernels from 6.1 to 6.3 add for themselves, and the same
-of NVMe, with and without its mark that repeating is of no use."""
+"""The SAM-5 status RESERVATION CONFLICT, the same with a flag that kernels 6.1 to 6.3 add, and the NVMe equivalent with
+and without its do-not-retry flag.
+"""
 CHECK_CONDITIONS: Final = (0x2, 0x8000002)
-"""SAM-5 status CHECK CONDITION, as newer and older kernels give it. What it is about they keep to themselves."""
+"""The SAM-5 status CHECK CONDITION, as newer and older kernels return it. They do not return the sense data."""
 ATTENTIONS_MAX: Final = 8
-"""A SCSI disk has this many things to say at most before it does what it is asked for (unit attentions): that others
-have changed registrations, that it was reset. After each it wants to be asked again."""
+"""Maximum number of unit attentions (changed registrations, a reset) that a SCSI disk reports before it executes a
+command. The command must be repeated after each.
+"""
 UNUSED_KEY: Final = 1
 
 SG_IO: Final = 0x2285
@@ -53,7 +55,7 @@ _SENSE_BYTES: Final = 96
 COMMAND_TIMEOUT_MS: Final = 5_000
 
 Ioctl = Callable[[int, int, bytearray], int]
-"""As ioctl(2): the argument may be changed, and what the call returns is returned."""
+"""Like ioctl(2): it may change the argument, and returns the result of the call."""
 
 
 class ScsiCommand(ctypes.Structure):
@@ -105,29 +107,31 @@ class NvmeCommand(ctypes.Structure):
 
 
 class Reservations:
-    """Those of one open disk. The methods are those of :class:`clussvc.ports.QuorumDevice`, and raise the same."""
+    """The reservations of one open disk. The methods behave and raise like those of
+    :class:`clussvc.ports.QuorumDevice`.
+    """
 
     def __init__(
         self, file: int, name: str, lost: Callable[[OSError], ClusterError], ioctl: Ioctl | None = None
     ) -> None:
-        """``name`` is what messages call the disk; ``lost`` says what a failed call means."""
+        """``name`` names the disk in messages. ``lost`` converts a failed call to a ClusterError."""
         self._file = file
         self._name = name
         self._lost = lost
         self._ioctl = ioctl or _ioctl_status
 
     def are_supported(self) -> bool:
-        """Whether the disk has any. Raises ClusterError(``device-lost``).
+        """Return whether the disk supports reservations. Raises ClusterError(``device-lost``).
 
-        Asked by releasing under a key that nobody has registered: a device that knows reservations refuses that, or
-        takes no notice; nobody's reservation ends with it. Linux' own target refuses it as it would refuse an unknown
-        command, and so does a SCSI disk without reservations; those are asked who is registered.
+        The test is a release with an unregistered key. A device with reservation support refuses or ignores that, and
+        no reservation is affected. Linux's own target rejects it like an unknown command, as does a SCSI disk without
+        reservations; those are then queried for their registrants.
         """
         try:
             question = _RESERVATION.pack(UNUSED_KEY, WRITE_EXCLUSIVE_REG_ONLY, 0)
             status = self._ioctl(self._file, RELEASE, bytearray(question))
         except OSError as error:
-            # Partitions answer EPERM or EINVAL, devices without reservations EOPNOTSUPP or ENOTTY.
+            # Partitions return EPERM or EINVAL, and devices without reservations EOPNOTSUPP or ENOTTY.
             if error.errno in (errno.EOPNOTSUPP, errno.ENOTTY, errno.EINVAL, errno.EPERM):
                 return False
             raise self._lost(error) from error
@@ -140,48 +144,45 @@ class Reservations:
         return True
 
     def register(self, key: int) -> None:
-        """See QuorumDevice."""
         try:
             self._request(REGISTER, _REGISTRATION.pack(0, key, IGNORE_KEY, 0), "register with")
         except ClusterError as error:
             if error.code != "reservation-conflict":
                 raise
-            # NVMe tells a first registration, which has no old key, from one that takes the place of another.
+            # NVMe distinguishes a first registration, which has no old key, from one that replaces another.
             self._request(REGISTER, _REGISTRATION.pack(key, key, IGNORE_KEY, 0), "register with")
 
     def reserve(self, key: int) -> None:
-        """See QuorumDevice."""
         self._request(RESERVE, _RESERVATION.pack(key, WRITE_EXCLUSIVE_REG_ONLY, 0), "reserve")
 
     def preempt(self, key: int, victim: int) -> None:
-        """What linux/pr.h calls the old key is that of whoever asks, and its new key is the victim's:
-        so the drivers for SCSI and NVMe hand them on, whatever the kernel's documents say."""
+        """Take over the victim's reservation.
+
+        The "old key" of linux/pr.h is the caller's and the "new key" is the victim's. The SCSI and NVMe drivers pass
+        them on that way, whatever the kernel documentation says.
+        """
         self._request(PREEMPT, _PREEMPT.pack(key, victim, WRITE_EXCLUSIVE_REG_ONLY, 0), "take over")
 
     def release(self, key: int) -> None:
-        """See QuorumDevice."""
         self._request(RELEASE, _RESERVATION.pack(key, WRITE_EXCLUSIVE_REG_ONLY, 0), "release", harmless=True)
 
     def clear(self, key: int) -> None:
-        """See QuorumDevice."""
         self._request(CLEAR, _RESERVATION.pack(key, 0, 0), "clear the reservations of")
 
     def unregister(self, key: int) -> None:
-        """See QuorumDevice."""
         keys = ctypes.create_string_buffer(nvme.no_key(), len(nvme.no_key()))
         try:
             self._nvme_command(nvme.RESERVATION_REGISTER, keys, nvme.UNREGISTER)
             return
         except OSError:
-            pass  # It is no NVMe disk.
+            pass  # Not an NVMe disk.
         self._request(REGISTER, _REGISTRATION.pack(key, 0, IGNORE_KEY, 0), "leave", harmless=True)
 
     def resume(self, key: int) -> None:
-        """Nothing to do, since the kernel was the registrant all the time."""
+        """Do nothing, since the kernel has remained the registrant."""
 
     def registrants(self) -> Registrants | None:
-        """The kernel has no call for this, so the disk is asked itself, in the words of SCSI or of
-        NVMe."""
+        """Query the disk directly with SCSI or NVMe commands, since the kernel has no call for this."""
         try:
             return self._scsi_registrants()
         except OSError:
@@ -197,7 +198,7 @@ class Reservations:
         return Registrants(keys=keys, holder=holder, generation=generation)
 
     def _scsi_query(self, command: bytes) -> bytes:
-        """Raises OSError when it is no SCSI disk, or does not answer the question."""
+        """Send a SCSI command and return its data. Raises OSError if this is not a SCSI disk or the command fails."""
         answer = ctypes.create_string_buffer(scsi.PERSISTENT_RESERVE_IN_BYTES)
         sense = ctypes.create_string_buffer(_SENSE_BYTES)
         words = ctypes.create_string_buffer(command, len(command))
@@ -225,14 +226,14 @@ class Reservations:
     def _nvme_registrants(self) -> Registrants:
         for form in (nvme.EXTENDED, 0):
             answer = ctypes.create_string_buffer(scsi.PERSISTENT_RESERVE_IN_BYTES)
-            # How many words of four bytes fit, less one.
+            # The buffer size in four-byte words, minus one.
             status = self._nvme_command(nvme.RESERVATION_REPORT, answer, len(answer) // 4 - 1, form)
             if not status:
                 return nvme.registrants_of(answer.raw, extended=bool(form))
         raise OSError(errno.EIO, f"status {status:#x}")
 
     def _nvme_command(self, opcode: int, data: ctypes.Array[ctypes.c_char], *words: int) -> int:
-        """The status that the disk answers with. Raises OSError when it is no NVMe disk."""
+        """Send an NVMe command and return its status. Raises OSError if this is not an NVMe disk."""
         header = NvmeCommand(
             opcode=opcode,
             namespace=self._ioctl(self._file, NVME_ID, bytearray()),
@@ -260,10 +261,9 @@ class Reservations:
 
 
 def _ioctl_status(file: int, request: int, argument: bytearray) -> int:
-    """Zero, or the status that the device has answered with.
+    """Call ioctl and return zero or the device's status.
 
-    fcntl.ioctl gives either the changed argument or the status, never both; a buffer that may be changed makes it the
-    status.
+    fcntl.ioctl returns either the changed argument or the status, never both. A mutable buffer selects the status.
     """
     if not argument:
         return int(fcntl.ioctl(file, request))

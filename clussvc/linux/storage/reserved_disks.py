@@ -1,11 +1,12 @@
-"""A disk that only this machine may write to, by the disk's own word, where it knows persistent reservations.
+"""Exclusive write access to a data disk through persistent reservations (SCSI-3 PR), where the disk supports them.
 
-Every resource and node have a *key*. Its upper half tells the resource: whoever holds the disk with the same half is
-another node that had the resource before, and is shut out, since the cluster has found that it let go or is down. A
-machine that was paused meanwhile finds that its writes are refused. Any other holder is a stranger, and is left alone.
+Each pair of resource and node has a *key*, whose upper half identifies the resource. A holder with the same upper half
+is a node that ran the resource before. It is preempted, since the cluster has established that it has released the
+resource or is down; a machine that was paused meanwhile finds its writes rejected. Any other holder is foreign and is
+left alone.
 
-The reservation is one of the whole disk. So it is taken only where the file system has the disk for itself: on the disk
-or its only partition.
+A reservation covers the whole disk. It is therefore taken only if the file system is on the whole disk or on its only
+partition.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ _SYSTEM: Final = Path("/sys")
 
 
 def key_of(resource: str, node: str) -> int:
-    """The key of a resource on a node."""
+    """Return the reservation key of a resource on a node."""
     return _number(resource) * _HALF + _number(node)
 
 
@@ -35,10 +36,10 @@ def _number(text: str) -> int:
 
 
 def whole_disk(device: str, system: Path = _SYSTEM) -> str:
-    """The disk that a file system there has for itself; empty: it shares the disk, or the device is built on others.
+    """Return the disk that a file system on this device has to itself; empty if it is shared or the device is stacked.
 
-    On several paths to a disk each registers for itself: one that comes later is not registered, and a dead one keeps
-    all from it.
+    Multipath devices are excluded: each path registers separately, a path added later is not registered, and a dead
+    path blocks the registration of all.
     """
     number = os.stat(device).st_rdev
     directory = (system / "dev" / "block" / f"{os.major(number)}:{os.minor(number)}").resolve()
@@ -52,7 +53,9 @@ def whole_disk(device: str, system: Path = _SYSTEM) -> str:
 
 
 def reports_reservations(device: str) -> bool | None:
-    """Whether the disk beneath says who has reserved it; nothing is written. None: there is no such device here."""
+    """Return whether the underlying disk reports its registrants, or None if there is no such device. Writes
+    nothing.
+    """
     try:
         if not stat.S_ISBLK(os.stat(device).st_mode):
             return None
@@ -65,16 +68,16 @@ def reports_reservations(device: str) -> bool | None:
 
 
 def reserve(disk: str, key: int) -> bool:
-    """Have the disk alone; False: it knows no reservations.
+    """Reserve a disk for this node. Returns False if it does not support reservations.
 
-    Raises ClusterError: ``owned-elsewhere`` when a stranger has it, ``no-disk``.
+    Raises ClusterError: ``owned-elsewhere`` if it has a foreign registrant, ``no-disk``.
     """
     with _opened(disk) as kernel:
         return take_over(kernel, disk, key)
 
 
 def take_over(kernel: Reservations, disk: str, key: int) -> bool:
-    """The same of a disk that is open."""
+    """Like :func:`reserve`, for an open disk."""
     if not kernel.are_supported():
         return False
     known = kernel.registrants()
@@ -96,19 +99,19 @@ def take_over(kernel: Reservations, disk: str, key: int) -> bool:
 
 
 def is_reserved(disk: str, key: int) -> bool:
-    """Whether the disk still knows this machine as its owner. Raises ClusterError(``no-disk``)."""
+    """Return whether this machine still holds the reservation. Raises ClusterError(``no-disk``)."""
     with _opened(disk) as kernel:
         return holds(kernel, key)
 
 
 def holds(kernel: Reservations, key: int) -> bool:
-    """The same of a disk that is open; True when it does not tell."""
+    """Like :func:`is_reserved`, for an open disk. Returns True if the disk does not report its holder."""
     known = kernel.registrants()
     return known is None or known.holder == key
 
 
 def release_reservation(disk: str, key: int) -> None:
-    """Let others have it; nothing happens if it is gone, or was taken. What is left behind is what others take over."""
+    """Release the reservation. A missing disk or lost reservation is ignored; the next node preempts what is left."""
     with contextlib.suppress(ClusterError), _opened(disk) as kernel:
         kernel.release(key)
         kernel.unregister(key)

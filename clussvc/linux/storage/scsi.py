@@ -1,6 +1,6 @@
-"""What is said to SCSI disks, and how their answers are read (SPC-4, SBC-3), whatever carries it.
+"""SCSI commands and the parsing of their replies (SPC-4, SBC-3), independent of the transport.
 
-Values only: who sends the command, over a network or through the kernel, is another module.
+This module is pure. Other modules send the commands over the network or through the kernel.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ NOT_READY: Final = 0x2
 ILLEGAL_REQUEST: Final = 0x5
 UNIT_ATTENTION: Final = 0x6
 ABORTED_COMMAND: Final = 0xB
-"""Sense keys: it is not ready yet, does not know what was asked, has something else to say first, gave up."""
+"""Sense keys: not ready, unsupported request, a pending notification, and an aborted command."""
 
 REGISTER: Final = 0
 RESERVE: Final = 1
@@ -32,11 +32,11 @@ REGISTER_AND_IGNORE: Final = 6
 READ_KEYS: Final = 0
 READ_RESERVATION: Final = 1
 WRITE_EXCLUSIVE_REGISTRANTS: Final = 5
-"""Everybody may read, registrants may write."""
+"""Anyone may read; only registrants may write."""
 
 CACHING_PAGE: Final = 0x08
 PERSISTENT_RESERVE_IN_BYTES: Final = 8_192
-"""Room for the keys of a thousand registrants; a quorum disk has 127 at most."""
+"""Room for the keys of a thousand registrants. A quorum disk has at most 127."""
 MODE_SENSE_BYTES: Final = 192
 CAPACITY_BYTES: Final = 32
 
@@ -46,35 +46,35 @@ _SENSE = re.compile(r"SENSE KEY:.*?\((?P<key>\d+)\) ASCQ:.*?\(0x(?P<ascq>[0-9a-f
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Sense:
-    """Why a command was answered with CHECK CONDITION."""
+    """The sense data of a CHECK CONDITION."""
 
     key: int
     ascq: int
-    """Additional sense code and qualifier, such as 0x2000: the command is not known."""
+    """Additional sense code and qualifier, such as 0x2000 for an unknown command."""
 
     @property
     def is_retryable(self) -> bool:
-        """Whether the same command may succeed if it is sent again."""
+        """True if the same command may succeed when repeated."""
         return self.key in (UNIT_ATTENTION, ABORTED_COMMAND) or (self.key == NOT_READY and self.ascq == 0x0401)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Caching:
-    """How a disk treats what is written."""
+    """The write caching behaviour of a disk."""
 
     fua: bool
-    """It obeys when a single write is to be forced to the medium (DPOFUA)."""
+    """The disk honours force unit access on single writes (DPOFUA)."""
     volatile: bool
-    """It may keep what was written in memory for a while (WCE)."""
+    """The disk has a volatile write cache (WCE)."""
 
 
 def sense_of(text: str) -> Sense | None:
-    """The sense in the words of libiscsi; None if there is none in them."""
+    """Parse the sense data in an error text of libiscsi; None if it has none."""
     found = _SENSE.search(text)
     return Sense(key=int(found["key"]), ascq=int(found["ascq"], 16)) if found else None
 
 
-# --- commands --------------------------------------------------------------------------------------------------------
+# --- Commands ---------------------------------------------------------------------------------------------------------
 
 
 def read_capacity() -> bytes:
@@ -93,43 +93,45 @@ def read(block: int, blocks: int) -> bytes:
 
 
 def write(block: int, blocks: int, *, fua: bool) -> bytes:
-    """WRITE (16); ``fua``: it is to be on the medium when it is answered."""
+    """WRITE (16). With ``fua``, the data is on the medium when the command completes."""
     return struct.pack(">BBQIBB", 0x8A, 0x08 if fua else 0, block, blocks, 0, 0)
 
 
 def synchronize_cache(*, short: bool = False) -> bytes:
-    """SYNCHRONIZE CACHE (16) of the whole disk; ``short``: its older form of 10 bytes."""
+    """SYNCHRONIZE CACHE (16) for the whole disk, or its older 10-byte form with ``short``."""
     if short:
         return struct.pack(">BBIBHB", 0x35, 0, 0, 0, 0, 0)
     return struct.pack(">BBQIBB", 0x91, 0, 0, 0, 0, 0)
 
 
 def persistent_reserve_in(action: int) -> bytes:
-    """PERSISTENT RESERVE IN: who is registered, or who holds the reservation."""
+    """PERSISTENT RESERVE IN, which reads the registrants or the reservation holder."""
     return struct.pack(">BBBBBBBHB", 0x5E, action, 0, 0, 0, 0, 0, PERSISTENT_RESERVE_IN_BYTES, 0)
 
 
 def persistent_reserve_out(action: int) -> bytes:
-    """PERSISTENT RESERVE OUT; what it is about goes with it, see :func:`reserve_parameters`."""
+    """PERSISTENT RESERVE OUT. Its data comes from :func:`reserve_parameters`."""
     return struct.pack(">BBBBBIB", 0x5F, action, WRITE_EXCLUSIVE_REGISTRANTS, 0, 0, _RESERVE_OUT.size, 0)
 
 
 def reserve_parameters(key: int, other: int, *, persistent: bool) -> bytes:
-    """The own key, the new or the victim's key, and whether registrations outlive a loss of power (APTPL)."""
+    """Encode the caller's key, the new or the victim's key, and whether registrations survive a power failure
+    (APTPL).
+    """
     return _RESERVE_OUT.pack(key, other, 0, int(persistent), 0, 0)
 
 
-# --- answers ---------------------------------------------------------------------------------------------------------
+# --- Replies ----------------------------------------------------------------------------------------------------------
 
 
 def capacity_of(answer: bytes) -> tuple[int, int]:
-    """Bytes of a block, and how many blocks there are."""
+    """Return the block size in bytes and the number of blocks."""
     last, size = struct.unpack_from(">QI", answer)
     return size, last + 1
 
 
 def caching_of(answer: bytes) -> Caching | None:
-    """From the caching page; None if the disk has told nothing that can be understood."""
+    """Parse the caching mode page; None if the reply is not understood."""
     if len(answer) < 4:
         return None
     at = 4 + answer[3]
@@ -139,13 +141,13 @@ def caching_of(answer: bytes) -> Caching | None:
 
 
 def keys_of(answer: bytes) -> tuple[int, tuple[int, ...]]:
-    """READ KEYS: a number that every change raises, and the keys of all registrants."""
+    """Parse READ KEYS into the generation, which every change increments, and the keys of all registrants."""
     generation, length = struct.unpack_from(">II", answer)
     count = min(length, len(answer) - 8) // 8
     return generation, struct.unpack_from(f">{count}Q", answer, 8)
 
 
 def holder_of(answer: bytes) -> int:
-    """READ RESERVATION: the key that holds the reservation; 0: nobody does."""
+    """Parse READ RESERVATION into the holder's key, or 0 if there is none."""
     _, length = struct.unpack_from(">II", answer)
     return int(struct.unpack_from(">Q", answer, 8)[0]) if length >= 16 else 0

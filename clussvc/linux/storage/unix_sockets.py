@@ -37,7 +37,7 @@ _LIBC: Final = ctypes.CDLL(None, use_errno=True)
 
 
 def bound_on(devices: Collection[int]) -> set[str]:
-    """The sockets on file systems with these device numbers, as the links in ``/proc/PID/fd`` name them."""
+    """Return the sockets on file systems with these device numbers, as the links in ``/proc/PID/fd`` name them."""
     handles = (f"/proc/{pid}/ns/net" for pid in (*other_processes(), "self"))
     namespaces = {link_target(handle): handle for handle in handles}
     found: set[str] = set()
@@ -62,7 +62,7 @@ def _enter(handle: str) -> None:
 
 
 def _bound() -> Iterator[tuple[int, int]]:
-    """The inode of each socket that has a file, and the device of that file. Raises OSError."""
+    """Yield the inode of each socket that has a file, and the device of that file. Raises OSError."""
     request = _REQUEST.pack(socket.AF_UNIX, _ALL_STATES, _UDIAG_SHOW_VFS)
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_SOCK_DIAG) as kernel:
         kernel.settimeout(1)

@@ -1,7 +1,7 @@
-"""Releases a mounted disk: removes all its mounts in all namespaces, and ends the processes that still use it.
+"""Unmounting a disk: removes all its mounts in all namespaces, and kills the processes that still use it.
 
-An empty mount point proves nothing. The disk is released only when the kernel grants an exclusive open of the device,
-which it refuses as long as the file system is alive anywhere, and when nothing has the device open for writing.
+An empty mount point proves nothing. The disk is released only when no process has the device open for writing and the
+kernel grants an exclusive open, which it refuses while the file system is alive anywhere.
 """
 
 from __future__ import annotations
@@ -26,14 +26,14 @@ from clussvc.linux.storage.mounts import Mount, mounts
 from clussvc.model.errors import ClusterError
 
 RELEASE_TIMEOUT_S: Final = 3.0
-"""For how long those who use a disk are ended; a termination has little more."""
+"""How long to keep killing the users of a disk. A termination has little more time than this."""
 RETRY_INTERVAL_S: Final = 0.05
-"""Pause between two attempts."""
+"""Delay between attempts."""
 STOPPED_S: Final = 1.0
-"""How long writes that are under way may take to fail when the file system was stopped."""
+"""How long writes in progress may take to fail after the file system was shut down."""
 _SHUTDOWN: Final = 0x8004587D
 _WITHOUT_LOG: Final = 2
-"""FS_IOC_SHUTDOWN of ext4 and XFS: from now on nothing is written, not even what the log holds."""
+"""FS_IOC_SHUTDOWN of ext4 and XFS, with the flag that stops all writes without flushing the journal."""
 _FITHAW: Final = 0xC0045878
 _DETACH: Final = 2
 _NOFOLLOW: Final = 8
@@ -60,15 +60,15 @@ class MountedDisk:
     attachment: str = ""
     """For such a device, the result of ``loops.attachment`` when it was set up."""
     kills_users: bool = True
-    """False: processes that use the disk are named, but get no signal."""
+    """If False, processes that use the disk are reported but not signalled."""
 
 
 def release(disk: MountedDisk, *, grace_s: float, sync_s: float | None = None, warn: Callable[[str], None]) -> None:
     """Return when nothing on this machine can write to the disk; otherwise raise ClusterError(``still-running``).
 
-    Processes that use it get SIGTERM, and SIGKILL after ``grace_s``; ``tell`` receives their names. Cached writes have
-    ``sync_s`` to reach the disk. After that the file system is shut down as by a power failure, so that only synced
-    data is certain to be there.
+    Processes that use it get SIGTERM, and SIGKILL after ``grace_s``; ``warn`` receives their names. Cached writes have
+    ``sync_s`` to reach the disk. After that the file system is shut down as by a power failure, so only synced data is
+    certain to be there.
     """
     with _pinned(disk) as is_ours:
         if is_ours:
@@ -77,7 +77,9 @@ def release(disk: MountedDisk, *, grace_s: float, sync_s: float | None = None, w
 
 @contextlib.contextmanager
 def _pinned(disk: MountedDisk) -> Iterator[bool]:
-    """Whether the device is still the one that was mounted. Keeps a loop device from being reassigned meanwhile."""
+    """Yield whether the device is still the one that was mounted, and keep a loop device from being reassigned
+    meanwhile.
+    """
     with contextlib.ExitStack() as stack:
         if disk.file:
             with contextlib.suppress(OSError):
@@ -135,12 +137,12 @@ class _Release:
         _control(point, _FITHAW, 0)
 
     def _attempt(self, search_s: float) -> tuple[list[int], list[str]]:
-        """Unmount what is idle. Returns the processes to end, and descriptions of whatever else holds the disk."""
+        """Unmount what is idle. Returns the processes to kill, and descriptions of whatever else holds the disk."""
         own = run_in(OWN, self._unmount_all) or []
         free = self._is_free()
         pids, others = ([], []) if free and not any(map(self._is_ours, own)) else self._search(own)
         if self._number is not None and not pids:
-            # A program that merely probes all devices is gone by the next attempt, and is not ended.
+            # A program that merely probes all devices is gone by the next attempt, and is not killed.
             before, self._writers = self._writers, set(holders.raw_writers(self._number, search_s))
             pids = sorted(self._writers & before)
             others += map(describe_process, self._writers - before)
@@ -148,14 +150,14 @@ class _Release:
         return pids, others
 
     def _is_free(self) -> bool | None:
-        """The kernel's answer; None if the device has disappeared, so that it cannot be queried."""
+        """Return whether the kernel considers the device free, or None if it has disappeared."""
         try:
             return is_free(self._disk.device)
         except OSError as error:
             return None if error.errno in _NO_DEVICE else False
 
     def _search(self, own: Sequence[Mount]) -> tuple[list[int], list[str]]:
-        """The same as ``_attempt`` for a disk that is still in use, in all namespaces."""
+        """Like ``_attempt``, for a disk that is still in use, and in all namespaces."""
         # This is the usual case, and cheaper than a search for namespaces.
         if (busy := [each for each in own if self._is_ours(each)]) and (pids := self._users(busy)):
             return pids, []
@@ -214,11 +216,11 @@ class _Release:
 
 
 def _sync_or_shut_down(point: str, limit_s: float) -> bool:
-    """Have all that was written on the disk; False: that took too long, and was given up where the file system can."""
+    """Sync the file system. On timeout, shut it down if it supports that, and return False."""
     try:
         directory = os.open(point, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     except OSError:
-        return True  # It was stopped before.
+        return True  # It was already shut down.
     done = threading.Event()
 
     def sync() -> None:
@@ -245,7 +247,7 @@ def _control(point: str, request: int, argument: int) -> None:
 
 
 def unmount(point: str, flags: int = 0) -> None:
-    """Unmount the latest that is mounted there; what was written is on the disk afterwards. Raises OSError."""
+    """Unmount the topmost mount at a path, which flushes its writes. Raises OSError."""
     if _LIBC.umount2(os.fsencode(point), _NOFOLLOW | flags):
         number = ctypes.get_errno()
         raise OSError(number, os.strerror(number), point)

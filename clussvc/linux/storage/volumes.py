@@ -1,11 +1,11 @@
-"""Volumes of LVM, and encrypted ones (LUKS), as one node at a time has them.
+"""LVM logical volumes and LUKS-encrypted volumes that one node uses at a time.
 
-**LVM.** A volume group says which machine may use it, by the *system ID* of that machine; LVM on others leaves it
-alone. That ID passes from node to node with the resource. A tag names the resource, so that only a volume group that
-the cluster has had before is taken from another machine.
+**LVM.** A volume group carries the *system ID* of the machine that may use it, and LVM on other machines leaves it
+alone. The ID moves from node to node with the resource. A tag names the resource, so that a volume group is taken from
+another machine only if the cluster has had it before.
 
-**LUKS.** The key is a *token* in the header of the disk, of whatever kind cryptsetup knows (a TPM of each node, a key
-in the memory of the kernel), or a passphrase.
+**LUKS.** The key is a passphrase, or a *token* in the disk's header of any kind that cryptsetup supports, such as each
+node's TPM or a key in the kernel keyring.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 
 COMMAND_TIMEOUT_S: Final = 30.0
-"""How long a command may take; most need a tenth of a second."""
+"""Timeout of a command. Most need a tenth of a second."""
 
 
 def _run(words: Sequence[str], stdin: bytes = b"") -> tuple[int, str]:
@@ -44,22 +44,22 @@ def _run(words: Sequence[str], stdin: bytes = b"") -> tuple[int, str]:
 
 
 def split_name(disk: str) -> tuple[str, str] | None:
-    """VG and LV, of ``VG/LV`` or ``/dev/VG/LV``; None: that is no volume."""
+    """Split ``VG/LV`` or ``/dev/VG/LV`` into volume group and logical volume; None if it is not a volume."""
     group, _, volume = disk.removeprefix("/dev/").partition("/")
     if not group or not volume or "/" in volume or group in ("disk", "mapper"):
         return None
-    # Some disks have such names, too. A volume that is not active has no device.
+    # Some disks have such names too. An inactive volume has no device.
     other = disk.startswith("/") and os.path.exists(disk) and not os.path.realpath(disk).startswith("/dev/dm-")
     return None if other else (group, volume)
 
 
 def device_of(group: str, volume: str) -> str:
-    """Where the volume is when it is active."""
+    """Return the device of a volume while it is active."""
     return f"/dev/mapper/{group.replace('-', '--')}-{volume.replace('-', '--')}"
 
 
 def take_group(group: str, resource: str) -> str:
-    """Make a volume group this machine's. Returns a warning for the log, or an empty string.
+    """Assign a volume group to this machine. Returns a warning for the log, or an empty string.
 
     Raises ClusterError: ``no-disk``, ``owned-elsewhere``, ``no-system-id``, ``autoactivation``.
     """
@@ -109,16 +109,16 @@ def _disable_autoactivation(group: str) -> str:
 
 
 def activate(group: str, volume: str) -> str:
-    """Make the volume a device. Raises ClusterError(``no-disk``)."""
+    """Activate a volume and return its device. Raises ClusterError(``no-disk``)."""
     _lvm("lvchange", "-a", "y", f"{group}/{volume}")
     return device_of(group, volume)
 
 
 def deactivate(group: str, volume: str) -> None:
-    """Undo ``activate``. Raises ClusterError(``still-running``) when something uses it."""
+    """Deactivate a volume. Raises ClusterError(``still-running``) if it is in use."""
     device = device_of(group, volume)
     if os.path.exists(device) and _run(("lvchange", "-a", "n", f"{group}/{volume}"))[0]:
-        # Another machine may have taken the group meanwhile, and then LVM does not touch it any more.
+        # LVM refuses if another machine has taken the volume group meanwhile.
         _, output = _run(("dmsetup", "remove", device))
         if os.path.exists(device):
             raise ClusterError("still-running", f"the volume {group}/{volume} cannot be deactivated: {output}")
@@ -146,7 +146,7 @@ def _lvm(*argv: str) -> None:
 
 
 def unlock(device: str, name: str, passphrase: str) -> str:
-    """Show what is encrypted there under that name; the device. Raises ClusterError(``locked``)."""
+    """Open an encrypted device under this name and return the mapped device. Raises ClusterError(``locked``)."""
     status, output = _with_key(("open", "--type", "luks", device, name), device, passphrase)
     if status:
         remedy = (
@@ -160,7 +160,7 @@ def unlock(device: str, name: str, passphrase: str) -> str:
 
 
 def lock(name: str) -> None:
-    """Undo ``unlock``; the kernel forgets the key. Raises ClusterError(``still-running``)."""
+    """Close an encrypted volume, which removes its key from the kernel. Raises ClusterError(``still-running``)."""
     if os.path.exists(f"/dev/mapper/{name}"):
         status, output = _run(("cryptsetup", "close", name))
         if status and os.path.exists(f"/dev/mapper/{name}"):
@@ -168,15 +168,17 @@ def lock(name: str) -> None:
 
 
 def update_size(device: str, name: str, passphrase: str) -> None:
-    """Have an encrypted volume take notice that the device below has grown. Raises ClusterError(``locked``)."""
-    # The key is in the kernel's memory, which gives it to nobody, so it is asked for again.
+    """Resize an encrypted volume after its device has grown. Raises ClusterError(``locked``)."""
+    # The kernel does not hand out the volume key, so it must be supplied again.
     status, output = _with_key(("resize", name), device, passphrase)
     if status:
         raise ClusterError("locked", f"the encrypted volume {name} cannot grow: {output}")
 
 
 def _with_key(argv: Sequence[str], device: str, passphrase: str) -> tuple[int, str]:
-    """Tokens are tried one by one: by itself cryptsetup gives up at the first that belongs to another node's TPM."""
+    """Run cryptsetup with the passphrase or with each token in turn. By itself it gives up at the first token of
+    another node's TPM.
+    """
     if passphrase:
         return _run(("cryptsetup", *argv, "--key-file", "-"), passphrase.encode())
     listed = _run(("cryptsetup", "luksDump", device))[1].rpartition("\nTokens:")[2].partition("\nDigests:")[0]

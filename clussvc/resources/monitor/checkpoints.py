@@ -1,8 +1,9 @@
-"""Saves the files that follow resources when they have changed, and puts them back before a resource comes online.
+"""Saving and restoring of checkpoints, the files that are replicated with a resource.
 
-They are looked at every LOOK_INTERVAL_MS while the resource is online, and once more when it has gone offline, so that
-a move takes along what was written last. What is saved becomes a word to the service, like a property that a resource
-sets itself. A file system that hangs holds up no other resource: the next look waits for the last one.
+The files are scanned every SCAN_INTERVAL_MS while the resource is online, and once more after it has gone offline, so
+that a move includes the last writes. Changed content is reported to the service like a property that the resource has
+set. It is restored before the resource comes online. A hung file system does not block other resources: a scan is
+skipped while the previous one is still running.
 """
 
 from __future__ import annotations
@@ -30,17 +31,18 @@ if TYPE_CHECKING:
 
 SCAN_INTERVAL_MS: Final = 1_000
 FINAL_SCAN_TIMEOUT_S: Final = 2.0
-"""How long the last look waits for one that is under way."""
+"""How long the final scan waits for a scan in progress."""
 
 
 class CheckpointManager:
-    """Of all resources of one monitor. May be used from many threads."""
+    """Saves and restores the checkpoints of all resources in one monitor. Thread-safe."""
 
     def __init__(
         self, directory: Path, report: Callable[[ResourceId, str, str], None], keys: Callable[[], Sequence[bytes]]
     ) -> None:
-        """``report`` tells the service: the resource, the identifier and the content of a checkpoint. ``keys`` are
-        known to the nodes of the cluster alone; the first one encrypts, and any may decrypt."""
+        """``report`` sends the resource, the checkpoint id and the content to the service. ``keys`` returns secrets
+        that only the cluster's nodes know; the first one encrypts, and any of them may decrypt.
+        """
         self._restored_file = directory / "restored.json"
         self._displaced = DisplacedFiles(directory)
         self._warned: dict[ResourceId, set[str]] = {}
@@ -50,13 +52,13 @@ class CheckpointManager:
         self._online: set[ResourceId] = set()
         self._seen: dict[str, tuple[object, ...]] = {}
         self._reported: dict[str, str] = {}
-        """The digest of what was told last, by checkpoint."""
+        """The digest of the content reported last, by checkpoint."""
         self._specs: dict[str, CheckpointSpec] = {}
         """The description that was compared with the files last, by checkpoint."""
         self._scan_lock = threading.RLock()
 
     def restore(self, slot: ResourceSlot) -> None:
-        """Before the resource comes online. Raises ClusterError(``checkpoint-not-restored``)."""
+        """Restore the files before the resource comes online. Raises ClusterError(``checkpoint-not-restored``)."""
         for each in slot.spec.checkpoints:
             self._reported.pop(each.id, None)
             self._seen.pop(each.id, None)
@@ -84,7 +86,7 @@ class CheckpointManager:
         self._displaced.note(checkpoint.id, archives.pack(path))
 
     def _restored(self) -> dict[str, int | str]:
-        """The versions that this node has taken over, by checkpoint."""
+        """Return the versions that this node has restored, by checkpoint."""
         try:
             found = json.loads(self._restored_file.read_text())
         except (OSError, ValueError):
@@ -92,19 +94,19 @@ class CheckpointManager:
         return found if isinstance(found, dict) else {}
 
     def concerns(self, slot: ResourceSlot) -> bool:
-        """Whether the resource has checkpoints, or a warning about one that was removed."""
+        """Return whether the resource has checkpoints, or a warning about one that was removed."""
         return bool(slot.spec.checkpoints or self._warned.get(slot.spec.resource))
 
     def watch(self, slot: ResourceSlot) -> None:
-        """The resource is online."""
+        """Start saving the checkpoints of a resource that is online."""
         self._online.add(slot.spec.resource)
 
     def unwatch(self, resource: ResourceId) -> None:
-        """It is not, or may not be; nothing is saved any more. Returns at once."""
+        """Stop saving the checkpoints of a resource that may no longer be online. Does not block."""
         self._online.discard(resource)
 
     def save_last(self, slot: ResourceSlot) -> None:
-        """It has gone offline in order."""
+        """Save the checkpoints a last time after a clean stop."""
         if slot.spec.checkpoints and slot.spec.resource in self._online:
             try:
                 if self._scan_lock.acquire(timeout=FINAL_SCAN_TIMEOUT_S):
@@ -112,7 +114,8 @@ class CheckpointManager:
                 else:
                     slot.handle.log_warning("its files were not looked at once more, since that takes too long")
             finally:
-                # An abort strikes as the wait ends, before the answer is known; the lock knows whose it is.
+                # An abort can arrive after the lock was acquired but before the result is known. Always try to release:
+                # an RLock knows its owner.
                 try:  # noqa: SIM105 -- nor may it strike before the release
                     self._scan_lock.release()
                 except RuntimeError:
@@ -120,7 +123,7 @@ class CheckpointManager:
         self.unwatch(slot.spec.resource)
 
     def scan(self, slots: Iterable[ResourceSlot]) -> None:
-        """See whether something has changed, unless that is being done."""
+        """Save the checkpoints that have changed, unless a scan is already running."""
         if self._scan_lock.acquire(blocking=False):
             try:
                 for slot in slots:
@@ -137,7 +140,7 @@ class CheckpointManager:
                 self._save_one(slot, each)
             except FileNotFoundError as error:
                 self._seen.pop(each.id, None)
-                # A file that vanishes while its directory is read is a change, which the next look finds.
+                # A file that disappears while its directory is read is a change, which the next scan finds.
                 if error.filename == each.path:
                     self._warn(slot, f"missing {each.id}", f"{each.path} is not saved: it does not exist")
             except (OSError, ClusterError) as error:
@@ -181,7 +184,7 @@ class CheckpointManager:
             self._reported[checkpoint.id] = digest
             self._report(resource, checkpoint.id, content)
         self._clear(slot, {checkpoint.id, f"missing {checkpoint.id}"})
-        with contextlib.suppress(OSError):  # Without the note, a restore merely keeps a copy.
+        with contextlib.suppress(OSError):  # Without this record, a restore merely keeps a backup copy.
             self._displaced.note(checkpoint.id, packed)
 
     def _warn(self, slot: ResourceSlot, key: str, text: str) -> None:
@@ -199,7 +202,9 @@ class CheckpointManager:
         return base64.b64encode(value).decode()
 
     def _decode(self, checkpoint: CheckpointSpec) -> bytes:
-        """The content decides whether it is decrypted: it may have been saved before ``secret`` was changed."""
+        """Decode a checkpoint. The content decides whether it is decrypted, since ``secret`` may have changed after it
+        was saved.
+        """
         value = base64.b64decode(checkpoint.content)
         if archives.is_packed(value):
             return value
@@ -211,7 +216,7 @@ class CheckpointManager:
         raise ClusterError("wrong-key", "it was encrypted with another key than that of this cluster")
 
     def _cipher(self, key: bytes) -> AESSIV:
-        """Equal files are encrypted equally, so that they are not saved anew."""
+        """Return a deterministic cipher, so that unchanged files are not saved again."""
         from cryptography.hazmat.primitives.ciphers.aead import AESSIV
 
         return AESSIV(hashlib.sha512(b"clussvc checkpoints" + key).digest())

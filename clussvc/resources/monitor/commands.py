@@ -1,6 +1,6 @@
-"""What the service commands for a single resource, and when it is refused.
+"""Handling of the service's commands for single resources, including the conditions for refusing them.
 
-The rules are among the invariants at :mod:`clussvc.resources.monitor.runner`.
+The rules are among the invariants listed in :mod:`clussvc.resources.monitor.runner`.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ StateCommand = BringOnline | TakeOffline | TerminateResource
 
 
 class CommandHandler:
-    """Obeyed by the main loop alone."""
+    """Executes per-resource commands. Used only by the main loop."""
 
     def __init__(
         self,
@@ -56,15 +56,15 @@ class CommandHandler:
         self._epochs: dict[GroupId, int] = {}
 
     def open(self, spec: ResourceSpec) -> None:
-        """Load the resource, or take over what was changed of it."""
+        """Load a resource, or apply its changed settings."""
         slot = self._states.slots.get(spec.resource)
         if slot is None:
             slot = self._states.slots[spec.resource] = ResourceSlot(spec=spec, handle=self._make_handle(spec))
         if slot.spec.maintenance and not spec.maintenance:
-            # What has failed meanwhile may have been told once.
+            # Check now: a failure during maintenance mode may have been signalled only once.
             slot.want_is_alive, slot.ignored_failure = True, ""
         if spec.leader is not None and spec.leader != slot.spec.leader:
-            slot.want_is_alive = True  # A poll has it follow.
+            slot.want_is_alive = True  # The poll makes the replica switch to the new primary.
         slot.spec = spec
         slot.want_close = False
         slot.want_reload = slot.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING)
@@ -79,7 +79,9 @@ class CommandHandler:
             self._states.advance(slot)
 
     def _expect(self, slot: ResourceSlot) -> None:
-        """End what waits for a journey that is off, and get ready for a new one; under a lease, as for any start."""
+        """Cancel the preparation for an abandoned live migration, and prepare for a new one. Like any start, that needs
+        a lease.
+        """
         if slot.expected is not None:
             self._states.terminate(slot, None, "")
         journey = slot.spec.journey
@@ -90,7 +92,7 @@ class CommandHandler:
             slot.expected, slot.want_expect = journey, self._gate.permit()
 
     def close(self, resource: ResourceId) -> None:
-        """Forget the resource, after it was terminated if it runs."""
+        """Forget a resource, terminating it first if it is running."""
         slot = self._states.slots.get(resource)
         if slot is None:
             return
@@ -101,7 +103,7 @@ class CommandHandler:
         self._states.advance(slot)
 
     def change(self, command: StateCommand) -> None:
-        """Bring it online, take it offline or terminate it, unless the command comes from a past ownership."""
+        """Bring a resource online, take it offline or terminate it, unless the command has a stale epoch."""
         slot = self._states.slots.get(command.resource)
         if slot is None or slot.want_close:
             self._refuse(command, "the resource is not open in this monitor")
@@ -127,14 +129,14 @@ class CommandHandler:
                 assert_never(command)
 
     def announce_again(self) -> None:
-        """A node is heard again that could not be: whoever has announced something does so once more."""
+        """Have resources repeat their network announcements, because a node has become reachable again."""
         for slot in self._states.slots.values():
             driven: object = slot.instance
             if slot.state is ResourceState.ONLINE and slot.termination is None and isinstance(driven, Announcing):
                 self._states.calls.begin(slot, CallKind.EVENT, driven.network_healed, short_timeout_ms(slot))
 
     def bring_online(self, slot: ResourceSlot, command: BringOnline) -> None:
-        """Start it, now or when what is under way has ended; refused where nothing may be started."""
+        """Start a resource now or after the current call, or refuse if nothing may be started."""
         if not self._deadman.lease_runs():
             self._refuse(command, "no lease runs on this node, and without one nothing may be started")
             return
@@ -157,14 +159,14 @@ class CommandHandler:
         elif (slot.call is not None and not self._skip_queued_open(slot)) or slot.termination is not None:
             slot.queued = command
         elif slot.state is ResourceState.FAILED:
-            # What failed may still have processes; they would meet the new ones.
+            # A failed resource may still have processes, which would conflict with the new ones.
             slot.queued = command
             self._states.terminate(slot, None, "")
         else:
             self._states.begin_online(slot, permit, command.reason)
 
     def _skip_queued_open(self, slot: ResourceSlot) -> bool:
-        """Online opens anew anyway, so an open that still waits for its turn need not take place."""
+        """Withdraw a queued open call; online opens the resource again anyway."""
         call = slot.call if slot.expected is None else None
         return call is not None and call.kind is CallKind.OPEN and self._states.calls.withdraw(slot, call)
 

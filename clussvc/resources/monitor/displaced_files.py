@@ -1,4 +1,4 @@
-"""Keeps a copy of local files that the restore of a checkpoint would destroy, unless the cluster has had them."""
+"""Backups of local files that restoring a checkpoint would destroy and that the cluster has never saved."""
 
 from __future__ import annotations
 
@@ -20,21 +20,21 @@ COPY_TIMEOUT_S: Final = 60.0
 
 
 class DisplacedFiles:
-    """Remembers, for each checkpoint, the one local state that may be overwritten. Thread-safe."""
+    """Tracks, for each checkpoint, the one local state that may be overwritten. Thread-safe."""
 
     def __init__(self, run_dir: Path) -> None:
         self._file = run_dir / "replaceable.json"
         self._lock = threading.Lock()
 
     def note(self, checkpoint: str, packed: bytes | None) -> None:
-        """These local files have been saved or restored. None: no local state is known to exist elsewhere."""
+        """Record the local files as saved or restored. None means that no local state is known to exist elsewhere."""
         with self._lock:
             known, digest = self._read(), "" if packed is None else hashlib.sha256(packed).hexdigest()
             if known.get(checkpoint, "") != digest:
                 write_atomically(self._file, json.dumps({**known, checkpoint: digest}).encode(), mode=0o600)
 
     def keep(self, checkpoint: str, path: Path, incoming: bytes) -> Path | None:
-        """Copy the path unless nothing would be lost; returns the copy. Raises OSError and ClusterError."""
+        """Copy the path unless nothing would be lost, and return the copy. Raises OSError and ClusterError."""
         if not os.path.lexists(path) or (path.is_dir() and not path.is_symlink() and not any(path.iterdir())):
             return None
         state = _state_of(path)
@@ -53,7 +53,7 @@ class DisplacedFiles:
 
 
 def _state_of(path: Path) -> bytes:
-    """The packed files; for what cannot be packed, a value that equals no other."""
+    """Return the packed files, or a unique value if they cannot be packed."""
     try:
         return archives.pack(path)
     except ClusterError:
@@ -61,7 +61,7 @@ def _state_of(path: Path) -> bytes:
 
 
 def _copy(path: Path) -> Path:
-    """Hard links are enough, because a restore replaces files and never writes into them."""
+    """Make the backup. Hard links suffice, because a restore replaces files and never writes into them."""
     backup_dir = path.with_name(f".{path.name}{archives.KEPT}")
     backup_dir.mkdir(mode=0o700, exist_ok=True)
     found = backup_dir.lstat()

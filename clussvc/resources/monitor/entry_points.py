@@ -1,9 +1,9 @@
-"""What workers do with one resource: its entry points in their order, and what makes sure of their word.
+"""Entry point calls: the order in which workers call a resource type, and how its results are verified.
 
-An entry point may be mistaken about its service, or not know. So ending a resource is a round of four steps: its
-``terminate``, the kill of its processes, the undoing of its record, and the question whether its service runs on. The
-round is repeated until it ends well or the time is over, since the kill may be what an unwilling service waited for,
-and who could not be asked may answer again. What the errors mean is told at :mod:`clussvc.resources.types.base`.
+An entry point may be wrong about its service, or unable to tell. Terminating a resource is therefore a round of four
+steps: call ``terminate``, kill the processes, undo the undo record, and check whether the service still runs. The round
+is repeated until it succeeds or time runs out, because the kill may unblock a service that refused to stop, and a
+service that could not be queried may respond again. :mod:`clussvc.resources.types.base` defines the error codes.
 """
 
 from __future__ import annotations
@@ -27,31 +27,31 @@ from clussvc.resources.types.base import ADOPTS, CANNOT_ASK, STILL_RUNNING
 from clussvc.resources.types.signatures import OPTIONAL_METHODS, has_parameters
 
 TERMINATE_TIMEOUT_MS: Final = 5_000
-"""How long a termination may take before the resource's processes are killed without it."""
+"""Timeout of a termination. After it, the resource's processes are killed without the entry point."""
 KILL_TIMEOUT_MS: Final = 2_000
-"""How long killing a tree may take before its remains are reported."""
+"""How long killing a process tree may take before the survivors are reported."""
 TERMINATE_RETRY_WINDOW_MS: Final = 3_500
-"""For how long a termination is repeated while the service may run on; it has to return within its own limit."""
+"""How long a termination is retried while the service may still run. It must fit within TERMINATE_TIMEOUT_MS."""
 QUERY_TIMEOUT_MS: Final = 10_000
-"""For how long an answer is waited for where nothing hurries."""
+"""How long to retry a query that is not urgent."""
 RETRY_INTERVAL_MS: Final = 100
 HINT_TIMEOUT_MS: Final = 500
-"""How long a type that has no more than an opinion is waited for. Most that would say no do so at once."""
+"""Timeout for a type that can only guess whether its service runs. Most negative answers come at once."""
 LATE_RETURN_MS: Final = 500
-"""How long a termination waits for an aborted call to return, to undo what its last step may have made."""
+"""How long a termination waits for an aborted call to return, in order to undo what its last step created."""
 LAST_RETURN_MS: Final = 100
-"""The same when everything is terminated, where a node has no more than its release budget."""
+"""The same during a terminate-all, which must fit within the node's release budget."""
 PROMOTION_SCORE_INTERVAL_MS: Final = 4_000
-"""A fitness that has changed is an entry of the log."""
+"""Interval between promotion score queries. Every changed score becomes an entry in the replicated log."""
 
 MAY_STILL_RUN: Final = frozenset({STILL_RUNNING, CANNOT_ASK})
-"""Codes of errors that mean: the service may run on."""
+"""Error codes that mean that the service may still be running."""
 
 T = TypeVar("T")
 
 
 class EntryPoints:
-    """Calls entry points. May be used from many threads, for one resource from one at a time, ``terminate`` apart."""
+    """Calls entry points. Thread-safe, but only one call per resource may run at a time, apart from ``terminate``."""
 
     def __init__(
         self, catalogue: TypeRegistry, undo_log: UndoLog, pool: CallPool, checkpoints: CheckpointManager
@@ -62,7 +62,7 @@ class EntryPoints:
         self._pool = pool
 
     def open(self, slot: ResourceSlot) -> TypeInstance:
-        """Make a new instance of the type and open it."""
+        """Create and open a new instance of the type."""
         if slot.instance is not None:
             self.close(slot)
         instance = self._catalogue.create(slot.spec.type, slot.handle)
@@ -77,7 +77,7 @@ class EntryPoints:
             instance.close()
 
     def expect(self, slot: ResourceSlot, journey: LiveMigration) -> None:
-        """Have a new instance get ready for what still runs on another node."""
+        """Prepare a new instance to receive a live migration from another node."""
         instance = self.open(slot)
         try:
             instance.check_again()
@@ -86,11 +86,11 @@ class EntryPoints:
             slot.handle.log_warning(f"it cannot be received while it runs: {describe_error(error)}")
 
     def arrive(self, slot: ResourceSlot) -> None:
-        """Bring that instance online."""
+        """Bring online the instance that was prepared for a live migration."""
         self.online(slot, slot.instance)
 
     def online(self, slot: ResourceSlot, instance: TypeInstance | None = None) -> None:
-        """Start it, beside nothing that runs already; raises unless it is alive right afterwards."""
+        """Start the resource after stopping any unmanaged copy of its service. Raises unless it is alive afterwards."""
         slot.entry_lock, slot.is_primary, slot.upstream, slot.score_due_ms = threading.Lock(), False, None, 0
         self._checkpoints.restore(slot)
         instance = self.open(slot) if instance is None else instance
@@ -102,7 +102,7 @@ class EntryPoints:
         self._checkpoints.watch(slot)
 
     def _stop_unmanaged_service(self, slot: ResourceSlot, instance: TypeInstance) -> None:
-        """Stop a service that the cluster has not started: it may run with other settings, or elsewhere as well."""
+        """Stop a service that the cluster did not start. It may have other settings, or also run on another node."""
         if not self._runs(slot, instance):
             return
         if slot.handle.properties.get(ADOPTS) in (1, "1"):
@@ -123,7 +123,7 @@ class EntryPoints:
         )
 
     def offline(self, slot: ResourceSlot) -> None:
-        """Stop it in order. Raises when anything of it may be left."""
+        """Stop the resource cleanly. Raises if any part of it may be left."""
         instance = slot.instance
         if instance is not None:
             with slot.entry_lock:
@@ -146,11 +146,11 @@ class EntryPoints:
             except Exception as error:  # noqa: BLE001 -- it has to go offline all the same
                 slot.handle.log_warning(f"prepare_offline failed: {describe_error(error)}")
         if monotonic_ms() - begun_ms >= RETRY_INTERVAL_MS:
-            # However long that took, offline has all of its time.
+            # Give offline its full timeout, however long the preparation took.
             slot.handle.still_busy()
 
     def reload(self, slot: ResourceSlot, spec: ResourceSpec, changed: Sequence[str]) -> None:
-        """Have an online resource take over changed properties, if it can."""
+        """Apply changed properties to an online resource, if its type can reload them."""
         instance, handle = slot.instance, slot.handle
         before, done = handle.properties, False
         try:
@@ -189,14 +189,16 @@ class EntryPoints:
         return self.seems_to_run(slot, HINT_TIMEOUT_MS)
 
     def seems_to_run(self, slot: ResourceSlot, limit_ms: int) -> bool:
-        """Whether a type that only has an opinion says that its service runs; False when it does not say so in time."""
+        """Return whether a type that can only guess reports its service as running; False if it does not
+        reply in time.
+        """
         instance = slot.instance
         if instance is None or instance.knows_its_service:
             return False
-        # A script that hangs when it is asked must not use up the time of the call that asks.
+        # A script that hangs in this query must not use up the caller's timeout.
         limit_ms = min(limit_ms, slot.spec.pending_timeout_ms // 5)
         answers: list[bool] = []
-        # As a termination, it may run commands although the resource is being stopped.
+        # A TERMINATE call may run commands even while the resource is being stopped.
         call = Call(CallKind.TERMINATE, slot.spec.resource, lambda: answers.append(instance.service_runs()), limit_ms)
         self._pool.submit(call)
         if not call.finished.wait(limit_ms / 1000):
@@ -204,12 +206,12 @@ class EntryPoints:
         return any(answers)
 
     def poll(self, slot: ResourceSlot, kind: PollKind) -> bool:
-        """Whether it is alive."""
+        """Run a health check, and return whether the resource is alive."""
         instance = slot.instance
         assert instance is not None, f"{slot.spec.resource} is polled and was never opened"
         turn = slot.entry_lock
         if not turn.acquire(blocking=False):
-            return True  # It is being promoted or demoted, which has a limit of its own.
+            return True  # A promotion or demotion is running, which has its own timeout.
         try:
             if slot.spec.copies:
                 self._poll_replica(slot, instance)
@@ -218,7 +220,9 @@ class EntryPoints:
             turn.release()
 
     def _poll_replica(self, slot: ResourceSlot, instance: TypeInstance) -> None:
-        """Have it follow who leads, and say how fit it is. Whether it has failed is not decided by these."""
+        """Report the replica's promotion score and point it at the current primary. Errors here do not fail the
+        resource.
+        """
         leader, node = slot.spec.leader, slot.spec.node_name
         try:
             if monotonic_ms() >= slot.score_due_ms:
@@ -244,14 +248,14 @@ class EntryPoints:
         return bool(instance.is_alive())
 
     def terminate(self, slot: ResourceSlot, aborted: Call | None) -> None:
-        """Stop it at once. Raises when something is left; the text says what."""
+        """Terminate the resource. Raises an error that describes what is left, if anything is."""
         deadline_ms = monotonic_ms() + TERMINATE_RETRY_WINDOW_MS
         self._terminate_and_verify(slot, lambda: self.sweep(slot), deadline_ms, HINT_TIMEOUT_MS)
         if _returns_late(aborted, LATE_RETURN_MS):
             self._terminate_and_verify(slot, lambda: self.sweep(slot), deadline_ms, HINT_TIMEOUT_MS)
 
     def terminate_without_kill(self, slot: ResourceSlot, aborted: Call | None) -> None:
-        """As ``terminate``, when the processes of all resources are killed together."""
+        """Like ``terminate``, for a terminate-all, which kills the processes of all resources together."""
         deadline_ms = monotonic_ms() + TERMINATE_RETRY_WINDOW_MS
         self._terminate_and_verify(slot, lambda: self.undo_record(slot), deadline_ms)
         if _returns_late(aborted, LAST_RETURN_MS):
@@ -260,7 +264,7 @@ class EntryPoints:
     def _terminate_and_verify(
         self, slot: ResourceSlot, sweep: Callable[[], None], deadline_ms: int, hint_timeout_ms: int = 0
     ) -> None:
-        """The round that the module's docstring tells of."""
+        """Repeat the four-step round described in the module docstring."""
         self._checkpoints.unwatch(slot.spec.resource)
         while True:
             problem = self._call_terminate(slot)
@@ -284,7 +288,7 @@ class EntryPoints:
         return hint_timeout_ms > 0 and self.seems_to_run(slot, hint_timeout_ms)
 
     def _call_terminate(self, slot: ResourceSlot) -> ClusterError | None:
-        """Call ``terminate``; what it answers when the service may run on."""
+        """Call ``terminate``, and return its error if that means that the service may still be running."""
         instance = slot.instance
         if instance is not None:
             try:
@@ -296,7 +300,7 @@ class EntryPoints:
         return None
 
     def sweep(self, slot: ResourceSlot) -> None:
-        """Kill the processes of a resource and undo its record without asking its entry points."""
+        """Kill the processes of a resource and undo its undo record without calling its entry points."""
         try:
             self._kill(slot)
         finally:
@@ -308,7 +312,7 @@ class EntryPoints:
             raise ClusterError("not-stopped", f"processes {left} cannot be killed")
 
     def undo_record(self, slot: ResourceSlot) -> None:
-        """Undo what the resource had written down, if anything is."""
+        """Undo the changes in the resource's undo record, if it has one."""
         record = self._undo_log.read(slot.spec.resource)
         if record is not None:
             self._catalogue.clean(record.type, record.made)
@@ -316,7 +320,9 @@ class EntryPoints:
 
 
 def retry_until_known(query: Callable[[], T], limit_ms: int) -> T:
-    """What ``ask`` returns, called again as long as it cannot tell; after the limit its ``cannot-ask`` is raised."""
+    """Return the result of ``query``, retrying while it raises ``cannot-ask``. That error is raised after the
+    timeout.
+    """
     deadline_ms = monotonic_ms() + limit_ms
     while True:
         try:
@@ -328,14 +334,16 @@ def retry_until_known(query: Callable[[], T], limit_ms: int) -> T:
 
 
 def _returns_late(aborted: Call | None, limit_ms: int) -> bool:
-    """Whether an aborted call was still running and returned now; its last step may have made something."""
+    """Wait for an aborted call that is still running, and return whether it has returned. Its last step may have
+    created something.
+    """
     if aborted is None or not aborted.begun or aborted.finished.is_set():
         return False
     return aborted.finished.wait(limit_ms / 1000)
 
 
 def describe_error(error: object) -> str:
-    """An exception for people; ClusterErrors speak for themselves."""
+    """Format an exception for a message. A ClusterError is shown without its class name."""
     if isinstance(error, ClusterError):
         return plain_text(error.message)
     if isinstance(error, CallAborted):

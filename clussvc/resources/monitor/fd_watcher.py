@@ -1,4 +1,4 @@
-"""Descriptors that the main loop watches for resources."""
+"""File descriptors that the main loop watches on behalf of resources."""
 
 from __future__ import annotations
 
@@ -20,16 +20,18 @@ class _Watch:
 
 
 class FdWatcher:
-    """``set`` may be called from any thread; everything else happens in the main loop."""
+    """Dispatches readable descriptors to handlers. ``set`` may be called from any thread; the rest runs in the main
+    loop.
+    """
 
     def __init__(self, loop: MainLoop, dispatch: Callable[[ResourceId, Callable[[], None]], bool]) -> None:
-        """``ring(resource, handler)`` has a worker run a handler; False: there is no such resource any more."""
+        """``dispatch(resource, handler)`` runs a handler in a worker, and returns False if the resource is gone."""
         self._loop = loop
         self._dispatch = dispatch
         self._watches: dict[int, _Watch] = {}
 
     def set(self, resource: ResourceId, fd: int, handler: Callable[[], None] | None) -> None:
-        """Call ``handler`` when ``fd`` is readable; None ends that."""
+        """Call ``handler`` when ``fd`` is readable. None removes the watch."""
         done = Latch()
 
         def note() -> None:
@@ -38,7 +40,7 @@ class FdWatcher:
 
         self._loop.post(note)
         if handler is None:
-            # The caller is about to close the descriptor, whose number may be given out again at once.
+            # The caller is about to close the descriptor, and its number may be reused at once.
             done.wait(1.0)
 
     def _set(self, resource: ResourceId, fd: int, handler: Callable[[], None] | None) -> None:
@@ -58,7 +60,7 @@ class FdWatcher:
     def _readable(self, watch: _Watch) -> None:
         if self._watches.get(watch.fd) is not watch:
             return
-        # Not listened to until its handler has run, or it would ring on and on.
+        # Unregister until the handler has run; otherwise the descriptor would fire continuously.
         self._loop.selector.unregister(watch.fd)
 
         def handle() -> None:

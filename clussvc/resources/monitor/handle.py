@@ -1,8 +1,9 @@
-"""What a resource type holds of its resource: the hand through which it acts.
+"""Resource handle: the ``Resource`` object through which a resource type or script acts.
 
-Everything that a type makes goes through here, so that it can be ended whatever the type does: starting a process and
-writing a record are refused when the resource is being stopped, under the same lock under which the stop is declared.
-Calls that stop something (offline, terminate, close) may run commands at any time; what these leave is killed.
+Everything that a type creates goes through the handle, so that it can be stopped whatever the type does. Starting a
+process and writing an undo record are refused while the resource is being stopped, under the same lock that declares
+the stop. Calls that stop something (offline, terminate, close) may run commands at any time; the processes that these
+leave are killed.
 """
 
 from __future__ import annotations
@@ -48,12 +49,12 @@ from clussvc.resources.sdk.provider import Provider, provider_in, providers_in
 from clussvc.resources.types.base import Copies, LocalCopy, Process
 
 OUTPUT_BYTES_MAX: Final = 65_536
-"""How much of the output of a command is kept."""
+"""How much of a command's output is kept."""
 LAST_OUTPUT_BYTES: Final = 4_096
 LAST_LINES: Final = 4
 LAST_OUTPUT_CHARS_MAX: Final = 600
 BUSY_PER_TIMEOUT: Final = 4
-"""How often a pending resource that waits says so within its pending timeout."""
+"""How many progress reports a waiting resource sends per pending timeout."""
 
 T = TypeVar("T")
 
@@ -63,41 +64,41 @@ _STOPPING: Final = frozenset({CallKind.OFFLINE, CallKind.TERMINATE, CallKind.CLO
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CommandResult:
-    """A command that was run to its end."""
+    """Exit status and output of a finished command."""
 
     status: int
     output: str
 
 
 class HandleSink:
-    """What a handle tells the monitor; every method may be called from any thread and returns at once."""
+    """The monitor as a handle sees it. Methods may be called from any thread, and do not block unless noted."""
 
     def logged(self, resource: ResourceId, level: LogLevel, text: str) -> None:
-        """Text for the cluster log."""
+        """Write to the service log."""
         raise NotImplementedError
 
     def noticed(self, notice: ResourceNotice) -> None:
-        """A warning, an event or a failed reload."""
+        """Report a warning, an event or a failed reload."""
         raise NotImplementedError
 
     def lease_runs(self) -> bool:
-        """Whether the node holds its lease."""
+        """Return whether the node holds its lease."""
         raise NotImplementedError
 
     def progressed(self, resource: ResourceId, checkpoint: int) -> None:
-        """A changed checkpoint."""
+        """Report progress of a pending resource."""
         raise NotImplementedError
 
     def failed(self, resource: ResourceId, run: int, why: str) -> None:
-        """The resource failed during its run of that number."""
+        """Report a failure during the run with this number."""
         raise NotImplementedError
 
     def property_changed(self, resource: ResourceId, name: str, value: PropertyValue | None) -> None:
-        """A private property was set, or removed."""
+        """Report that a private property was set or removed."""
         raise NotImplementedError
 
     def tell_copies(self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0) -> Copies:
-        """See ``Resource.tell_copies``; this one waits."""
+        """See ``Resource.tell_copies``. Blocks."""
         raise NotImplementedError
 
     def tell_standings(
@@ -115,12 +116,14 @@ class HandleSink:
         raise NotImplementedError
 
     def watch(self, resource: ResourceId, fd: int, handler: Callable[[], None] | None) -> None:
-        """Call ``handler`` when ``fd`` is readable; None ends that. Ending waits until the handler does not run."""
+        """Call ``handler`` when ``fd`` is readable. None removes the watch, and blocks until the main loop
+        has done so.
+        """
         raise NotImplementedError
 
 
 class ResourceHandle:
-    """One resource, as its type sees it; the interface is described at ``clussvc.resources.types.base.Resource``."""
+    """One resource as its type sees it. ``clussvc.resources.types.base.Resource`` documents the interface."""
 
     def __init__(
         self,
@@ -147,15 +150,15 @@ class ResourceHandle:
         self._permit: int | None = None
         self._run = 0
         self.exited_in_run = -1
-        """The latest run in which an essential process has exited by itself."""
+        """The latest run in which an essential process exited by itself."""
         self._checkpoint: int | None = None
         self._busy_count = 0
         self._processes: dict[int, ManagedProcess] = {}
         self._fds: set[int] = set()
         self._adopted: dict[int, int] = {}
-        """Processes that entry points forked by themselves: pid and time of start."""
+        """Processes that entry points forked directly: pid and start time."""
         self.call: Call | None = None
-        """The call that runs now, set by the monitor: what its thread forked belongs to the resource."""
+        """The current call, set by the monitor. Processes forked by its thread belong to the resource."""
         self._lock = threading.Lock()
         self.reason = StateChangeReason.UNKNOWN
         self.journey = spec.journey
@@ -163,10 +166,10 @@ class ResourceHandle:
         self._notices = NoticeLimiter(self.id, sink.noticed, lambda level, text: sink.logged(self.id, level, text))
         self.properties = self._bag(spec)
 
-    # --- for the monitor ------------------------------------------------------------------------------------------
+    # --- Used by the monitor ------------------------------------------------------------------------------------------
 
     def begin_run(self, spec: ResourceSpec, permit: int, reason: StateChangeReason) -> None:
-        """A new run starts: things may be started under ``permit``, with the properties of now."""
+        """Begin a new run with the current properties. Things may be started under ``permit``."""
         self.spec = spec
         self.properties = self._bag(spec)
         self.reason = reason
@@ -178,36 +181,36 @@ class ResourceHandle:
 
     @property
     def run_number(self) -> int:
-        """Which run this is; a failure that is told late is recognised by it."""
+        """The number of the current run, which identifies stale failure reports."""
         return self._run
 
     def end_run(self) -> None:
-        """From now on nothing is started."""
+        """Refuse all further starts."""
         with self._gate.lock:
             self._permit = None
 
     def renew(self, spec: ResourceSpec) -> None:
-        """Take over changed properties while nothing runs."""
+        """Apply changed properties while the resource is not running."""
         self.reason = StateChangeReason.UNKNOWN
         self.spec = spec
         self.properties = self._bag(spec)
 
     def apply_live_settings(self, spec: ResourceSpec) -> None:
-        """Take over what counts at once, also while it runs: the monitor limits the next call by the new timeout."""
+        """Apply the settings that take effect immediately, even while running. The next call uses the new timeout."""
         self.properties.receive(spec.private)
         self.journey = spec.journey
         self._pending_timeout_ms = spec.pending_timeout_ms
 
     def changed_in(self, spec: ResourceSpec) -> tuple[str, ...]:
-        """The names of properties that others have changed since this run began."""
+        """Return the names of the properties that others have changed since this run began."""
         return self.properties.changed_in(spec.private)
 
     def apply_properties(self, spec: ResourceSpec, changed: Sequence[str]) -> None:
-        """Have these properties as they are now, while it runs."""
+        """Apply the new values of these properties while the resource is running."""
         self.properties = self.properties.with_values(spec.private, changed)
 
     def reload_failed(self, spec: ResourceSpec, changed: Sequence[str], reason: str) -> None:
-        """Report that the resource runs on without these properties of ``spec``."""
+        """Report that the resource keeps running without these properties of ``spec``."""
         rejected = self.properties.reject(spec.private, changed)
         last_good = {name: self.properties.get(name) for name in changed}
         self._sink.noticed(ReloadFailed(resource=self.id, text=reason, rejected=rejected, last_good=last_good))
@@ -218,14 +221,14 @@ class ResourceHandle:
         self._sink.progressed(self.id, self._busy_count)
 
     def kill_processes(self, limit_ms: int) -> tuple[int, ...]:
-        """Kill the whole tree; the pids that could not be killed, normally none. Ended processes are reaped."""
+        """Kill the whole process tree and reap it. Returns the pids that could not be killed, normally none."""
         left = kill_all(self._tree(), limit_ms, self._origin.kill)
         self.reap_ended()
         self._origin.forget()
         return left
 
     def reap_ended(self) -> None:
-        """Give back the numbers of processes that have ended. Not while the resource is to notice their end."""
+        """Reap exited processes. Do not call this while the resource still needs to notice their exit."""
         with self._lock:
             ended = [process for process in self._processes.values() if process.ended is not None]
         for process in ended:
@@ -235,7 +238,7 @@ class ResourceHandle:
                     self._processes.pop(process.pid, None)
 
     def adopt(self, pids: set[int]) -> None:
-        """These belong to the resource, though they were started without its help."""
+        """Record processes that belong to the resource although they were not started through the handle."""
         with self._lock:
             found = {pid: started_at(pid) for pid in self._adopted.keys() | pids}
             self._adopted = {
@@ -245,124 +248,103 @@ class ResourceHandle:
             }
 
     def tracked(self) -> set[int]:
-        """The pids that are not to be reaped by anybody else."""
+        """Return the pids that only this handle may reap."""
         with self._lock:
             return set(self._processes)
 
-    # --- for the type ---------------------------------------------------------------------------------------------
+    # --- Used by the resource type ------------------------------------------------------------------------------------
 
     @property
     def id(self) -> ResourceId:
-        """See the interface."""
         return self.spec.resource
 
     @property
     def name(self) -> str:
-        """See the interface."""
         return self.spec.name
 
     @property
     def group_name(self) -> str:
-        """See the interface."""
         return self.spec.group_name
 
     @property
     def node_name(self) -> str:
-        """The name of the node on which it runs."""
+        """The name of the node on which the resource runs."""
         return self.spec.node_name
 
     @property
     def instance(self) -> int:
-        """The number of its instance of a parallel group; 0: its group runs on one node."""
+        """The instance number in a parallel group; 0 if the group runs on one node."""
         return self.spec.instance
 
     @property
     def instances(self) -> int:
-        """See the interface."""
         return self.spec.instances
 
     @property
     def copies(self) -> int:
-        """See the interface."""
         return self.spec.copies
 
     @property
     def base_name(self) -> str:
-        """The name without the number of the instance."""
+        """The name without the instance number."""
         return self.spec.base_name or self.spec.name
 
     @property
     def peer_addresses(self) -> tuple[tuple[str, str], ...]:
-        """See the interface."""
         return self.spec.peer_addresses
 
     @property
     def may_serve(self) -> bool:
-        """See the interface."""
         with self._gate.lock:
             permitted = self._gate.valid(self._permit)
         return permitted and self._sink.lease_runs()
 
     @property
     def run_folder(self) -> Path:
-        """See the interface."""
         return self._run_dir
 
     @property
     def pending_timeout_ms(self) -> int:
-        """See the interface."""
         return self._pending_timeout_ms
 
     def log_information(self, text: str) -> None:
-        """See the interface."""
         self._sink.logged(self.id, LogLevel.INFORMATION, plain_text(text))
 
     def log_warning(self, text: str) -> None:
-        """See the interface."""
         self._sink.logged(self.id, LogLevel.WARNING, plain_text(text))
 
     def log_error(self, text: str) -> None:
-        """See the interface."""
         self._sink.logged(self.id, LogLevel.ERROR, plain_text(text))
 
     def raise_warning(self, key: str, text: str) -> None:
-        """See the interface."""
         self._notices.raise_warning(key, text)
 
     def clear_warning(self, key: str) -> None:
-        """See the interface."""
         self._notices.clear_warning(key)
 
     def report_event(self, text: str, *, error: bool = False) -> None:
-        """See the interface."""
         self._notices.report_event(text, error=bool(error))
 
     def report_progress(self, checkpoint: int) -> None:
-        """See the interface."""
         if checkpoint != self._checkpoint:
             self._checkpoint = checkpoint
             self._sink.progressed(self.id, checkpoint)
 
     def failed(self, why: str) -> None:
-        """See the interface."""
         self._sink.failed(self.id, self._run, plain_text(why))
 
     def provider(self, type_name: str) -> Provider:
-        """See the interface."""
         return provider_in(self.spec, type_name)
 
     def providers(self, type_name: str) -> tuple[Provider, ...]:
-        """See the interface."""
         return providers_in(self.spec, type_name)
 
     def tell_copies(self, nodes: Iterable[str] | None, *, term: int = 0, timeline: int = 0) -> Copies:
-        """See the interface."""
         return self._sink.tell_copies(self.id, term, nodes, timeline)
 
     def tell_standings(
         self, standings: Iterable[ReplicaStatus], *, position: WalPosition | None = None, term: int = 0
     ) -> None:
-        """See the interface."""
         bounded = (
             replace(
                 each,
@@ -374,16 +356,14 @@ class ResourceHandle:
         self._sink.tell_standings(self.id, tuple(bounded), position, term)
 
     def local_copy(self, name: str) -> LocalCopy:
-        """See the interface."""
         return self._sink.local_copy(name)
 
     def wait_until(self, question: Callable[[], T], *, limit_ms: int | None = None, every_ms: int = 100) -> T:
-        """See the interface."""
         call = self._pool.current()
         timeout_ms = self.pending_timeout_ms
         limit_ms = timeout_ms if limit_ms is None else limit_ms
         if call is not None and call.kind not in _PENDING:
-            # Its limit is not extended by anything, and who is in time can say what was missing.
+            # Progress does not extend this call's timeout. Give up early enough to report what was missing.
             limit_ms = min(limit_ms, call.timeout_ms * 3 // 4)
         return poll_until_true(
             question,
@@ -406,7 +386,6 @@ class ResourceHandle:
         limits: Mapping[str, int | str] | None = None,
         host_name: str = "",
     ) -> ManagedProcess:
-        """See the interface."""
         run_as = RunAs(user=user, group=group, limits=limits or {}, host_name=host_name)
         path = self._log_path()
         path.parent.mkdir(mode=0o700, exist_ok=True)
@@ -418,11 +397,12 @@ class ResourceHandle:
         return process
 
     def need_process(self, process: Process) -> None:
-        """See the interface."""
         self._watch(self._processes[process.pid], self._run, self._log_path().stat().st_size)
 
     def _watch(self, process: ManagedProcess, run: int, printed: int) -> None:
-        """Its end is a failure of that run. One that ends by itself has usually said why, after byte ``printed``."""
+        """Treat the exit of the process as a failure of this run. The reason is usually in its output after byte
+        ``printed``.
+        """
 
         def ended() -> None:
             self.unwatch_fd(process.pidfd)
@@ -448,7 +428,6 @@ class ResourceHandle:
         limits: Mapping[str, int | str] | None = None,
         host_name: str = "",
     ) -> CommandResult:
-        """See the interface."""
         run_as = RunAs(user=user, group=group, limits=limits or {}, host_name=host_name)
         output, theirs = self._outputs.begin()
         try:
@@ -471,7 +450,6 @@ class ResourceHandle:
             self._outputs.end(output)
 
     def last_output(self, limit_bytes: int = LAST_OUTPUT_BYTES) -> str:
-        """See the interface."""
         return self._output_from(0, limit_bytes)
 
     def _output_from(self, first: int, limit_bytes: int = LAST_OUTPUT_BYTES) -> str:
@@ -484,7 +462,6 @@ class ResourceHandle:
             return ""
 
     def stop_processes(self, grace_ms: int) -> None:
-        """See the interface."""
         tree = self._tree()
         for process in living(tree):
             pidfd = send_signal(process, signal.SIGTERM)
@@ -501,18 +478,15 @@ class ResourceHandle:
         self.kill_processes(limit_ms=5_000)
 
     def watch_fd(self, fd: int, handler: Callable[[], None]) -> None:
-        """See the interface."""
         self._fds.add(fd)
         self._sink.watch(self.id, fd, handler)
 
     def unwatch_fd(self, fd: int) -> None:
-        """See the interface."""
         if fd in self._fds:
             self._fds.discard(fd)
             self._sink.watch(self.id, fd, None)
 
     def remember(self, record: Mapping[str, Any]) -> None:
-        """See the interface."""
         with self._gate.lock:
             if not self._may_start():
                 raise ClusterError(
@@ -521,16 +495,15 @@ class ResourceHandle:
             self._undo_log.write(UndoRecord(resource=self.id, type=self.spec.type, made=record))
 
     def forget(self) -> None:
-        """See the interface."""
         self._undo_log.erase(self.id)
 
-    # --- helpers --------------------------------------------------------------------------------------------------
+    # --- Helpers ------------------------------------------------------------------------------------------------------
 
     def _bag(self, spec: ResourceSpec) -> PropertyBag:
         return PropertyBag(spec.private, lambda name, value: self._sink.property_changed(self.id, name, value))
 
     def _may_start(self) -> bool:
-        """Whether the calling thread may start something. The caller holds the lock of the gate."""
+        """Return whether the calling thread may start something. The caller must hold the start gate's lock."""
         call = self._pool.current()
         if call is not None and call.kind in _STOPPING:
             return True
@@ -560,7 +533,9 @@ class ResourceHandle:
         return process
 
     def _end_command(self, process: ManagedProcess) -> None:
-        """A command has ended, or is made to: with its session, though not with daemons that left it."""
+        """Reap a command. If it is still running, kill it with its session, but not the daemons that have left the
+        session.
+        """
         if process.ended is None:
             kill_all(tree_of(lambda: (process.pid,)), limit_ms=1_000)
         with self._lock:
@@ -578,7 +553,7 @@ class ResourceHandle:
         return environment
 
     def _tree(self) -> ProcessSelector:
-        # The resource alone would not do: several nodes of one cluster may live on one machine for a trial.
+        # The resource id alone is not enough: several nodes of a test cluster may share one machine.
         markers = f"{RESOURCE_MARKER}={self.id}", f"{RUN_MARKER}={self._run_dir}"
         return tree_of(self._roots, *markers, origin=self._origin)
 

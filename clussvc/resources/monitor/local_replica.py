@@ -1,7 +1,7 @@
-"""A copy in the hands of what leads it; both are in one monitor (docs/decisions/copies-with-one-leader.md).
+"""Handle by which a Leadership resource promotes and demotes the local replica in the same monitor.
 
-It stands for one *run* of the copy. Each run begins without leading, so when the copy was started anew, nothing is left
-to undo.
+See docs/decisions/copies-with-one-leader.md. A handle refers to one *run* of the replica. Every run starts as a
+standby, so nothing needs to be undone once the replica has been restarted.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from clussvc.resources.monitor.resource_slot import ResourceSlot, TypeInstance
 
 
 class RunningReplica:
-    """The interface is described at ``clussvc.resources.types.base.LocalCopy``."""
+    """One run of a local replica. ``clussvc.resources.types.base.LocalCopy`` documents the interface."""
 
     def __init__(
         self, slot: ResourceSlot, entry: EntryPoints, undo_log: UndoLog, is_terminating_all: Callable[[], bool]
@@ -30,37 +30,31 @@ class RunningReplica:
 
     @property
     def runs(self) -> bool:
-        """See the interface."""
         return self._slot.state is ResourceState.ONLINE and self._slot.handle.run_number == self._run
 
     @property
     def remains(self) -> Mapping[str, Any]:
-        """See the interface."""
         record = self._undo_log.read(self._slot.spec.resource)
         return {} if record is None else {"type": record.type, "made": dict(record.made)}
 
     def promotion_obstacle(self) -> str:
-        """See the interface."""
         with self._slot.entry_lock:
             return self._instance().promotion_obstacle()
 
     def promote(self) -> None:
-        """See the interface."""
         with self._slot.entry_lock:
             instance = self._instance()
             self._slot.is_primary = True
             instance.promote()
 
     def demote(self) -> None:
-        """See the interface."""
         with self._slot.entry_lock:
             self._instance().demote()
             self._slot.is_primary, self._slot.upstream = False, None
 
     def terminate(self) -> None:
-        """See the interface."""
         slot = self._slot
-        # An end of everything answers for the copy itself.
+        # A terminate-all stops the replica itself.
         if slot.handle.run_number != self._run or slot.state is ResourceState.OFFLINE or self._is_terminating_all():
             return
         slot.handle.end_run()

@@ -1,4 +1,4 @@
-"""Limits the warnings and events of one resource, since each of them becomes an entry of the Raft log."""
+"""Rate limits for the warnings and events of one resource, each of which becomes an entry in the Raft log."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ class NoticeLimiter:
                 self._report(WarningChanged(resource=self._resource, key=_key(key), text=""))
 
     def report_event(self, text: str, *, error: bool) -> None:
-        """Log the text, and report it for the event history unless there were too many recently."""
+        """Log the text, and report it for the event history unless the rate limit is exceeded."""
         self._log(LogLevel.ERROR if error else LogLevel.WARNING, plain_text(text))
         now_ms = self._clock()
         with self._lock:

@@ -1,10 +1,10 @@
-"""When LooksAlive and IsAlive are due, kept by APScheduler.
+"""Schedule of the looks-alive and is-alive polls (health checks).
 
-A due poll is only put into the monitor's inbox; the scheduler's thread never runs one itself, so no poll delays
-another. The resources of one interval share a job, their *round*: it comes due every BEAT_MS or more and has the polls
-of one part of them put into the inbox together, since waking the monitor costs more than a poll does. The part of a
-resource comes from a hash of its identifier, so that polls are spread over the interval. Beats that could not run on
-time are run once, not once for each miss. The time of day does not matter (see :mod:`.steady_scheduler`).
+A due poll is only posted to the monitor's main loop. The scheduler thread never runs one, so no poll delays another.
+Resources with the same interval share one job, their *round*. The round ticks every TICK_MS or more, and each tick
+posts the polls of one part of its resources together, because waking the monitor costs more than a poll. A hash of the
+resource id selects the part, which spreads the polls over the interval. Missed ticks are coalesced into one. The
+schedule does not depend on the wall clock (see :mod:`.interval_scheduler`).
 """
 
 from __future__ import annotations
@@ -22,14 +22,14 @@ from clussvc.model.ids import ResourceId
 from clussvc.resources.monitor.interval_scheduler import IntervalScheduler
 
 TICK_MS: Final = 200
-"""The polls of at least that time are due together; a shorter interval has one beat."""
+"""Minimum time between ticks. A shorter interval has a single tick."""
 TICKS_MAX: Final = 25
-"""Beats in an interval; more would not make the polls of hundreds of resources more even."""
+"""Maximum ticks per interval. More would not spread the polls of hundreds of resources more evenly."""
 
 
 @unique
 class PollKind(Enum):
-    """Which poll is due."""
+    """The two kinds of health check."""
 
     LOOKS_ALIVE = "looks_alive"
     IS_ALIVE = "is_alive"
@@ -40,7 +40,7 @@ Poll: TypeAlias = tuple[ResourceId, PollKind]
 
 @dataclass(slots=True)
 class _Round:
-    """The polls of one interval: in each beat those of one part are due."""
+    """The polls of one interval, divided into one part per tick."""
 
     interval_ms: int
     parts: list[dict[Poll, None]]
@@ -60,7 +60,7 @@ class _Round:
 
 
 class PollSchedule:
-    """Calls ``due(polls)`` in the scheduler's thread; it must return at once. Other methods: from one thread."""
+    """Calls ``due(polls)`` in the scheduler thread, where it must not block. Call the methods from one thread only."""
 
     def __init__(self, due: Callable[[Sequence[Poll]], None]) -> None:
         self._due = due
@@ -72,22 +72,22 @@ class PollSchedule:
         self._scheduler = IntervalScheduler()
 
     def start(self) -> None:
-        """Begin to keep time."""
+        """Start the scheduler thread."""
         self._scheduler.start(paused=False)
 
     def stop(self) -> None:
-        """Nothing is due any more."""
+        """Stop the scheduler thread."""
         self._scheduler.shutdown(wait=False)
 
     def every(self, interval_ms: int, name: str, work: Callable[[], None]) -> None:
-        """Run housekeeping at an interval, in the scheduler's thread; ``work`` must return at once."""
+        """Run ``work`` periodically in the scheduler thread, where it must not block."""
         self._scheduler.every(interval_ms / 1000, name, work)
 
     def watch(self, resource: ResourceId, looks_alive_ms: int, is_alive_ms: int) -> None:
-        """Poll a resource that came online; an interval of 0 means not to."""
+        """Start polling a resource that came online. An interval of 0 disables that poll."""
         intervals = ((PollKind.LOOKS_ALIVE, looks_alive_ms), (PollKind.IS_ALIVE, is_alive_ms))
         if all(self._intervals.get((resource, kind), 0) == interval_ms for kind, interval_ms in intervals):
-            return  # Whoever is told of again and again would otherwise never come due.
+            return  # Keep the schedule, or a resource that is updated frequently would never be polled.
         self.forget(resource)
         for kind, interval_ms in intervals:
             if interval_ms > 0:
@@ -100,7 +100,7 @@ class PollSchedule:
                     self._add_job(round_)
 
     def forget(self, resource: ResourceId) -> None:
-        """Poll it no more."""
+        """Stop polling a resource."""
         for kind in PollKind:
             interval_ms = self._intervals.pop((resource, kind), None)
             if interval_ms is not None:

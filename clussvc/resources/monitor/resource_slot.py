@@ -1,4 +1,4 @@
-"""One resource in the monitor's books: where it stands, what runs for it, what is waiting. No behaviour of its own."""
+"""Per-resource record in the monitor's state table: its state, its running call, and its pending work."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from clussvc.resources.monitor.handle import ResourceHandle
 
 
 class TypeInstance(Protocol):
-    """An instance of a resource type; the interface is described at ``clussvc.resources.types.base.ResourceType``."""
+    """An instance of a resource type. ``clussvc.resources.types.base.ResourceType`` documents the interface."""
 
     @property
     def knows_its_service(self) -> bool: ...
@@ -57,32 +57,32 @@ class TypeInstance(Protocol):
 
 @runtime_checkable
 class Announcing(Protocol):
-    """A type whose resources are announced on the network has this besides."""
+    """Additional method of types whose resources are announced on the network."""
 
     def network_healed(self) -> None:
-        """Announce it again; see NetworkHealed. Returns at once."""
+        """Repeat the announcement; see NetworkHealed. Must not block."""
 
 
 class TypeRegistry(Protocol):
-    """Finds resource types by name."""
+    """Looks up resource types by name."""
 
     def preload(self, names: Sequence[str]) -> None:
-        """Have these at hand."""
+        """Import these types ahead of need."""
 
     def create(self, name: str, resource: Any) -> TypeInstance:
-        """An instance for ``resource``; raises ClusterError when there is no such type here."""
+        """Create an instance for ``resource``. Raises ClusterError if the type is not installed."""
 
     def clean(self, name: str, record: Mapping[str, Any]) -> None:
-        """Undo what a dead process had written down."""
+        """Undo the changes in an undo record."""
 
 
 @dataclass(slots=True)
 class Termination:
-    """A termination that is under way, and what is to be reported when it is done."""
+    """A termination in progress, and what to report when it is done."""
 
     call: Call
     report: ResourceState | None
-    """OFFLINE, FAILED, or None: nothing (a late return is being cleaned up)."""
+    """OFFLINE, FAILED, or None to report nothing, as when cleaning up after a call that returned late."""
     detail: str
     swept: bool = False
     """The entry point hung, so its processes are being killed without it."""
@@ -90,7 +90,7 @@ class Termination:
 
 @dataclass(slots=True)
 class ResourceSlot:
-    """See the module's docstring. Changed by the monitor's main loop alone, except where noted."""
+    """The monitor's record of one resource. Only the main loop changes it, except where noted."""
 
     spec: ResourceSpec
     handle: ResourceHandle
@@ -99,25 +99,27 @@ class ResourceSlot:
     instance: TypeInstance | None = None
     """Set by the worker that opens the resource."""
     call: Call | None = None
-    """The one entry point other than terminate that runs."""
+    """The running entry point, other than terminate."""
     hung: int = 0
-    """Calls that took too long and have not returned: hang mode while there are any."""
+    """Number of timed-out calls that have not returned. The resource is in hang mode while there are any."""
     termination: Termination | None = None
     queued: BringOnline | None = None
-    """Waits for the present call to return."""
+    """A start that waits for the current call to return."""
     want_open: bool = False
     want_close: bool = False
     want_is_alive: bool = False
     want_reload: bool = False
-    """Its properties were changed while it was online, or on its way there."""
+    """The properties changed while the resource was online or coming online."""
     expected: LiveMigration | None = None
-    """It is offline, and is to get ready for this; what it starts for that is kept until it comes online."""
+    """The live migration that the offline resource prepares for. What it starts for that is kept until it is online."""
     want_expect: int | None = None
-    """The permit under which it is still to be told."""
+    """The start permit for an ``expect`` call that is still pending."""
     ignored_failure: str = ""
-    """The latest failure that counted for nothing, during maintenance."""
+    """The latest failure that was ignored in maintenance mode."""
     entry_lock: threading.Lock = field(default_factory=threading.Lock)
-    """Of one run. Held in entry points while it is online, since what leads it calls some; guards what follows."""
+    """Serialises entry points during one run, because a Leadership resource also calls some. Guards the
+    fields below.
+    """
     is_primary: bool = False
     upstream: Primary | None = None
     score_due_ms: int = 0

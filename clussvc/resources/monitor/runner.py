@@ -1,27 +1,30 @@
-"""The far end: drives resource types as the service commands, and notices failures. It makes no policy decision.
+"""Resource monitor: runs resource types as the service commands, and detects failures. It makes no policy decisions.
 
-One thread, the *main loop* (``loop``), owns the books and never blocks. In it the service is heard (``link``), its
-commands are judged (``commands``), states and what follows from them are entered (``books``), calls that take too long
-are noticed (``calls``) and descriptors are watched (``watches``). Entry points run in worker threads (``workers``),
-polls are timed by ``schedule``, the deadman and each end of everything (``endings``) run in threads of their own. All
-of them only put notes into the inbox of the main loop.
+One thread, the main loop (``main_loop``), owns the resource states and never blocks. It receives commands
+(``service_link``), validates them (``commands``), updates the states (``state_table``), detects timeouts
+(``calls.timeouts``) and watches descriptors (``fd_watcher``). Entry points run in worker threads (``calls.workers``)
+and polls are timed by ``poll_schedule``. The deadman and each terminate-all (``failsafe``) have their own threads. All
+of these only post callbacks to the main loop.
 
-=============  =====================================================================================
-in state       what happens
-=============  =====================================================================================
-Offline        BringOnline: close the old instance, make and open a new one, online, is_alive -> Online
-Online Pend.   silent for pending_timeout -> terminated, then Failed; own failure -> Failed at once
-Online         looks_alive false -> is_alive; is_alive false, a dead process, failed() -> Failed
-any            TakeOffline: offline, then whatever is left is killed -> Offline; trouble -> terminate
-any            TerminateResource: pending call aborted, terminate, processes killed, records undone -> Offline
-any            the lease ends, or the service is gone: everything is terminated; if an online
-               hangs then, this process ends, since only that stops it for certain
-=============  =====================================================================================
+  =============  =====================================================================================
+  state          transitions
+  =============  =====================================================================================
+  Offline        BringOnline: close the old instance, create and open a new one, online, is_alive -> Online
+  Online Pend.   no progress for pending_timeout -> terminated, then Failed; a failure -> Failed at once
+  Online         looks_alive false -> is_alive; is_alive false, a process exits, failed() -> Failed
+  any            TakeOffline: offline, then kill what is left -> Offline; an error or timeout -> terminate
+  any            TerminateResource: abort the call, terminate, kill processes, undo records -> Offline
+  any            the lease expires or the service is gone: terminate everything; if an online call
+                 hangs, exit the process, since only that stops it for certain
+  =============  =====================================================================================
 
-Invariants: nothing starts without a lease, nor under an epoch older than the newest seen for the group, nor between an
-end of everything for the lease and the word that the service knows of it; one entry point of a resource runs at a time
-(terminate apart); a call that took too long puts its resource into *hang mode*, in which requests are refused until the
-call returns, and what the call did meanwhile is then undone.
+Invariants:
+
+* Nothing starts without a lease, under an epoch older than the newest one seen for the group, or between a lease expiry
+  and the service's acknowledgement of it.
+* Only one entry point of a resource runs at a time, apart from terminate.
+* A call that times out puts its resource into *hang mode*. Requests are refused until the call returns, and whatever it
+  did meanwhile is then undone.
 """
 
 from __future__ import annotations
@@ -93,12 +96,12 @@ from clussvc.resources.monitor.sync_set_client import SyncSetClient
 from clussvc.resources.types.base import Copies
 
 FINAL_CHECK_MS: Final = 50
-"""How long all scripts together are asked before the last will is sent."""
+"""Total time for asking all scripts whether their service still runs, before the last will is sent."""
 HOUSEKEEPING_MS: Final = 2_000
 
 
 class ResourceMonitor(HandleSink):
-    """A resource monitor on one connection to its service. ``run`` returns when all is over."""
+    """A resource monitor with one connection to its service."""
 
     def __init__(
         self,
@@ -111,9 +114,8 @@ class ResourceMonitor(HandleSink):
         self_fence: SelfFenceTimer | None = None,
         keys: Callable[[], Sequence[bytes]] = lambda: [b""],
     ) -> None:
-        """``starts_at_once`` bounds the entry points that begin together
-        (:mod:`clussvc.resources.monitor.calls.throttle`); ``last_resort`` is told of every end that must be over in
-        time; ``keys`` encrypt what follows resources.
+        """``starts_at_once`` limits concurrent starts (:mod:`clussvc.resources.monitor.calls.throttle`). ``self_fence``
+        is armed for every terminate-all that has a deadline. ``keys`` encrypt secret checkpoints.
         """
         self._run_dir = run_folder
         self._catalogue = catalogue
@@ -148,7 +150,7 @@ class ResourceMonitor(HandleSink):
         self._left: Survivors = ()
 
     def _create_failsafes(self, catalogue: TypeRegistry, shared_lease: SharedLease | None) -> None:
-        """Make all that ends things, and what may start something as long as they do not."""
+        """Create the components that terminate everything, and the command handler that depends on them."""
         self._crash_cleanup = CrashCleanup(self._undo_log, catalogue, self._pool, self._report_cleanup)
         terminator = Terminator(
             self._run_dir,
@@ -194,10 +196,10 @@ class ResourceMonitor(HandleSink):
             outputs=self._outputs,
         )
 
-    # --- from the start to the end --------------------------------------------------------------------------------
+    # --- Lifecycle ----------------------------------------------------------------------------------------------------
 
     def run(self) -> int:
-        """Serve until the service is gone and everything has been terminated. 0: nothing was left running."""
+        """Serve until the service is gone and everything is terminated. Returns 0 if nothing was left running."""
         become_subreaper()
         reaper = OrphanReaper(lambda: self._pool.current() is not None or self._spawner.is_current_thread())
         signal.signal(signal.SIGCHLD, lambda *_: self._loop.post(reaper.reap))
@@ -212,7 +214,7 @@ class ResourceMonitor(HandleSink):
         self._schedule.every(SCAN_INTERVAL_MS, "checkpoints", lambda: self._loop.post(self._scan_checkpoints))
         self._link.start()
         self._link.report(MonitorStarted(pid=os.getpid()))
-        # What one before this left runs without a lease, and a service that stands still cannot ask for its end.
+        # Clean up unasked: a predecessor's leftovers run without a lease, and a stalled service cannot request it.
         self._terminate_requests.start_in_thread("first", "left by an earlier monitor", lambda _: None, piecemeal=True)
         while not self._done:
             self._loop.run_once(self._states.calls.next_check_ms)
@@ -221,19 +223,19 @@ class ResourceMonitor(HandleSink):
         return 3 if self._left else 0
 
     def terminate_after_crash(self) -> None:
-        """The main loop broke, which is a mistake in this program: end what runs, though nobody can be told."""
+        """Terminate everything after a bug has broken the main loop. The result cannot be reported."""
         self._done = True
         self._terminate_requests.terminate_all("the resource monitor broke", lambda _: None)
 
     @property
     def service_died(self) -> bool:
-        """Whether the service is gone without having wanted this monitor to end."""
+        """True if the service is gone without having stopped this monitor."""
         return self._link.died
 
     def seems_to_serve(self) -> bool:
-        """Everything was terminated; whether a script says that its service runs all the same.
+        """Return whether a script reports its service as running although everything was terminated.
 
-        Others begin at once when they are told that nothing is left, so that is worth a moment, and no more than one.
+        Other nodes start the groups as soon as they learn that nothing is left, so the check is worth a brief delay.
         """
         deadline_ms = monotonic_ms() + FINAL_CHECK_MS
         for slot in self._states.slots.values():
@@ -245,15 +247,15 @@ class ResourceMonitor(HandleSink):
         return False
 
     def remove_cgroups(self) -> None:
-        """Right before the process ends: remove what it has made in the system for itself."""
+        """Remove the monitor's own cgroups just before the process exits."""
         self._cgroups.leave()
 
     def _handle_service_lost(self, why: str) -> None:
-        """Nobody commands any more: end everything and leave."""
+        """Terminate everything and exit, because the service is gone."""
 
         def leave(left: Survivors) -> None:
             self._left = left
-            # While something is left the last resort is still to come.
+            # If something is left, stay alive for self-fencing.
             self._done = not left or self._self_fence is None
 
         ends_ms = self._deadman.lease_until_ms() or boottime_ms()
@@ -265,7 +267,7 @@ class ResourceMonitor(HandleSink):
         ).start()
 
     def _exit_if_service_gone(self) -> None:
-        """The last resort was used, and this process still lives: without a service there is nothing more to do."""
+        """Exit if the process has survived self-fencing and there is no service any more."""
         self._done = self._done or self._link.gone
 
     def _housekeeping(self) -> None:
@@ -283,7 +285,7 @@ class ResourceMonitor(HandleSink):
         if slots:
             self._pool.submit(Call(CallKind.INTERNAL, None, lambda: self._checkpoints.scan(slots), SCAN_INTERVAL_MS))
 
-    # --- who is told what -----------------------------------------------------------------------------------------
+    # --- Routing of commands and results ------------------------------------------------------------------------------
 
     def _handle_command(self, command: MonitorCommand) -> None:
         match command:
@@ -313,40 +315,33 @@ class ResourceMonitor(HandleSink):
         self.logged(resource, LogLevel.SEVERE, text)
 
     def _report_cleanup(self, resource: ResourceId, trouble: str) -> None:
-        """Something is known of what a dead monitor has left. May be called from any thread."""
+        """Report the result of a crash cleanup. May be called from any thread."""
         if trouble:
             self._log_left(resource, f"what it made cannot be undone: {trouble}")
         self._loop.post(lambda: self._link.report(CrashCleanupFinished(resource=resource, trouble=trouble)))
 
-    # --- what handles tell (any thread) ---------------------------------------------------------------------------
+    # --- HandleSink (any thread) --------------------------------------------------------------------------------------
 
     def logged(self, resource: ResourceId, level: LogLevel, text: str) -> None:
-        """See HandleSink."""
         self._loop.post(lambda: self._link.report(ResourceLogged(resource=resource, level=level, text=text)))
 
     def noticed(self, notice: ResourceNotice) -> None:
-        """See HandleSink."""
         self._loop.post(lambda: self._link.report(notice))
 
     def lease_runs(self) -> bool:
-        """See HandleSink."""
         return self._deadman.lease_runs()
 
     def progressed(self, resource: ResourceId, checkpoint: int) -> None:
-        """See HandleSink."""
         call = self._pool.current()
         self._loop.post(lambda: self._states.progressed(resource, checkpoint, call))
 
     def failed(self, resource: ResourceId, run: int, why: str) -> None:
-        """See HandleSink."""
         self._loop.post(lambda: self._states.failed(resource, run, why))
 
     def property_changed(self, resource: ResourceId, name: str, value: PropertyValue | None) -> None:
-        """See HandleSink."""
         self._loop.post(lambda: self._link.report(PropertyChanged(resource=resource, name=name, value=value)))
 
     def tell_copies(self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0) -> Copies:
-        """See HandleSink."""
         return self._sync_set_client.request(resource, term, nodes, timeline)
 
     def _send_sync_set_request(
@@ -370,12 +365,10 @@ class ResourceMonitor(HandleSink):
         position: WalPosition | None = None,
         term: int = 0,
     ) -> None:
-        """See HandleSink."""
         report = ReplicaStatusReported(resource=resource, standings=standings, position=position, term=term)
         self._loop.post(lambda: self._link.report(report))
 
     def local_copy(self, name: str) -> RunningReplica:
-        """See HandleSink."""
         for slot in list(self._states.slots.values()):
             if slot.spec.base_name.casefold() == name.casefold() and slot.state is ResourceState.ONLINE:
                 return RunningReplica(
@@ -386,6 +379,5 @@ class ResourceMonitor(HandleSink):
         )
 
     def watch(self, resource: ResourceId, fd: int, handler: Callable[[], None] | None) -> None:
-        """See HandleSink."""
-        if not self._done:  # Else nobody listens any more.
+        if not self._done:  # The main loop no longer runs otherwise.
             self._fd_watcher.set(resource, fd, handler)

@@ -1,4 +1,4 @@
-"""The far end of the connection to the service: commands come in, reports go out, and its end is noticed."""
+"""The monitor's end of the connection to the service: receives commands, sends reports, and detects disconnection."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from clussvc.resources.monitor.main_loop import MainLoop
 from clussvc.resources.monitor.protocol import FrameReader, Ping, Pong, command_codec, report_codec
 
 OUTBOX_MAX: Final = 20_000
-"""Reports that wait for a service that does not read; beyond it the service counts as gone."""
+"""Maximum number of unread reports; beyond it the service counts as gone."""
 OUTBOX_LOGS_MAX: Final = 1_000
-"""Log lines are dropped when so many reports wait."""
+"""Log lines are dropped while this many reports are queued."""
 
 
 class ServiceLink:
-    """Used by the main loop alone, and never waits."""
+    """Non-blocking connection to the service. Used only by the main loop."""
 
     def __init__(
         self,
@@ -31,7 +31,7 @@ class ServiceLink:
         on_command: Callable[[MonitorCommand], None],
         on_lost: Callable[[str], None],
     ) -> None:
-        """``lost(why)`` is called once, when there is nobody any more who commands."""
+        """``on_lost(why)`` is called once, when the connection to the service is lost."""
         connection.setblocking(False)
         self._connection = connection
         self._selector = loop.selector
@@ -43,15 +43,16 @@ class ServiceLink:
         self._outbox: deque[bytes] = deque()
         self.gone = False
         self.died = False
-        """The service let go of the connection altogether, which one that lives and wants this monitor to end does not:
-        it still reads."""
+        """The service closed the connection in both directions. A live service that stops this monitor keeps
+        reading.
+        """
 
     def start(self) -> None:
-        """Begin to listen."""
+        """Start reading commands."""
         self._selector.register(self._connection, selectors.EVENT_READ, self._on_connection)
 
     def report(self, report: MonitorReport) -> None:
-        """Tell the service."""
+        """Send a report to the service."""
         if isinstance(report, ResourceLogged) and len(self._outbox) >= OUTBOX_LOGS_MAX:
             return
         self._send(self._reports.encode(report))
@@ -93,7 +94,7 @@ class ServiceLink:
             except BlockingIOError:
                 break
             except OSError:
-                # Reading will tell that the service is gone; what it left unread before is still worth obeying.
+                # The next read will detect that the service is gone. Commands that it sent earlier are still executed.
                 self._outbox.clear()
                 break
             if sent < len(self._outbox[0]):

@@ -1,7 +1,7 @@
-"""The books of a monitor: where each resource stands, and what the outcomes of its calls make of it.
+"""State table of a resource monitor: the state of each resource, and how the outcomes of calls change it.
 
-The states and the invariants are told at :mod:`clussvc.resources.monitor.runner`; what the service commands is entered
-by :mod:`clussvc.resources.monitor.commands`.
+:mod:`clussvc.resources.monitor.runner` describes the states and invariants. Commands from the service are applied by
+:mod:`clussvc.resources.monitor.commands`. Stop timeouts and other call timeouts are handled in ``_handle_timeout``.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ from clussvc.resources.monitor.process.tags import ProcessTags
 from clussvc.resources.monitor.resource_slot import ResourceSlot, Termination
 
 _BEFORE_OFFLINE: Final = frozenset({CallKind.OFFLINE, CallKind.POLL, CallKind.RELOAD})
-"""What may be under way when a resource is to go offline, itself included."""
+"""Calls that may be running while a resource is OFFLINE_PENDING, including the offline call itself."""
 
 
 class StateTable:
-    """Kept by the main loop alone."""
+    """The states of all resources in one monitor. Used only by the main loop."""
 
     def __init__(
         self,
@@ -40,8 +40,9 @@ class StateTable:
         is_terminating_all: Callable[[], bool],
         bring_online: Callable[[ResourceSlot, BringOnline], None],
     ) -> None:
-        """``all_ends`` says whether everything is being terminated; ``bring_online`` obeys a command that had to wait
-        for a call to return."""
+        """``is_terminating_all`` reports whether a terminate-all is in progress. ``bring_online`` executes a command
+        that had to wait for a call to return.
+        """
         self.slots: dict[ResourceId, ResourceSlot] = {}
         self.calls = CallTracker(pool, self._handle_timeout)
         self.schedule = schedule
@@ -52,7 +53,7 @@ class StateTable:
         self._bring_online = bring_online
 
     def begin_online(self, slot: ResourceSlot, permit: int, reason: StateChangeReason) -> None:
-        """Start it, under a permit of the gate."""
+        """Start a resource under a permit from the start gate."""
         slot.state = ResourceState.ONLINE_PENDING
         slot.want_open = False
         expected = slot.expected is not None and slot.want_expect is None
@@ -62,10 +63,10 @@ class StateTable:
         work = partial(self._entry.arrive if expected else self._entry.online, slot)
         self.calls.begin(slot, CallKind.ONLINE, work, slot.spec.pending_timeout_ms)
 
-    # --- outcomes of calls ----------------------------------------------------------------------------------------
+    # --- Outcomes of calls --------------------------------------------------------------------------------------------
 
     def finish(self, call: Call, outcome: CallOutcome) -> None:
-        """A call has returned."""
+        """Handle a call that has returned."""
         slot = self.calls.returned(call)
         if slot is None:
             return
@@ -75,10 +76,10 @@ class StateTable:
             if isinstance(outcome, Exception):
                 self.log(slot, LogLevel.ERROR, f"an event handler failed: {describe_error(outcome)}")
         elif call.kind is CallKind.CLOSE:
-            # However late it returns; closing once more would be no better.
+            # Accept it however late it returns; a second close would do no better.
             self._closed(slot, outcome)
         elif call.aborted or call.timed_out:
-            # Whatever its last step made is undone; a termination that runs has waited for it already, or starts anew.
+            # Undo whatever its last step created. A running termination has either waited for it or starts again.
             if call.begun and call.kind is not CallKind.OPEN and slot.state is not ResourceState.ONLINE:
                 self.terminate(slot, None, "")
         else:
@@ -91,14 +92,15 @@ class StateTable:
 
     def _came_online(self, slot: ResourceSlot, outcome: CallOutcome) -> None:
         if slot.state is not ResourceState.ONLINE_PENDING:
-            return  # It failed by an event in the meantime, and that was reported.
+            return  # An event has failed the resource meanwhile, and that was reported.
         if isinstance(outcome, Exception):
             slot.handle.end_run()
             slot.state = ResourceState.FAILED
             self.report_state(slot, f"online failed: {describe_error(outcome)}")
         else:
             slot.state = ResourceState.ONLINE
-            slot.want_is_alive = slot.want_is_alive or bool(slot.spec.copies)  # A poll has it follow.
+            # The poll makes a replica start replicating.
+            slot.want_is_alive = slot.want_is_alive or bool(slot.spec.copies)
             self.start_polling(slot)
             self.report_state(slot)
 
@@ -123,7 +125,7 @@ class StateTable:
         if isinstance(outcome, Exception):
             text = f"{describe_error(outcome)}; it runs on with the previous values"
             self.log(slot, LogLevel.ERROR, f"reload failed: {text}")
-        # What was changed may be wrong, and nobody should have to wait for the next poll to learn it.
+        # The change may be wrong, so check the resource now rather than at the next poll.
         slot.want_is_alive = True
 
     def _closed(self, slot: ResourceSlot, outcome: CallOutcome) -> None:
@@ -143,9 +145,9 @@ class StateTable:
     }
 
     def advance(self, slot: ResourceSlot) -> None:
-        """Start what waits for the present call and termination to be over, the most urgent first."""
+        """Start the most urgent pending work once the current call and termination have finished."""
         if self.slots.get(slot.spec.resource) is not slot:
-            return  # It was closed, and nothing can wait for it any more.
+            return  # The resource was closed, so it has no pending work.
         if slot.call is not None or slot.termination is not None:
             if slot.hung and slot.queued is not None:
                 self.refuse_hung(slot)
@@ -176,10 +178,10 @@ class StateTable:
         elif slot.want_is_alive and slot.state is ResourceState.ONLINE:
             self._poll(slot.spec.resource, PollKind.IS_ALIVE)
 
-    # --- ending one resource --------------------------------------------------------------------------------------
+    # --- Terminating one resource -------------------------------------------------------------------------------------
 
     def terminate(self, slot: ResourceSlot, report: ResourceState | None, detail: str) -> None:
-        """Stop the resource at once; ``report`` is the state to tell afterwards, None to tell nothing."""
+        """Terminate a resource at once. ``report`` is the state to report afterwards, or None to report nothing."""
         self.schedule.forget(slot.spec.resource)
         slot.handle.end_run()
         slot.expected = slot.want_expect = None
@@ -200,7 +202,7 @@ class StateTable:
     def _terminated(self, slot: ResourceSlot, call: Call, outcome: CallOutcome) -> None:
         termination = slot.termination
         if termination is None or termination.call is not call:
-            return  # A hung terminate that came back late; its resource was swept without it.
+            return  # A hung terminate has returned late; the resource was already swept without it.
         slot.termination = None
         if isinstance(outcome, Exception):
             slot.state = ResourceState.FAILED
@@ -212,7 +214,7 @@ class StateTable:
             slot.state = ResourceState.OFFLINE
 
     def handle_all_terminated(self, why: str, left: Sequence[ResourceId]) -> None:
-        """Everything was terminated without asking the books; ``left`` could not be."""
+        """Update the states after a terminate-all, which bypasses this table. ``left`` could not be terminated."""
         for slot in self.slots.values():
             slot.queued = slot.expected = slot.want_expect = None
             if slot.state is not ResourceState.OFFLINE:
@@ -223,12 +225,12 @@ class StateTable:
             if slot.termination is not None:
                 slot.termination.report = None
 
-    # --- trouble --------------------------------------------------------------------------------------------------
+    # --- Failures and timeouts ----------------------------------------------------------------------------------------
 
     def fail(self, slot: ResourceSlot, why: str) -> None:
-        """It failed by itself. Deciding what comes next is the service's business."""
+        """Mark a resource as failed. The service decides what happens next."""
         if slot.termination is not None or self._is_terminating_all():
-            return  # It is being ended, which is why.
+            return  # The failure is caused by the termination in progress.
         if slot.state is ResourceState.ONLINE_PENDING:
             if slot.call is not None:
                 slot.call.abort()
@@ -245,7 +247,7 @@ class StateTable:
         self.report_state(slot, why)
 
     def refuse_hung(self, slot: ResourceSlot) -> None:
-        """It is in hang mode, and what was asked for cannot be done."""
+        """Refuse a request because the resource is in hang mode."""
         slot.queued = None
         slot.state = ResourceState.FAILED
         self.report_state(
@@ -272,15 +274,15 @@ class StateTable:
         if slot.queued is not None:
             self.refuse_hung(slot)
 
-    # --- polls ----------------------------------------------------------------------------------------------------
+    # --- Health checks ------------------------------------------------------------------------------------------------
 
     def start_polling(self, slot: ResourceSlot) -> None:
-        """Poll it from now on."""
+        """Schedule the looks-alive and is-alive polls of a resource."""
         spec = slot.spec
         self.schedule.watch(spec.resource, spec.looks_alive_interval_ms, spec.is_alive_interval_ms)
 
     def poll_all(self, polls: Sequence[Poll]) -> None:
-        """These polls are due."""
+        """Run the polls that are due."""
         for resource, kind in polls:
             self._poll(resource, kind)
 
@@ -295,10 +297,10 @@ class StateTable:
             slot.want_is_alive = False
         self.calls.begin(slot, CallKind.POLL, lambda: self._entry.poll(slot, kind), short_timeout_ms(slot))
 
-    # --- what types say -------------------------------------------------------------------------------------------
+    # --- Reports from resource types ----------------------------------------------------------------------------------
 
     def run_event_handler(self, resource: ResourceId, handler: Callable[[], None]) -> bool:
-        """Run an event handler of a resource; False when it is not known any more."""
+        """Run an event handler of a resource. Returns False if the resource is no longer known."""
         slot = self.slots.get(resource)
         if slot is None:
             return False
@@ -306,22 +308,22 @@ class StateTable:
         return True
 
     def progressed(self, resource: ResourceId, checkpoint: int, call: Call | None) -> None:
-        """A pending resource has got on, by the word of this call if it was one."""
+        """Restart the pending timeout after a progress report. ``call`` is the call that reported, if any."""
         slot = self.slots.get(resource)
         if slot is None or not slot.state.pending or slot.call is None or slot.call.timed_out:
             return
         if call is not None and call is not slot.call:
-            return  # An aborted call of an earlier request.
+            return  # The report comes from an aborted call of an earlier request.
         slot.call.since_ms = monotonic_ms()
         self.report_state(slot, f"checkpoint {checkpoint}")
 
     def failed(self, resource: ResourceId, run: int, why: str) -> None:
-        """The resource has failed during its run of that number."""
+        """Handle a failure reported for the run with this number."""
         slot = self.slots.get(resource)
         if slot is not None and slot.handle.run_number == run:
             self.fail(slot, why)
 
-    # --- telling --------------------------------------------------------------------------------------------------
+    # --- Reporting to the service -------------------------------------------------------------------------------------
 
     def report_state(self, slot: ResourceSlot, detail: str = "", *, terminated: bool = False) -> None:
         """Report the state of a resource."""
@@ -337,5 +339,5 @@ class StateTable:
         )
 
     def log(self, slot: ResourceSlot, level: LogLevel, text: str) -> None:
-        """Write to the cluster log in the name of a resource."""
+        """Write to the service log on behalf of a resource."""
         self._report(ResourceLogged(resource=slot.spec.resource, level=level, text=text))

@@ -1,5 +1,6 @@
-"""How a resource that leads copies asks the log, and waits for its answer
-(:mod:`clussvc.resources.replicas.sync_set`).
+"""Client through which a primary reads and changes the synchronous set in the replicated log.
+
+See :mod:`clussvc.resources.replicas.sync_set`.
 """
 
 from __future__ import annotations
@@ -15,20 +16,22 @@ from clussvc.model.monitor_messages import SyncSetAnswered
 from clussvc.resources.types.base import Copies
 
 REPLY_TIMEOUT_S: Final = 10.0
-"""An election is over long before."""
+"""Timeout for the reply; far longer than a Raft election."""
 
 
 class SyncSetClient:
-    """Of one monitor. ``ask`` may be called from any thread but the main loop's, which gives the answers."""
+    """Blocking requests for one monitor. Call ``request`` from any thread except the main loop, which delivers the
+    replies.
+    """
 
     def __init__(self, send: Callable[[ResourceId, int, int, tuple[str, ...] | None, int], None]) -> None:
-        """``tell`` hands resource, ticket, term, nodes and timeline on to the service."""
+        """``send`` forwards resource, ticket, term, nodes and timeline to the service."""
         self._send = send
         self._tickets = itertools.count(1)
         self._waiting: dict[int, queue.SimpleQueue[SyncSetAnswered]] = {}
 
     def request(self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0) -> Copies:
-        """See ``Resource.tell_copies``."""
+        """Send a request and wait for the reply; see ``Resource.tell_copies``."""
         ticket, answers = next(self._tickets), queue.SimpleQueue[SyncSetAnswered]()
         self._waiting[ticket] = answers
         self._send(resource, ticket, term, None if nodes is None else tuple(sorted(nodes)), timeline)
@@ -47,7 +50,7 @@ class SyncSetClient:
         )
 
     def handle_reply(self, answer: SyncSetAnswered) -> None:
-        """The service has the log's answer."""
+        """Deliver a reply from the service to the waiting request."""
         waiting = self._waiting.get(answer.ticket)
         if waiting is not None:
             waiting.put(answer)

@@ -1,4 +1,4 @@
-"""Waiting for a service until it does what it should."""
+"""Polling for a condition, as used by ``Resource.wait_until``."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from clussvc.model.errors import ClusterError
 PERMANENT_ERRORS: Final = frozenset(
     {"program-not-found", "folder-not-found", "user-not-found", "not-permitted", "bad-command"}
 )
-"""Codes of errors that no patience mends."""
+"""Error codes for which a retry cannot help."""
 
 T = TypeVar("T")
 
@@ -25,9 +25,9 @@ def poll_until_true(
     still_busy: Callable[[], None],
     busy_every_ms: int,
 ) -> T:
-    """The first answer that is true. ``pause`` waits, and raises when nobody wants the answer any more.
+    """Return the first true result of ``condition``. ``pause`` sleeps, and raises if the call is aborted.
 
-    Raises ClusterError(``not-in-time``) with the last answer or error.
+    Raises ClusterError(``not-in-time``) with the last result or error.
     """
     begun_ms = reported_ms = monotonic_ms()
     while True:
@@ -38,7 +38,7 @@ def poll_until_true(
                 return answer
             last = f"the last answer was {answer!r}"
         except NameError:
-            raise  # A mistake in the question.
+            raise  # A bug in the condition.
         except Exception as error:
             if isinstance(error, ClusterError) and error.code in PERMANENT_ERRORS:
                 raise

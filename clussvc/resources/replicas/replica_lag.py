@@ -1,9 +1,9 @@
-"""What a leader's database says of its copies, as :mod:`clussvc.resources.replicas.sync_set` wants to know it.
+"""Replication lag and liveness of replicas, computed for :mod:`clussvc.resources.replicas.sync_set`.
 
-A copy that is not connected is given up soon, since a commit waits for it; one that is connected, and has left
-something unconfirmed for longer, too. Both come back into step by themselves.
+Commits wait for the synchronous replicas, so a disconnected replica counts as lost quickly. A connected replica that
+leaves writes unacknowledged counts as lost after a longer time. Both return to the synchronous set automatically.
 
-Pure: time and positions in the database's log are numbers that the caller brings.
+This module is pure: the caller supplies the time and the WAL positions.
 """
 
 from __future__ import annotations
@@ -16,32 +16,32 @@ from typing import Final
 from clussvc.resources.replicas.sync_set import Names, ReplicationView
 
 DISCONNECTED_TIMEOUT_MS: Final = 400
-"""How long a copy may be without a connection."""
+"""How long a replica may be disconnected."""
 STALLED_TIMEOUT_MS: Final = 700
-"""How long a connected one may confirm nothing although there is something to confirm."""
+"""How long a connected replica may acknowledge nothing while writes are outstanding."""
 LAG_BYTES_MAX: Final = 16 * 1024 * 1024
-"""A copy that is farther behind is not waited for yet."""
+"""A replica with a larger replication lag is not added to the required set yet."""
 SAMPLES_MAX: Final = 600
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReplicaConnection:
-    """A copy that is connected."""
+    """A connected replica."""
 
     name: str
     confirmed: int
-    """The position up to which it has everything on its disk."""
+    """The position up to which the replica has flushed everything to disk."""
 
 
 class ReplicaTracker:
-    """The copies of one leader, from the beginning of its term on."""
+    """Tracks which replicas of one primary are usable, from the start of its term."""
 
     def __init__(self, *, now_ms: int, down: Collection[str] = ()) -> None:
-        """``down``: nodes of which the cluster knows that they do not run; nobody waits for them at all."""
+        """``down`` names the nodes that the cluster knows to be down; they count as lost at once."""
         self._begun_ms = now_ms
         self._down = set(down)
         self._seen: dict[str, tuple[int, int]] = {}
-        """When each was last as it should be, and what it had confirmed by then."""
+        """For each replica, when it last made progress and what it had acknowledged by then."""
 
     def evaluate(
         self,
@@ -54,8 +54,11 @@ class ReplicaTracker:
         written: int,
         mark: int,
     ) -> ReplicationView:
-        """``coming``: copies that are connected and do not count yet. ``written``: the leader's position now; ``mark``:
-        that when ``required`` came into force."""
+        """Classify the replicas after one poll.
+
+        ``connecting`` names replicas that are connected but do not count yet. ``written`` is the primary's position
+        now, and ``mark`` its position when ``required`` took effect.
+        """
         confirmed = {each.name: each.confirmed for each in connected}
         near = {name for name, at in confirmed.items() if written - at <= LAG_BYTES_MAX}
         for name, at in confirmed.items():
@@ -80,17 +83,19 @@ class ReplicaTracker:
 
 
 class ReplicationProgress:
-    """How far the leader and each copy have got: a position, and the time of day at which it was written."""
+    """Replication progress of the primary and of each replica: a position, and the wall time at which it was
+    written.
+    """
 
     def __init__(self) -> None:
         self.written = (0, 0)
         self.replicas: dict[str, tuple[int, int]] = {}
-        """Of all that have been connected in this term. The time may be too early, and is never too late."""
+        """Every replica that has connected in this term. The time may be too early, but never too late."""
         self.connected: Names = frozenset()
         self._recent: deque[tuple[int, int]] = deque(maxlen=SAMPLES_MAX)
 
     def sample(self, written: int, connected: Collection[ReplicaConnection], wall_ms: int) -> None:
-        """One look. While nothing is written nothing changes."""
+        """Record one poll. Positions and times do not change while nothing is written."""
         if written > self.written[0]:
             self.written = written, wall_ms
             self._recent.append(self.written)

@@ -1,16 +1,18 @@
-"""Which copies of a database may follow its leader: the order in which two sets grow and shrink.
+"""Synchronous replica set: the safe order in which replicas are added and removed.
 
-A database that replicates itself keeps a set of copies whose confirmation every commit waits for: what it *requires*.
-The cluster's log keeps the set of nodes that may lead: what is *agreed*. A commit is lost if a node comes to lead that
-lacks it. So one rule holds at every moment, whoever dies at it:
+A replicated database has a set of replicas whose acknowledgement every commit waits for: the *required* set
+(``synchronous_standby_names`` in PostgreSQL). The replicated log has the set of nodes that may be promoted: the
+*agreed* set. A commit is lost if a node that lacks it is promoted. One invariant must therefore hold whenever a node
+fails:
 
-    Whoever is agreed, and does not lead, is required.
+    Every agreed node other than the primary is required.
 
-Therefore a copy is required first and agreed later, when it has all that was written before it was required; and it is
-taken out of the agreed ones first, and required no more afterwards. What was asked of the log and not answered counts
-as agreed and as not agreed, whichever is worse.
+So a replica is first required, and agreed only once it has everything that was written before it became required. It is
+removed from the agreed set first and from the required set afterwards. A proposal without a known outcome counts as
+both committed and not committed, whichever is worse.
 
-Pure: the leader's keeper looks at its database, asks :func:`next_step`, does that one thing, and looks again.
+This module is pure. The primary's manager polls its database, calls :func:`next_step`, performs that one step, and
+polls again.
 """
 
 from __future__ import annotations
@@ -25,28 +27,28 @@ Names = frozenset[str]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReplicationView:
-    """What the leader's database says of its copies, by the names of their nodes."""
+    """The state of the replicas as the primary's database reports it, by node name."""
 
     required: Names
-    """Every commit waits for all of these. A change has come into force when it is seen here."""
+    """Replicas that every commit waits for. A change has taken effect once it shows here."""
     streaming: Names
-    """They receive what is written, and have nearly all of it."""
+    """Replicas that receive new writes and have nearly all of them."""
     caught_up: Names
-    """They have everything that was written before ``required`` came into force."""
+    """Replicas that have everything written before ``required`` took effect."""
     lost: Names = frozenset()
-    """They have not followed for so long that nobody should wait for them."""
+    """Replicas that have not replicated for so long that commits should stop waiting for them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetRequired:
-    """Tell the database: from now on every commit waits for these, and no others."""
+    """Step for the database: make every commit wait for exactly these replicas."""
 
     replicas: Names
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetPromotable:
-    """Tell the cluster's log: these may lead, and no others."""
+    """Step for the replicated log: allow exactly these nodes to be promoted."""
 
     nodes: Names
 
@@ -54,10 +56,10 @@ class SetPromotable:
 def next_step(
     primary: str, agreed: Names, proposed: Names | None, seen: ReplicationView
 ) -> SetRequired | SetPromotable | None:
-    """What to do now; None: nothing. ``asked`` is what the log was told without a known outcome."""
+    """Return the next step, or None if there is nothing to do. ``proposed`` is a proposal without a known outcome."""
     counted = agreed | (proposed or frozenset())
     if missing := counted - {primary} - seen.required:
-        # Somebody has changed the settings of the database.
+        # The database's settings were changed from outside.
         return SetRequired(replicas=seen.required | missing)
     if proposed is not None:
         return SetPromotable(nodes=proposed)
@@ -73,7 +75,7 @@ def next_step(
 
 
 def out_of_sync_reason(config: Config, resource: Resource, node: NodeId) -> str | None:
-    """Why a node must not lead a resource, in words."""
+    """Return why a node must not become the primary, or None. ``apply`` can produce this text, so it is frozen."""
     if not resource.in_step or node in resource.in_step:
         return None
     able = ", ".join(config.node_name(each) for each in resource.in_step)

@@ -1,4 +1,4 @@
-"""Private properties as types and scripts see them."""
+"""Private properties as resource types and scripts see them."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from clussvc.model.settings import PROPERTY_BYTES_MAX
 
 PROPERTIES_MAX: Final = 256
 UNCONFIRMED_MAX: Final = 16
-"""Changes of one property that are under way to the cluster and back."""
+"""Maximum number of changes of one property that the cluster has not confirmed yet."""
 TEXT_MAX: Final = 4_096
 
 
 class PropertyView:
-    """Private properties by name, whatever the case of its letters."""
+    """Read-only private properties with case-insensitive names."""
 
     def __init__(self, values: Mapping[str, PropertyValue]) -> None:
         self._values = dict(values)
@@ -34,13 +34,13 @@ class PropertyView:
         return iter(tuple(self._values))
 
     def get(self, name: str, default: PropertyValue | None = None) -> PropertyValue | None:
-        """The value, or ``default`` when there is none."""
+        """Return the value, or ``default`` if there is none."""
         known = self._names.get(name.casefold())
         return default if known is None else self._values[known]
 
 
 class PropertyBag(PropertyView):
-    """Those of the resource itself; changes are reported to the cluster."""
+    """The resource's own private properties. Changes are reported to the cluster."""
 
     def __init__(
         self, values: Mapping[str, PropertyValue], changed: Callable[[str, PropertyValue | None], None]
@@ -49,15 +49,17 @@ class PropertyBag(PropertyView):
         self._changed = changed
         self._latest = deque([values], maxlen=1)
         self._unconfirmed: dict[str, deque[PropertyValue | None]] = {}
-        """What the resource itself has set of late. The cluster says it back, and it may have said more since."""
+        """Values set by the resource that the cluster has not echoed yet. The resource may set more before an echo
+        arrives.
+        """
 
         self._deferred: dict[str, PropertyValue | None] = {}
-        """What others have set and the resource could not take over; it is not offered again."""
+        """Values set by others that the resource could not reload. They are not offered again."""
         self._rejected: dict[str, PropertyValue | None] = {}
         """The change that made a reload fail. It is offered again only as part of a different change."""
 
     def receive(self, values: Mapping[str, PropertyValue]) -> None:
-        """The cluster has these now; what the resource has set comes back so."""
+        """Record the cluster's current values, which confirm those that the resource has set."""
         self._latest.append(values)
         theirs = {name.casefold(): value for name, value in values.items()}
         for folded, unconfirmed in self._unconfirmed.items():
@@ -66,20 +68,20 @@ class PropertyBag(PropertyView):
                 pass
 
     def latest(self, name: str) -> PropertyValue | None:
-        """What the cluster has said last."""
+        """Return the latest value received from the cluster."""
         return PropertyView(self._latest[0]).get(name)
 
     def is_stored(self, name: str) -> bool:
-        """Whether the cluster has said back what the resource has set last."""
+        """Return whether the cluster has confirmed the value that the resource set last."""
         return not self._unconfirmed.get(name.casefold())
 
     def changed_in(self, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
-        """The names under which the cluster has something else than the resource, by somebody else's doing."""
+        """Return the names whose values in the cluster differ from the resource's because others changed them."""
         theirs = {name.casefold(): (name, value) for name, value in values.items()}
         found = []
         for folded in theirs.keys() | self._names.keys():
             name, value = theirs.get(folded, (self._names.get(folded, folded), None))
-            # As long as the resource's own word is under way, it is the newer one.
+            # An unconfirmed value set by the resource is newer than the cluster's.
             if value == self.get(folded) or self._unconfirmed.get(folded):
                 continue
             if folded not in self._deferred or value != self._deferred[folded]:
@@ -97,14 +99,14 @@ class PropertyBag(PropertyView):
         return rejected
 
     def defer(self, values: Mapping[str, PropertyValue], changed: Sequence[str]) -> tuple[str, ...]:
-        """Those of these names wait for the next online; of which nothing was refused before."""
+        """Defer these changes until the next online. Returns the names that were not deferred before."""
         theirs = {name.casefold(): value for name, value in values.items()}
         new = tuple(name for name in changed if name.casefold() not in self._deferred)
         self._deferred |= {name.casefold(): theirs.get(name.casefold()) for name in changed}
         return new
 
     def with_values(self, values: Mapping[str, PropertyValue], changed: Sequence[str]) -> PropertyBag:
-        """The same with those of these names as they are in ``values``."""
+        """Return a copy in which the ``changed`` names have their values from ``values``."""
         folded = {name.casefold() for name in changed}
         kept = {name: value for name, value in self._values.items() if name.casefold() not in folded}
         taken = {name: value for name, value in values.items() if name.casefold() in folded}
@@ -135,12 +137,12 @@ class PropertyBag(PropertyView):
 
 
 def plain_text(text: object) -> str:
-    """Whatever a type says, as a text of bounded length that can be sent."""
+    """Convert any object to a string of bounded length that can be encoded."""
     return str(text)[:TEXT_MAX].encode("utf-8", "backslashreplace").decode()
 
 
 def _checked_value(name: str, value: Any) -> PropertyValue:
-    """Scripts are not type-checked, so what they set is looked at here."""
+    """Validate a value. Scripts are not type-checked, so this is done at run time."""
     if isinstance(value, int):
         value = int(value)  # Subclasses, such as bool and the exit status of a command, cannot be encoded.
     if isinstance(value, int) and -(2**31) <= value < 2**32:

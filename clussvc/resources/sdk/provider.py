@@ -1,4 +1,4 @@
-"""What a resource depends on, as its type or script sees it."""
+"""Providers: the resources that a resource depends on, as its type or script sees them."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from clussvc.resources.sdk.property_bag import PropertyView
 
 
 class Provider:
-    """Its properties can be read as attributes, too: ``resource.provider("IP Address").Address``."""
+    """One provider. Its properties are also attributes: ``resource.provider("IP Address").Address``."""
 
     def __init__(self, spec: ProviderSpec) -> None:
         self.name = spec.name
@@ -25,7 +25,7 @@ class Provider:
 
 
 def providers_in(spec: ResourceSpec, type_name: str) -> tuple[Provider, ...]:
-    """Those of that type, the nearest first; then those that stand for it: IPv6 Address for IP Address."""
+    """Return the providers of a type, nearest first, followed by substitutes such as IPv6 Address for IP Address."""
     folded = type_name.casefold()
     exactly = [each for each in spec.providers if each.type.casefold() == folded]
     others = [each for each in spec.providers if each.stands_for.casefold() == folded and each not in exactly]
@@ -33,7 +33,7 @@ def providers_in(spec: ResourceSpec, type_name: str) -> tuple[Provider, ...]:
 
 
 def provider_in(spec: ResourceSpec, type_name: str) -> Provider:
-    """The nearest of that type. Raises ClusterError(``no-provider``)."""
+    """Return the nearest provider of a type. Raises ClusterError(``no-provider``)."""
     found: Sequence[Provider] = providers_in(spec, type_name)
     if not found:
         raise ClusterError(

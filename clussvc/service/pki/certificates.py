@@ -1,14 +1,14 @@
-"""The certificates of a running node: renewed long before they end, without a restart, and looked after by nobody.
+"""Certificate renewal: a running node renews its certificates automatically, long before they expire.
 
-Every node has the authority's key, so each renews its own certificate by itself. The authority's own certificate has to
-be the same on all nodes, since a join token names it by its fingerprint. So the coordinator alone makes a new one, and
-the others fetch it: the question that joining machines ask is answered by every member. It keeps the authority's key,
-so old and new vouch for the same certificates, and it does not matter who changes first.
+Every node has the key of the certificate authority (CA), so each renews its own certificate. The CA certificate must be
+the same on all nodes, because a join token identifies it by fingerprint. Only the coordinator renews it, and the other
+nodes fetch it with the request that joining machines use, which every member answers. The CA key stays the same, so the
+old and new CA certificates validate the same certificates, and the order of the switch does not matter.
 
-Releases below level 1 know nothing of this, and take a token of a node with another certificate for that of another
-cluster. As long as one may take part, the authority's certificate stays as it is.
+Releases below functional level 1 do not support this, and would attribute a token with another CA certificate to
+another cluster. The CA certificate is not renewed while such a release may take part.
 
-A clock that is wrong does no harm: certificates are only ever exchanged for ones that end later.
+A wrong clock does no harm, because a certificate is only ever replaced by one that expires later.
 """
 
 from __future__ import annotations
@@ -28,18 +28,18 @@ from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
 
 RENEW_BELOW: Final = datetime.timedelta(days=VALID_DAYS // 3)
-"""More than three years before the end: whatever keeps a certificate from being renewed can be found meanwhile."""
+"""More than three years before expiry, which leaves time to find whatever prevents a renewal."""
 
 WARN_BELOW: Final = datetime.timedelta(days=365)
 CHECK_INTERVAL_S: Final = 6 * 3600.0
 SECOND_CHECK_S: Final = 60.0
-"""The first look is at the start; the second one comes so much later, when the node has found the others."""
+"""The first check runs at start-up. The second runs after this time, when the node has found its peers."""
 
 log = structlog.get_logger()
 
 
 class CertificateManager:
-    """Looks after ``ca.pem`` and ``node.pem`` in a thread of its own."""
+    """Renews ``ca.pem`` and ``node.pem`` in a background thread."""
 
     def __init__(
         self,
@@ -52,9 +52,11 @@ class CertificateManager:
         warn: Callable[[str], None],
         lock: AbstractContextManager[object] | None = None,
     ) -> None:
-        """``ask_others`` gives the authority's certificate (PEM) as other members have it; ``may_succeed`` says whether
-        this node is the one to make a new one now; ``use`` is called when the files have changed; ``warn`` tells people
-        of a certificate that ends soon although it should have been renewed; ``lock`` is held while files change."""
+        """``query_peers`` returns the CA certificates (PEM) of the other members. ``may_renew_authority`` returns
+        whether this node should renew the CA certificate now. ``use`` is called after the files have changed. ``warn``
+        reports a certificate that expires soon although it should have been renewed. ``lock`` is held while files
+        change.
+        """
         self._lock = lock or threading.Lock()
         self.authority = authority
         self._keys = keys
@@ -66,19 +68,19 @@ class CertificateManager:
         self._thread = threading.Thread(target=self._run, name="certificates", daemon=True)
 
     def start(self) -> None:
-        """Look now, and then every few hours."""
+        """Check now, and then every few hours."""
         self._thread.start()
 
     def stop(self) -> None:
-        """Look no more; what is under way ends by itself."""
+        """Stop checking. A check in progress runs to its end."""
         self._stopping.set()
 
     def expiry_dates(self) -> Mapping[str, datetime.datetime]:
-        """When this node's certificate and that of the authority end."""
+        """Return the expiry dates of this node's certificate and of the CA certificate."""
         return {"node": expiry_of(self._own.read_bytes()), "authority": expiry_of(self.authority.pair.certificate)}
 
     def check(self) -> None:
-        """Renew what is due, and warn of what could not be renewed."""
+        """Renew the certificates that are due, and warn about those that could not be renewed."""
         problem = ""
         try:
             others = list(self._query_peers())
@@ -101,11 +103,11 @@ class CertificateManager:
             try:
                 self.check()
             except (ClusterError, OSError) as error:
-                # Files that cannot be read now; nothing depends on them before the next look.
+                # The files are unreadable at the moment; nothing depends on them before the next check.
                 log.warning("certificate.not-seen", because=str(error))
 
     def _update_authority(self, others: Iterable[bytes]) -> bool:
-        """Take over the newest certificate of the authority that anybody has, or make one; whether it is a new one."""
+        """Adopt the newest CA certificate of any node, or renew it. Returns whether it has changed."""
         before = self.authority
         for known in others:
             if self.authority.is_succeeded_by(known):

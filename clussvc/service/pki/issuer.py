@@ -1,4 +1,4 @@
-"""What a member gives out: tokens for new nodes, and certificates for administrators."""
+"""Issuing of join tokens for new nodes and of certificates for administrators."""
 
 from __future__ import annotations
 
@@ -15,21 +15,21 @@ from clussvc.model.security.certificate_expiry import issue_time_ms
 from clussvc.ports import Clock, ClusterAccess
 
 JOIN_CONTACTS_MAX = 8
-"""How many members are named in a token."""
+"""Maximum number of member addresses in a token."""
 CLOCKS_AGE_MS = 2_000
 
 
 class Issuer:
-    """By the cluster's authority."""
+    """Issues tokens and certificates with the cluster's certificate authority."""
 
     def __init__(self, access: ClusterAccess, authority: Authority, clock: Clock) -> None:
         self._access = access
         self.authority = authority
-        """It may be exchanged for a renewed one."""
+        """Replaced when the CA is renewed."""
         self._clock = clock
 
     def join_token(self, *, node_name: str, valid_s: int) -> str | Report:
-        """See ports.ClusterAccess."""
+        """Create a join token; see ``ClusterAccess.make_join_token``."""
         token_id, secret = new_secret()
         now_ms = self._clock.wall_ms()
         update = AddJoinToken(
@@ -57,11 +57,11 @@ class Issuer:
         )
 
     def _now(self) -> datetime:
-        """The time by the clocks of all nodes, so that a slow clock here does not issue an expired certificate."""
+        """Return the time according to all nodes, so that a slow local clock does not issue an expired certificate."""
         return datetime.fromtimestamp(issue_time_ms(self._access.clocks_ms(CLOCKS_AGE_MS)) / 1000, UTC)
 
     def administrator(self, *, name: str, role: str) -> Mapping[str, str]:
-        """See ports.ClusterAccess.make_admin_certificate."""
+        """Issue a certificate; see ``ClusterAccess.make_admin_certificate``."""
         pair = self.authority.issue_administrator(name=name, role=role, now=self._now())
         return {
             "certificate": pair.certificate.decode(),
@@ -71,7 +71,7 @@ class Issuer:
         }
 
     def renew(self, certificate: str, ring: KeyRing) -> Mapping[str, str]:
-        """See ports.ClusterAccess.renew_admin_certificate."""
+        """Renew a certificate; see ``ClusterAccess.renew_admin_certificate``."""
         return {
             "certificate": ring.authority.renew(
                 certificate.encode(), ring.files["former.pem"], now=self._now()

@@ -1,4 +1,4 @@
-"""The keys in a node's folder, and the TLS that is made of them. What is missing or damaged is told with a way out."""
+"""Loading of a node's key files and TLS contexts. Errors for missing or damaged files include the remedy."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from clussvc.model.errors import ClusterError
 
 
 def read_key(path: Path) -> bytes:
-    """Raises ClusterError(``key-missing``)."""
+    """Read a key file. Raises ClusterError(``key-missing``)."""
     try:
         return path.read_bytes()
     except OSError as error:
@@ -23,13 +23,13 @@ def read_key(path: Path) -> bytes:
 
 
 def read_authority(directory: Path, cluster_id: str) -> Authority:
-    """The authority of the cluster, of which every node has the key. Raises ClusterError(``key-missing``)."""
+    """Load the cluster's certificate authority, whose key every node has. Raises ClusterError(``key-missing``)."""
     pair = KeyPair(certificate=read_key(directory / "ca.pem"), key=read_key(directory / "ca.key"))
     return Authority(cluster_id=cluster_id, pair=pair)
 
 
 def load_tls_contexts(directory: Path) -> tuple[ssl.SSLContext, ssl.SSLContext]:
-    """For who is called by other nodes, and for who calls them. Raises ClusterError(``key-...``)."""
+    """Return the server and client TLS contexts for connections between nodes. Raises ClusterError(``key-...``)."""
     for name in ("node.pem", "node.key", "ca.pem"):
         read_key(directory / name)
     try:

@@ -1,4 +1,4 @@
-"""This node's part in an exchange of the keys: it takes the step that is wanted, first on its disk, then in use."""
+"""Key rotation on one node: performs the requested step, first on disk and then in the running service."""
 
 from __future__ import annotations
 
@@ -21,23 +21,23 @@ log = structlog.get_logger()
 
 
 class KeyManager:
-    """For any thread but the core's."""
+    """Manages the key files of one node. Must not be used from the core thread."""
 
     def __init__(self, file: NodeConfig, use: Callable[[KeyRing], None]) -> None:
-        """``use`` returns when everything on this node works with these keys, or raises ClusterError."""
+        """``use`` returns once everything on this node works with the given keys, or raises ClusterError."""
         self._node_config, self._use = file, use
         self.lock = threading.RLock()
-        """Held by whoever changes the folder."""
+        """Held while the key directory is changed."""
         finish_change(file.keys)
         self.problem = UNFINISHED if (file.keys / "other.key").exists() else ""
 
     def read(self) -> KeyRing:
-        """Raises OSError."""
+        """Read the key ring from disk. Raises OSError."""
         return KeyRing.read(self._node_config.keys, self._node_config.cluster_id)
 
     @contextlib.contextmanager
     def locked(self) -> Iterator[KeyRing]:
-        """For who gives the keys away: no exchange begins meanwhile. Raises ClusterError(``keys-changing``)."""
+        """Yield the keys for handing out, and block key rotation meanwhile. Raises ClusterError(``keys-changing``)."""
         with self.lock:
             ring = self.read()
             if ring.steps % STEPS:
@@ -45,7 +45,9 @@ class KeyManager:
             yield ring
 
     def answer(self, question: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Take the ``step`` if it is the next one; the first of three with the ``next`` keys, or with new ones."""
+        """Perform ``step`` if it is the next one. The first of the three steps uses the ``next`` keys or generates new
+        ones.
+        """
         with self.lock:
             finish_change(self._node_config.keys)
             before = ring = self.read()
@@ -54,7 +56,7 @@ class KeyManager:
                 ring.write(self._node_config.keys, before)
                 log.info("keys.step", step=ring.steps)
             self.problem = UNFINISHED if ring.steps % STEPS else ""
-            self._use(ring)  # Also without a step: the last one may have got no further than the disk.
+            self._use(ring)  # Even without a step, since the previous one may only have reached the disk.
             return {"steps": ring.steps, "next": ring.files["next.json"].decode()}
 
     def _next_step(self, ring: KeyRing, next_keys: str) -> KeyRing:

@@ -1,4 +1,4 @@
-"""The time of day according to every node, by which certificates are dated and judged."""
+"""Wall clocks of all nodes, used to date and to validate certificates."""
 
 from __future__ import annotations
 
@@ -9,23 +9,23 @@ from typing import Any, Final
 from clussvc.ports import Clock
 
 WAIT_S: Final = 2.0
-"""How long a caller waits for new readings before it goes on with the last ones."""
+"""How long a caller waits for new readings before it uses the previous ones."""
 
 
 class NodeClocks:
-    """Asks the other nodes for their clocks on demand. The last reading of an unreachable node is carried forward."""
+    """Queries the other nodes' clocks on demand. The last reading of an unreachable node is extrapolated."""
 
     def __init__(self, query: Callable[[], Mapping[str, Mapping[str, Any]]], clock: Clock) -> None:
-        """``ask`` is an inquiry of all nodes, whose answers have ``ahead_ms``."""
+        """``query`` queries all nodes; the replies contain ``ahead_ms``."""
         self._query, self._clock = query, clock
         self._lock = threading.Lock()
         self._offsets_ms: dict[str, int] = {}
-        """Each node's time of day minus this machine's time since boot, which setting our clock does not change."""
+        """Each node's wall time minus this machine's time since boot. Setting the local clock does not change it."""
         self._queried_ms: int | None = None
         self._answered = threading.Event()
 
     def read(self, own: str, nodes: Collection[str], max_age_ms: int) -> list[int]:
-        """The present time of day on each of these nodes whose clock is known. ``own`` is the name of this one."""
+        """Return the current wall time of each of these nodes whose clock is known. ``own`` is this node's name."""
         with self._lock:
             now_ms = self._clock.now_ms()
             if self._queried_ms is None or (self._answered.is_set() and now_ms - self._queried_ms >= max_age_ms):

@@ -1,4 +1,4 @@
-"""Runs servers' configuration checkers for other nodes, and asks other nodes to run them."""
+"""Remote configuration checks: runs a server's configuration checker for another node, or on another node."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from clussvc.service.resource_types.inspector import TypeInspector
 
 TOPIC: Final = "check config"
 VALIDATE_TIMEOUT_S: Final = 6.0
-"""During validation no further checker is started after this time, so that the node's answer is not late."""
+"""During validation no further checker is started after this time, so that the node's reply is not late."""
 
 
 def check_on_node(access: ClusterAccess, inspector: TypeInspector, check: ConfigCheck, node: str) -> Sequence[str]:
-    """See ports.ClusterAccess.check_config."""
+    """Run a checker on a node; see ``ClusterAccess.check_config``."""
     if not inspector.has_checker(check):
         return ()
     answer = access.inquire({"topic": TOPIC, "check": codec.to_plain(check)}, [node]).get(node, {})
@@ -33,7 +33,7 @@ def check_on_node(access: ClusterAccess, inspector: TypeInspector, check: Config
 
 
 def answer_check(inspector: TypeInspector, question: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Run a checker for the node that asks."""
+    """Run a checker on behalf of the requesting node."""
     try:
         return {"problems": inspector.check_config(codec.from_plain(ConfigCheck, question["check"]))}
     except ClusterError as error:
@@ -43,7 +43,7 @@ def answer_check(inspector: TypeInspector, question: Mapping[str, Any]) -> Mappi
 def check_stored(
     inspector: TypeInspector, config: Config, resources: Iterable[Resource], node: NodeId
 ) -> tuple[dict[str, Sequence[str]], list[str]]:
-    """The checkers' objections to stored values by resource name, and the names for which no time was left."""
+    """Check stored values. Returns the problems by resource name, and the names that were skipped for lack of time."""
     deadline_s = time.monotonic() + VALIDATE_TIMEOUT_S
     found: dict[str, Sequence[str]] = {}
     skipped = []

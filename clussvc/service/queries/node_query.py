@@ -1,28 +1,29 @@
-"""What only each node knows of itself, asked of several at once. It needs no quorum.
+"""Node queries: a fan-out RPC for facts that only each node knows about itself. It needs no quorum.
 
-=========  ===========================================================================================================
-topic      answer
-=========  ===========================================================================================================
-machine    what it is, how its disk does, what it lacks, which fence devices do not answer
-release    which one ``runs``, and which is ``installed``
-keys       see :mod:`clussvc.service.pki.key_rotation`
-restart    see :mod:`clussvc.service.hot_restart`
-clock      nothing but ``ahead_ms``
-sessions   its console ``sessions``, or those that it has ended because their id or name is ``end``
-nlb        the ``verdict`` or ``status`` of its load-balancing host; see :mod:`clussvc.nlb.host.claim_relay`
-listen     the ``ports`` at which it sends back, for a while, what begins with a ``word``
-ways       how the ``ways`` do to those who are ``listening``
-ready      what keeps it from running the resources of ``groups`` (none: all), and their fingerprints
-check ...  see :mod:`clussvc.service.queries.config_checks`
-paths      which of the ``paths`` exist, and why they cannot be checkpoints
-probe      see :mod:`clussvc.service.queries.probes`
-log        its ``lines`` from ``since_ms`` to ``until_ms`` after the first ``skip``, and whether there are ``more``
-history    its ``entries`` of the event history ``after`` a cursor, up to the first gap
-=========  ===========================================================================================================
+  =========  =========================================================================================================
+  topic      reply
+  =========  =========================================================================================================
+  machine    hardware and system, disk speed, warnings, and the fence devices that do not respond
+  release    the release that ``runs``, and the one that is ``installed``
+  keys       see :mod:`clussvc.service.pki.key_rotation`
+  restart    see :mod:`clussvc.service.hot_restart`
+  clock      only ``ahead_ms``
+  sessions   the console ``sessions``, or those that were closed because their id or name is ``end``
+  nlb        the ``verdict`` or ``status`` of the NLB host; see :mod:`clussvc.nlb.host.claim_relay`
+  listen     the ``ports`` on which the node echoes, for a while, datagrams that begin with ``word``
+  ways       test results for the network paths (``ways``) to the nodes that are ``listening``
+  ready      why the node cannot run the resources of ``groups`` (all if empty), and their fingerprints
+  check ...  see :mod:`clussvc.service.queries.config_checks`
+  paths      which of the ``paths`` exist, and why they cannot be checkpointed
+  probe      see :mod:`clussvc.service.queries.probes`
+  log        service log ``lines`` from ``since_ms`` to ``until_ms`` after ``skip``, and whether there are ``more``
+  history    ``entries`` of the event history ``after`` a cursor, up to the first gap
+  =========  =========================================================================================================
 
-The topics about the quorum are in :mod:`clussvc.service.queries.quorum`.
+The quorum topics are in :mod:`clussvc.service.queries.quorum`.
 
-Each answer has ``ahead_ms``, by how much the clock of that node is ahead of this one's; or only ``silent``, the reason.
+Each reply has ``ahead_ms``, the offset of that node's clock from this one's. A failed query has only ``silent``, the
+reason.
 """
 
 from __future__ import annotations
@@ -62,17 +63,17 @@ from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.survey import inventory, releases
 
 CONCURRENT_MAX: Final = 4
-"""So many are answered, and four times as many nodes asked."""
+"""Maximum number of queries answered at once. Four times as many nodes are queried at once."""
 LOG_CHARS_MAX: Final = 300_000
 DEVICE_TIMEOUT_MS: Final = 8_000
 _QUOTING: Final = frozenset({"problems", "unchecked", "mute_devices", "shortcomings", "silent"})
-"""The parts of answers that may quote property values or the output of programs."""
+"""The reply fields that may quote property values or the output of programs."""
 
 Payload = Mapping[str, Any]
 
 
 class NodeQueries:
-    """Both ends, on one node; for any thread but the core's."""
+    """Client and server of node queries on one node. Must not be used from the core thread."""
 
     def __init__(
         self,
@@ -86,7 +87,7 @@ class NodeQueries:
         self._slots = threading.Semaphore(CONCURRENT_MAX)
 
     def inquire(self, question: Payload, nodes: Collection[str] = ()) -> dict[str, Payload]:
-        """See ports.ClusterAccess."""
+        """Query these nodes, or all; see ``ClusterAccess.inquire``."""
         asked = [each for each in self._access.config().nodes.values() if not nodes or each.name in nodes]
         with ThreadPoolExecutor(4 * CONCURRENT_MAX, "inquiry") as pool:
             return dict(pool.map(lambda node: (node.name, self._query_node(node, question)), asked))
@@ -119,11 +120,11 @@ class NodeQueries:
             # An earlier release recognises fewer secrets.
             answer["lines"] = [*map(self._access.redactor().log_line, answer["lines"])]
         least_ms, most_ms = answer["left_ms"] - back_ms, answer["came_ms"] - sent[0]
-        # Clocks that may agree are taken to agree: one of the two ways may have been the slower.
+        # Report no offset if the clocks may agree, since one direction of the round trip may have been slower.
         return {**answer, "ahead_ms": 0 if least_ms <= 0 <= most_ms else (least_ms + most_ms) // 2}
 
     def _address(self, node: Node) -> str:
-        """On the first internal network on which it is heard."""
+        """Return the node's address on the first internal network on which it is reachable."""
         config = self._access.config()
         me = config.nodes.get(self._access.node_id(), node)
         shared = (at for at in config.internal_positions if at < min(len(me.addresses), len(node.addresses)))
@@ -135,7 +136,7 @@ class NodeQueries:
         return node.addresses[next(works, 0)]
 
     def answer(self, asked: bytes) -> bytes:
-        """Never raises."""
+        """Answer a query. Never raises."""
         received_ms, reply = _wall_ms(), {"silent": "it is busy with other questions", "busy": True}
         topics: dict[str, Callable[[Payload], Payload]] = {
             "release": lambda _: releases(),
@@ -196,7 +197,7 @@ class NodeQueries:
         return {"ways": probe_paths(question["word"], paths_from(me, networks, question["listening"]))}
 
     def _unresponsive_devices(self) -> dict[str, str]:
-        """Those of the node before this one: devices bear few sessions, and none is used by its own node."""
+        """Check the fence devices of the previous node. Devices allow few sessions, and no node uses its own device."""
         config, mute = self._access.config(), {}
         up = sorted({self._access.node_id(), *(each.id for each in config.nodes.values() if each.up)})
         for device in config.fence_devices.values():
@@ -235,7 +236,7 @@ class NodeQueries:
         }
 
     def _log(self, question: Payload) -> Payload:
-        # In whole seconds, so that all parts of a long answer begin at one line.
+        # Round the offset to seconds, so that all pages of a long reply count from the same line.
         since_ms, until_ms = (question[name] + round(question["ahead_ms"], -3) for name in ("since_ms", "until_ms"))
         found = read_log(self._node_config.data / "service.log", since_ms, until_ms, question.get("cursors"))
         lines, room = [], LOG_CHARS_MAX
@@ -255,7 +256,7 @@ class NodeQueries:
 
 
 def machine_up_ms() -> int:
-    """Since its first process began, which also holds of a container."""
+    """Return the time since process 1 started, which is also correct in a container."""
     try:
         ticks = int(Path("/proc/1/stat").read_text().rpartition(")")[2].split()[19])
     except OSError:

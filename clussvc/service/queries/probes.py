@@ -1,4 +1,4 @@
-"""Answers the inquiry ``probe``: which of some resources are active on this node without the cluster."""
+"""The ``probe`` node query: finds resources that are active on this node outside the cluster's control."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _MANAGED: Final = Activity(text="the cluster runs it", evidence=Evidence.SKIPPED
 def answer_probes(
     access: ClusterAccess, inspector: TypeInspector, run: Path, question: Mapping[str, Any]
 ) -> Mapping[str, Any]:
-    """``run`` is the run directory of the node."""
+    """Probe the requested resources. ``run`` is the node's run directory."""
     me = access.node_id()
     probes = [
         each
@@ -53,12 +53,16 @@ def answer_probes(
 
 
 def _may_have_probe(inspector: TypeInspector, type_name: str) -> bool:
-    """The types of packages are never imported into the service, so only the inspector process can tell."""
+    """Return whether a type may have a probe. Third-party types are never imported here, so only the inspector process
+    knows.
+    """
     return not inspector.is_built_in(type_name) or can_probe(TypeCatalogue().find(type_name))
 
 
 def _managed(access: ClusterAccess, run: Path) -> set[ResourceId]:
-    """The resources that the cluster runs here. The monitors' records cover the delay until a state is reported."""
+    """Return the resources that the cluster runs here. The monitors' undo records cover the delay until a state is
+    reported.
+    """
     config, me = access.config(), access.node_id()
     recorded = {ResourceId(unquote(path.stem).partition(INSTANCE_SIGN)[0]) for path in run.glob("*/state/*.json")}
     here = (each for group in config.groups_owned_by(me) for each in config.resources_of(group.id))

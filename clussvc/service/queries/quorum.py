@@ -1,13 +1,13 @@
-"""What a node answers when it is asked about the quorum disk, the witness and its round-trip times.
+"""Node queries about the quorum disk, the witness and round-trip times.
 
-===============  =======================================================================================================
-topic            answer
-===============  =======================================================================================================
-quorum-access    the ``trouble`` that it had at its last check of the disk or witness
-quorum-disk      the ``trouble`` that it has now with the prepared disk of a ``quorum`` that is not in use yet
-witness-marker   the ``trouble`` that it has when it does ``step`` (write, find, remove) with a ``marker`` file
-round-trips      ``round_trips_ms`` to the other nodes, by their names
-===============  =======================================================================================================
+===============  ===================================================================================================
+topic            reply
+===============  ===================================================================================================
+quorum-access    the error (``trouble``) of the node's last check of the disk or witness
+quorum-disk      the error on opening the prepared disk of a ``quorum`` that is not in use yet
+witness-marker   the error on performing ``step`` (write, find, remove) with a ``marker`` file
+round-trips      ``round_trips_ms`` to the other nodes, by name
+===============  ===================================================================================================
 """
 
 from __future__ import annotations
@@ -31,13 +31,13 @@ from clussvc.setup.quorum_choice import opener, standbys_can_read
 STORAGE_TIMEOUT_S: Final = 3.0
 """Storage that takes longer counts as unreachable."""
 WAITING_MAX: Final = 4
-"""How many threads may hang on storage that does not answer."""
+"""Maximum number of threads that may hang on unresponsive storage."""
 
 Payload = Mapping[str, Any]
 
 
 class QuorumQueries:
-    """The topics of this module, for :class:`clussvc.service.queries.node_query.NodeQueries`."""
+    """The quorum topics of :class:`clussvc.service.queries.node_query.NodeQueries`."""
 
     def __init__(
         self,

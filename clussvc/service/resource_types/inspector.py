@@ -1,7 +1,7 @@
-"""What resource types say of themselves on this node, asked without harm to the service.
+"""Type inspector: queries the resource types installed on this node without endangering the service.
 
-Types that come with the product are asked here. Those of packages, and what runs scripts of administrators, are asked
-in a process of their own, which is started when it is needed, ended when it has been idle, and killed when it hangs.
+Built-in types are called in this process. Third-party types and administrators' scripts are called in a separate
+process, which is started on demand, stopped when idle, and killed if it hangs.
 """
 
 from __future__ import annotations
@@ -27,20 +27,20 @@ from clussvc.resources.types.catalogue import ENTRY_POINT_GROUP, TypeCatalogue, 
 from clussvc.resources.types.config_check import CHECK_TIMEOUT_S, ConfigCheck, has_checker
 
 REPLY_TIMEOUT_S: Final = 10.0
-"""How long a question may take: the interpreter starts, a package is imported, and a check looks at something."""
+"""Timeout of one request, which covers starting the interpreter, importing a package and running a check."""
 READY_TIMEOUT_S: Final = 2.0
-"""How long a type may look whether a resource could run; one that takes longer is not asked about the next ones."""
+"""Timeout of a type's readiness check. A type that exceeds it is not called for its remaining resources."""
 BATCH_SIZE: Final = 50
-"""About so many resources it is asked at once."""
+"""Maximum number of resources per request."""
 IDLE_S: Final = 30.0
 REPLY_BYTES_MAX: Final = 4 << 20
 
 
 class TypeInspector:
-    """All methods may be called from any thread; questions to the process wait for each other."""
+    """Client of the inspector process. Thread-safe; requests to the process are serialised."""
 
     def __init__(self, *, background: bool = False) -> None:
-        """``patient``: nobody waits for the answers, so its process lets others go first."""
+        """With ``background``, no caller is waiting for the replies, and the process runs at a lower priority."""
         self._background = background
         self._lock = threading.Lock()
         self._process: subprocess.Popen[bytes] | None = None
@@ -48,22 +48,22 @@ class TypeInspector:
         self._built_in: tuple[TypeDeclaration, ...] = ()
 
     def installed(self) -> tuple[tuple[TypeDeclaration, ...], Mapping[str, str]]:
-        """What all types declare that are installed here, and of those that cannot be used, why not, by their names.
+        """Return the declarations of all installed types, and the errors of the unusable ones by name.
 
-        Raises ClusterError(``type-stuck``) when the packages cannot be looked at.
+        Raises ClusterError(``type-stuck``) if the packages cannot be inspected.
         """
         self._built_in = self._built_in or built_in_declarations()
         if not entry_points(group=ENTRY_POINT_GROUP):
             return self._built_in, {}
         with self._lock:
-            # Another process than before: a package may have been changed since.
+            # Use a new process, since a package may have changed.
             self._close()
             reply = self._request({"ask": "declarations"})
         declared = tuple(codec.from_plain(TypeDeclaration, each) for each in reply["declared"])
         return (*self._built_in, *declared), reply["troubles"]
 
     def problems(self, type_name: str, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """See ports.ClusterAccess.value_problems."""
+        """Run a type's own check of these values; see ``ClusterAccess.value_problems``."""
         if (trusted := self._trusted(type_name)) is not None:
             return trusted.check(values)
         with self._lock:
@@ -73,12 +73,12 @@ class TypeInspector:
         return [str(each) for each in reply["problems"]]
 
     def is_built_in(self, type_name: str) -> bool:
-        """Whether the type comes with the product."""
+        """Return whether the type is built in."""
         self._built_in = self._built_in or built_in_declarations()
         return any(each.name.casefold() == type_name.casefold() for each in self._built_in)
 
     def probe(self, probes: Sequence[ResourceProbe], node_name: str) -> dict[ResourceId, Activity]:
-        """Which of these resources are active on this node. Raises ClusterError(``type-stuck``)."""
+        """Return which of these resources are active on this node. Raises ClusterError(``type-stuck``)."""
         question = {"ask": "probe", "probes": codec.to_plain(probes), "node": node_name}
         with self._lock:
             reply = self._request(question, PROBE_LIMIT_S + REPLY_TIMEOUT_S / 2)
@@ -88,14 +88,16 @@ class TypeInspector:
         return found
 
     def _trusted(self, type_name: str) -> type[ResourceType] | None:
-        """The class of a built-in type that runs no administrator's code, and so may be called in the service."""
+        """Return the class of a built-in type that runs no administrator's code, and so may be called in the
+        service.
+        """
         if not self.is_built_in(type_name):
             return None
         found = TypeCatalogue().find(type_name)
         return None if found.runs_foreign_code else found
 
     def has_checker(self, check: ConfigCheck) -> bool:
-        """Whether the type may have a configuration checker for these values. True if this node cannot tell."""
+        """Return whether the type may have a configuration checker for these values; True if this node cannot tell."""
         if check.can_be_skipped:
             return False
         if (trusted := self._trusted(check.type)) is not None:
@@ -107,7 +109,7 @@ class TypeInspector:
         return bool(reply.get("has", True))
 
     def check_config(self, check: ConfigCheck) -> Sequence[str]:
-        """Run the server's own checker on this node. Raises ClusterError if it cannot judge."""
+        """Run the server's own checker on this node. Raises ClusterError if it cannot decide."""
         question = {"ask": "check config", "type": check.type, "values": codec.to_plain(dict(check.values))}
         with self._lock:
             reply = self._request({**question, "check": codec.to_plain(check)}, CHECK_TIMEOUT_S + REPLY_TIMEOUT_S / 2)
@@ -116,7 +118,7 @@ class TypeInspector:
         return [str(each) for each in reply["problems"]]
 
     def ready(self, questions: Sequence[tuple[str, Mapping[str, PropertyValue]]]) -> list[Sequence[str]]:
-        """What keeps this node from running resources of these types with these private properties, for each of them.
+        """Return, for each type and its private properties, why this node cannot run the resource.
 
         Raises ClusterError(``type-stuck``).
         """
@@ -133,8 +135,11 @@ class TypeInspector:
     def validate(
         self, questions: Sequence[tuple[str, Mapping[str, PropertyValue], bool]]
     ) -> list[tuple[list[str], str]]:
-        """For somebody who waits: all that is wrong with each here, and its fingerprint. The third of a question: it
-        runs here, so nothing is wrong, though its port is taken."""
+        """Return the problems and the fingerprint of each resource on this node, for a caller that is waiting.
+
+        The third element of a query means that the resource runs here. It then has no problems, although its port is in
+        use.
+        """
         found: list[tuple[list[str], str]] = []
         for at in range(0, len(questions), BATCH_SIZE):
             some = [
@@ -145,7 +150,7 @@ class TypeInspector:
         return found
 
     def close(self) -> None:
-        """End the process, if there is one; a question under way is not waited for."""
+        """Kill the process, if there is one, without waiting for a request in progress."""
         if process := self._process:
             process.kill()
         self._stop_process()
@@ -154,7 +159,7 @@ class TypeInspector:
         with self._lock:
             self._close()
 
-    # --- the process, under the lock ----------------------------------------------------------------------------------
+    # --- The inspector process (hold the lock) ------------------------------------------------------------------------
 
     def _request(self, question: Mapping[str, Any], limit_s: float | None = None) -> dict[str, Any]:
         if self._idle_timer is not None:
@@ -191,7 +196,7 @@ class TypeInspector:
         while not answer.endswith(b"\n"):
             if not select.select([process.stdout], [], [], limit_s)[0]:
                 raise ValueError(f"nothing came within {limit_s:.0f} s")
-            # What has arrived, without waiting for more.
+            # Read what has arrived, without waiting for more.
             chunk = process.stdout.read1(65_536)  # type: ignore[attr-defined]  # it is a BufferedReader
             if not chunk or len(answer) > REPLY_BYTES_MAX:
                 raise ValueError("its process ended" if not chunk else "its answer has no end")

@@ -1,8 +1,7 @@
-"""Asks, now and then, whether this node could run what others have, and tells the cluster what speaks against it.
+"""Readiness check: periodically tests whether this node could run the other nodes' resources, and reports problems.
 
-Nothing is moved or started: types are asked by their entry point ``ready``, in a process of its own that is gone
-between two rounds. So an administrator hears that a program is missing on the reserve node before the day on which it
-is needed.
+Nothing is moved or started. The ``ready`` entry point of each type is called in a separate process that exits between
+rounds. Administrators thus learn that a program is missing on a standby node before a failover needs it.
 """
 
 from __future__ import annotations
@@ -23,11 +22,11 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report
 
 ROUND_S: Final = 300.0
-"""So often everything is asked again, since programs and disks come and go without a word to the cluster."""
+"""Interval between full checks. Programs and disks appear and disappear without the cluster being notified."""
 PAUSE_S: Final = 5.0
-"""Changes of the configuration come in bursts; this long after the first one they are looked at together."""
+"""Configuration changes come in bursts, so they are checked together this long after the first one."""
 REPORTED_MAX: Final = 200
-"""Who is not ready for more resources than these has one cause for it, and need not tell it of all."""
+"""Report at most this many unready resources; more will share one cause."""
 WHY_MAX: Final = 300
 
 ReadinessQuery = tuple[str, Mapping[str, PropertyValue]]
@@ -36,7 +35,7 @@ log = structlog.get_logger()
 
 
 class ReadinessChecker:
-    """Of one node; ``start`` and ``stop`` may be called once each."""
+    """The readiness check of one node. ``start`` and ``stop`` may be called once each."""
 
     def __init__(
         self,
@@ -47,7 +46,7 @@ class ReadinessChecker:
         execute: Callable[[Update], Report | None],
         pause_s: float = PAUSE_S,
     ) -> None:
-        """``ready`` answers, for each type and its private properties, what keeps this node from running it."""
+        """``ready`` returns, for each type and its private properties, why this node cannot run the resource."""
         self._node = node
         self._ready = ready
         self._config = config
@@ -61,16 +60,16 @@ class ReadinessChecker:
         self._thread = threading.Thread(target=self._run, name="rehearsal", daemon=True)
 
     def start(self) -> None:
-        """Begin to wait for something to ask."""
+        """Start the background thread."""
         self._thread.start()
 
     def stop(self) -> None:
-        """End soon; nobody waits for a type that is being asked."""
+        """Stop soon, without waiting for a check in progress."""
         self._stopping.set()
         self._changed.set()
 
     def update_config(self, config: Config) -> None:
-        """There is a configuration. Returns at once."""
+        """Schedule a check if the resources have changed. Does not block."""
         if config.types and config.resources is not self._resources:
             self._resources = config.resources
             self._changed.set()
@@ -106,13 +105,15 @@ class ReadinessChecker:
         if refusal is None:
             self._checked, self._checked_s = checked, time.monotonic()
         else:
-            # During an election, say.
+            # Retry later; an election may be in progress.
             self._changed.set()
 
     def _candidates(self, config: Config) -> list[Resource]:
-        """What may come here, and is not here, wanted online or not: somebody may be setting it up."""
+        """Return the resources that could move to this node. Offline ones count too, since they may be in the middle of
+        being set up.
+        """
         found = []
-        # A node that has one instance of a parallel group gets no other, whose port it would find taken.
+        # A node with one instance of a parallel group gets no second one, whose port it would find in use.
         has = {group.instance_of for group in config.groups_owned_by(self._node)} - {None}
         for resource in config.resources.values():
             group = config.groups[resource.group]

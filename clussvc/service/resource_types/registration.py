@@ -1,8 +1,8 @@
-"""Keeps the cluster's resource types and those of this node together, in a thread of its own.
+"""Type registration: reconciles the cluster's resource types with those installed on this node.
 
-A node that becomes a member looks at what is installed on it. It brings newer declarations of types that come with the
-product, and tells which types of the cluster it lacks, so that no group goes there that it could not run. It looks
-again whenever the cluster has learned of other types.
+When the node becomes a member, a background thread lists the installed types. It registers newer declarations of
+built-in types, and reports the cluster's types that are missing here, so that no group is placed on a node that cannot
+run it. It runs again whenever the cluster's types change.
 """
 
 from __future__ import annotations
@@ -21,13 +21,13 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import TypeDeclaration
 
 RETRY_INTERVAL_S: Final = 2.0
-"""Pause after something that could not be said, such as during an election."""
+"""Delay after a proposal has failed, as during an election."""
 
 log = structlog.get_logger()
 
 
 class TypeRegistrar:
-    """Of one node; ``start`` and ``stop`` may be called once each."""
+    """The type registration of one node. ``start`` and ``stop`` may be called once each."""
 
     def __init__(
         self,
@@ -37,7 +37,7 @@ class TypeRegistrar:
         config: Callable[[], Config],
         execute: Callable[[Update], Report | None],
     ) -> None:
-        """``installed`` says what types this node has, and which of them are broken."""
+        """``installed`` returns this node's types, and the errors of those that are broken."""
         self._node = node
         self._installed = installed
         self._config = config
@@ -48,19 +48,19 @@ class TypeRegistrar:
         self._thread = threading.Thread(target=self._run, name="types", daemon=True)
 
     def start(self) -> None:
-        """Begin to wait for something to do."""
+        """Start the background thread."""
         self._thread.start()
 
     def stop(self) -> None:
-        """End soon; nobody waits for a package that is being looked at."""
+        """Stop soon, without waiting for a package that is being inspected."""
         self._stopping = True
         self._wake.set()
 
     def update_config(self, config: Config) -> None:
-        """There is a configuration. Returns at once."""
+        """Schedule a run if the types or this node's incarnation have changed. Does not block."""
         own = config.nodes.get(self._node)
         incarnation = own.incarnation if own is not None and own.up else 0
-        # Mappings of a configuration never change in place.
+        # The mappings of a configuration are never changed in place.
         if config.types and incarnation and (self._seen[0] is not config.types or self._seen[1] != incarnation):
             self._seen = config.types, incarnation
             self._wake.set()
@@ -80,7 +80,7 @@ class TypeRegistrar:
                 self._wake.set()
 
     def _reconcile(self) -> bool:
-        """Say what is to be said; False: it could not be."""
+        """Propose the necessary updates. Returns False if that must be retried."""
         installed, broken = self._installed()
         for name, why in broken.items():
             log.warning("type.broken", type=name, because=why)

@@ -1,7 +1,8 @@
-"""A resource lives its whole life on this machine, without a cluster, and is judged as a cluster would judge it.
+"""Resource test (``cluster restype /check``): runs a resource through its lifecycle on this machine, without a cluster.
 
-It runs in a monitor of its own: its values are checked, it comes online, is polled, goes offline, is terminated, and
-its processes are killed to see whether that is noticed. Nothing is left afterwards.
+The resource runs in its own monitor and is judged as a cluster would judge it. Its values are checked, it is brought
+online, polled, taken offline and terminated, and its processes are killed to see whether that is detected. Nothing is
+left behind.
 """
 
 from __future__ import annotations
@@ -51,19 +52,19 @@ from clussvc.service.resource_types.standalone_monitor import StandaloneMonitor
 
 PENDING_MS: Final = 60_000
 POLLS_S: Final = 3.0
-"""How long it is left online; it is polled each second."""
+"""How long the resource stays online. It is polled every second."""
 NOTICE_S: Final = 10.0
-"""How long the end of its processes may go unnoticed."""
+"""How long the death of its processes may go undetected."""
 SLOW_S: Final = 5.0
 PROBLEM_CHARS_MAX: Final = 500
 NAME: Final = TRIAL_ID
 _SCRIPT_ERROR: Final = re.compile(rf"\w+ of the script (failed:|returned) .*|{ALIVE_WHILE_STOPPED}.*", re.DOTALL)
-"""What a cluster only logs about a script, although it is a mistake."""
+"""Matches script mistakes that a cluster would only log."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourceTestStep:
-    """One step of its life."""
+    """One step of the test. The field names are JSON keys."""
 
     name: str
     took_ms: int
@@ -72,21 +73,23 @@ class ResourceTestStep:
 
 @dataclass(slots=True, kw_only=True)
 class ResourceTestResult:
-    """What was seen, and what a cluster would think of it."""
+    """The result of a resource test. The field names are JSON keys."""
 
     steps: list[ResourceTestStep] = field(default_factory=list)
     remarks: list[str] = field(default_factory=list)
     said: list[str] = field(default_factory=list)
-    """The warnings of the resource, and the end of what it printed."""
+    """The resource's warnings and the tail of its output."""
 
     @property
     def good(self) -> bool:
-        """Whether a cluster would run it."""
+        """True if a cluster would run the resource."""
         return not any(step.trouble for step in self.steps)
 
 
 def values_of(info: TypeDeclaration, first: str, given: Mapping[str, str]) -> dict[str, PropertyValue]:
-    """Private properties as they were typed; ``first`` is that of the type's first one. Raises ClusterError."""
+    """Parse private properties from the command line. ``first`` is the value of the type's first one. Raises
+    ClusterError.
+    """
     typed = {info.private[0].name: first, **given} if info.private else dict(given)
     values: dict[str, PropertyValue] = {}
     for name, text in typed.items():
@@ -101,7 +104,7 @@ def values_of(info: TypeDeclaration, first: str, given: Mapping[str, str]) -> di
 
 
 def run_resource_test(type_name: str, first: str, given: Mapping[str, str]) -> ResourceTestResult:
-    """Run a resource of that type through its life. Raises ClusterError when it cannot even begin."""
+    """Test a resource of this type. Raises ClusterError if the test cannot start."""
     found = TypeCatalogue().find(type_name)
     values = values_of(found.info, first, given)
     outcome = ResourceTestResult()
@@ -122,7 +125,7 @@ def run_resource_test(type_name: str, first: str, given: Mapping[str, str]) -> R
 
 
 class _LifecycleTest:
-    """From open to close in one monitor."""
+    """Runs one resource from open to close in a standalone monitor."""
 
     def __init__(
         self, directory: Path, type_name: str, values: Mapping[str, PropertyValue], outcome: ResourceTestResult
@@ -143,7 +146,7 @@ class _LifecycleTest:
         self._markers = f"{RESOURCE_MARKER}={NAME}", f"{RUN_MARKER}={directory.resolve()}"
 
     def run(self) -> None:
-        """All steps; those after a failed start are left out."""
+        """Run all steps, skipping those that follow a failed start."""
         self._monitor.start()
         try:
             self._monitor.send(OpenResource(spec=self._spec))
@@ -237,7 +240,7 @@ class _LifecycleTest:
         self._outcome.steps.append(ResourceTestStep(name=name, took_ms=_since_ms(began_s), trouble="; ".join(trouble)))
 
     def _started(self) -> set[int]:
-        """Processes of the resource, also those that a script has started without the monitor's help."""
+        """Return the processes of the resource, including those that a script started without the monitor."""
         monitor = self._monitor.host.pid or 0
         grouped = {pid for group in self._groups() for pid in ControlGroup(group / "resources").members()}
         return grouped | (descendants(list_processes(), {monitor}) - {monitor})
@@ -248,12 +251,12 @@ class _LifecycleTest:
         return ()
 
     def _remove_groups(self) -> None:
-        """Those of a monitor that did not end by itself."""
+        """Remove the cgroups of a monitor that did not exit cleanly."""
         for group in self._groups():
             ControlGroup(group).remove(limit_ms=2_000)
 
     def _collect_output(self) -> None:
-        """What it has said meanwhile."""
+        """Add the resource's warnings and output to the result."""
         warned = [
             report.text
             for report in self._monitor.seen

@@ -1,6 +1,6 @@
-"""A resource monitor in the hands of a single thread, which commands it and waits for its reports in their order.
+"""Standalone resource monitor, driven synchronously by one thread that sends commands and waits for the reports.
 
-The service has its own loop for that. This is for whoever wants to see one resource at work without a cluster.
+It runs a resource without a cluster, for resource tests. The service has its own loop for monitors.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ R = TypeVar("R", bound=MonitorReport)
 
 
 class StandaloneMonitor:
-    """Sends commands as the service would. ``wait_s`` is how long a report may be awaited."""
+    """Sends commands as the service would. ``wait_s`` is the timeout for a report."""
 
     def __init__(self, folder: Path, *, hang_ms: int = 5_000, command: Sequence[str] = COMMAND, wait_s: float) -> None:
         self.folder = folder
@@ -50,7 +50,7 @@ class StandaloneMonitor:
         self._stopped = threading.Event()
 
     def start(self, *, lease: bool = True) -> Self:
-        """Start the monitor, clean up after an earlier one, and feed its deadman from now on."""
+        """Start the monitor, clean up after its predecessor, and keep its lease renewed."""
         self.host.start()
         self.wait(MonitorStarted)
         self.send(TerminateEverything(ticket=1, why="start"))
@@ -60,14 +60,14 @@ class StandaloneMonitor:
         return self
 
     def renew_lease(self) -> None:
-        """Extend the lease again and again, starting at once."""
+        """Extend the lease now, and keep renewing it."""
         self.host.send(LeaseExtended(until_ms=boottime_ms() + LEASE_MS))
         self._renewing.set()
         if not self._renewer.is_alive():
             self._renewer.start()
 
     def expire_lease(self) -> None:
-        """Extend the lease no more; it ends now."""
+        """Stop renewing the lease and let it expire now."""
         self._renewing.clear()
         self.host.send(LeaseExtended(until_ms=boottime_ms() + 50))
 
@@ -81,13 +81,13 @@ class StandaloneMonitor:
         self.host.send(command)
 
     def online(self, resource: ResourceSpec, epoch: int = 1) -> ResourceReported:
-        """Open the resource, bring it online, and give the final report of that."""
+        """Open the resource, bring it online, and return the final report."""
         self.send(OpenResource(spec=resource))
         self.send(BringOnline(resource=resource.resource, epoch=epoch))
         return self.wait_state(resource, ResourceState.ONLINE, ResourceState.FAILED)
 
     def next(self, wanted: Callable[[MonitorReport], bool], limit_s: float | None = None) -> MonitorReport:
-        """The next report that is wanted; those before it are passed over. Raises ClusterError(``no-report``)."""
+        """Return the next matching report, skipping others. Raises ClusterError(``no-report``)."""
         deadline_s = time.monotonic() + (self._wait_s if limit_s is None else limit_s)
         while True:
             try:
@@ -101,18 +101,18 @@ class StandaloneMonitor:
                 return report
 
     def wait(self, kind: type[R], when: Callable[[R], bool] = lambda report: True) -> R:
-        """The next report of that kind for which ``when`` holds. Raises what ``next`` raises."""
+        """Return the next report of this class for which ``when`` is true. Raises like ``next``."""
         found = self.next(lambda report: isinstance(report, kind) and when(report))
         assert isinstance(found, kind)
         return found
 
     def wait_state(self, resource: ResourceSpec, *states: ResourceState) -> ResourceReported:
-        """The next report that the resource is in one of the states. Raises what ``next`` raises."""
+        """Return the next report that has the resource in one of these states. Raises like ``next``."""
         return self.wait(
             ResourceReported, lambda report: report.resource == resource.resource and report.state in states
         )
 
     def stop(self, limit_ms: int = 15_000) -> bool:
-        """End the monitor; True: it has left nothing running."""
+        """Stop the monitor. Returns True if it left nothing running."""
         self._stopped.set()
         return self.host.stop(limit_ms)

@@ -1,7 +1,8 @@
-"""Tells the other nodes where this one listens, when they look for it elsewhere; and hears that of others.
+"""Address announcements: tells peers this node's addresses when the configuration has others, and handles theirs.
 
-That is so after the addresses in the node file were changed; see :mod:`clussvc.membership.peer_addresses`. A node that
-is no member after a while says it in any case: it cannot know what the others have read of it.
+That happens after the addresses in the node configuration file have changed (see
+:mod:`clussvc.membership.peer_addresses`). A node that is still not a member after a while announces its addresses in
+any case, since it cannot know what its peers have read about it.
 """
 
 from __future__ import annotations
@@ -26,9 +27,9 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 
 FIRST_DELAY_S: Final = 1.5
-"""So long after its start a node is a member, unless something is wrong."""
+"""A healthy node is a member within this time after its start."""
 REPEAT_INTERVAL_S: Final = 3.0
-"""A node that has been started anew has forgotten what it was told."""
+"""Announcements are repeated, because a restarted peer has forgotten them."""
 
 log = structlog.get_logger()
 
@@ -36,7 +37,9 @@ Endpoints = Mapping[NodeId, tuple[tuple[str, int], ...]]
 
 
 class AddressAnnouncer:
-    """Speaks for this node, on a thread of its own that ends when the log and the node file agree."""
+    """Announces this node's addresses in a thread that exits once the replicated log and the configuration
+    file agree.
+    """
 
     def __init__(
         self,
@@ -48,7 +51,7 @@ class AddressAnnouncer:
         is_member: Callable[[], bool],
         reached: Callable[[], Endpoints],
     ) -> None:
-        """``tls`` holds this node's certificate; ``reached`` are the nodes to which there are connections."""
+        """``tls`` holds this node's certificate. ``reached`` returns the connected nodes."""
         self._node = node
         self._endpoint = home
         self.tls = tls
@@ -57,23 +60,23 @@ class AddressAnnouncer:
         self._reached = reached
         self._peer_addresses = PeerAddresses(node, home)
         self._answers: dict[NodeId, str] = {}
-        """What was wrong, by whom it was told last."""
+        """The last error from each peer; empty if it accepted the announcement."""
         self._stopped = threading.Event()
         self._thread = threading.Thread(target=self._run, name="whereabouts", daemon=True)
 
     def start(self) -> None:
-        """Begin, unless all is well by then."""
+        """Start the thread, which announces only if necessary."""
         self._thread.start()
 
     def stop(self) -> None:
-        """End the thread."""
+        """Stop the thread."""
         self._stopped.set()
         if self._thread.is_alive():
             self._thread.join(5)
 
     @property
     def problem(self) -> str:
-        """What the administrator should know; empty: nothing."""
+        """A warning for the administrator, or an empty string."""
         config = self._config()
         known = config.nodes.get(self._node) if config is not None else None
         if (
@@ -124,7 +127,7 @@ class AddressAnnouncer:
 def handle_announcement(
     config: Config | None, node: NodeId, message: bytes, notify: Callable[[PeerMoved], None]
 ) -> bytes:
-    """A node says where it listens: pass it on if it can be; why not, for the answer."""
+    """Validate a peer's announcement and pass it to the core. Returns the reason for a refusal, or nothing."""
     member = config.nodes.get(node) if config is not None else None
     if config is None or member is None:
         return b"the node that was told has not read the log yet"

@@ -1,7 +1,7 @@
-"""The audit trail: sign-ins, console links, backups and certificates, as events ``audit.*``.
+"""Audit trail: sign-ins, console links, backups and certificates, recorded as ``audit.*`` events.
 
-An entry goes into the event history of the cluster. While that is impossible (no quorum, or a functional level below
-2), it is written to the service log of this node at once, and added to the history later.
+An entry goes into the cluster's event history. While that is impossible (no quorum, or a functional level below 2), it
+is written to this node's service log at once and added to the history later.
 """
 
 from __future__ import annotations
@@ -24,12 +24,13 @@ from clussvc.ports import Clock, ClusterAccess
 
 LEVEL: Final = 2
 PENDING_MAX: Final = 200
-"""Entries that wait for quorum; older ones are only in the service log."""
+"""Maximum number of entries that wait for quorum. Older ones remain only in the service log."""
 TIMEOUT_MS: Final = 3_000
 BURST_MAX: Final = 20
 BURST_PERIOD_MS: Final = 60_000
-"""Only so many entries of one action and one caller in a period enter the history, and the rest are only logged.
-Otherwise anybody could push older events out by failing to sign in."""
+"""Rate limit per action and caller. Further entries are only logged; otherwise anyone could push older events out of
+the history by failing to sign in.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +50,7 @@ class AuditTrail:
         self._counting, self._flushing = threading.Lock(), threading.Lock()
 
     def record(self, action: str, message: str, author: Author, *, warning: bool = False) -> None:
-        """See ports.ClusterAccess.audit. Not for the thread of the core."""
+        """Record an entry; see ``ClusterAccess.audit``. Must not be called from the core thread."""
         config, node = self._access.config(), self._access.node_id()
         update = RecordAudit(action=action, message=sanitize(message, keep=""), node=node, warning=warning)
         entry = _Entry(RequestId(urandom(12).hex()), update, author)
@@ -70,7 +71,7 @@ class AuditTrail:
         )
 
     def update_config(self, config: Config) -> None:
-        """Add the pending entries to the history if that is possible now. Returns at once."""
+        """Add the pending entries to the history if that is possible now. Does not block."""
         if self._pending and self._can_commit(config) and self._flushing.acquire(blocking=False):
             threading.Thread(target=self._flush, name="audit", daemon=True).start()
 

@@ -1,6 +1,6 @@
-"""Keeps the process of the web console: while the cluster has a ConsolePort, or after somebody has asked for a link.
+"""Web console process: runs it while the cluster has a ConsolePort, or after a link was requested.
 
-It is told its settings and the tickets of links through a pipe, with whose end it ends.
+The process receives its settings and the tickets of links through a pipe, and exits when the pipe closes.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ log = structlog.get_logger()
 
 
 class ConsoleManager:
-    """Of one node."""
+    """Manages the console process of one node."""
 
     def __init__(self, file: NodeConfig) -> None:
         self.sessions = ConsoleSessions()
@@ -39,14 +39,14 @@ class ConsoleManager:
         self._process: subprocess.Popen[str] | None = None
 
     def update_config(self, config: Config) -> None:
-        """There is a configuration. Returns at once."""
+        """Apply the console settings of a new configuration. Does not block."""
         wanted = {name: config.setting(name) for name in PROPERTIES}
         if wanted != self._wanted:
             self._wanted = wanted
             threading.Thread(target=self._change, name="console", daemon=True).start()
 
     def link(self, link_id: str, who: str) -> Mapping[str, str]:
-        """See ports.ClusterAccess."""
+        """Create a sign-in link; see ``ClusterAccess.console_link``."""
         if self._wanted["ConsolePort"] == "0":
             raise ClusterError("console-off", "The console is switched off: cluster /priv:ConsolePort /usedefault")
         ticket = secrets.token_urlsafe(24)
@@ -56,7 +56,7 @@ class ConsoleManager:
         return {"link": f"{served['address']}#ticket={ticket}", "fingerprint": served["fingerprint"]}
 
     def stop(self) -> None:
-        """Have none."""
+        """Stop the console process."""
         process, self._process = self._process, None
         if process is not None:
             process.kill()

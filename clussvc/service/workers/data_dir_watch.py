@@ -1,7 +1,7 @@
-"""Notices that the data folder was deleted, or replaced by another one, under the running service.
+"""Detects that the data directory was deleted or replaced under the running service.
 
-What the service then writes is gone with its end, so it can promise nothing any more. The journal sees it when it is
-written next; this also sees it while nothing is to be written.
+Whatever the service writes afterwards is lost when it exits, so its writes are no longer durable. The journal notices
+that at its next write; this check also works while nothing is written.
 """
 
 from __future__ import annotations
@@ -15,10 +15,10 @@ POLL_INTERVAL_S: Final = 1.0
 
 
 class DataDirWatch:
-    """Looks every now and then whether the file is still the one that it was."""
+    """Periodically checks that a path still refers to the same file."""
 
     def __init__(self, file: Path, gone: Callable[[], None], *, interval_s: float = POLL_INTERVAL_S) -> None:
-        """``gone`` is called once, on a thread of its own. A file that is not there now is not watched."""
+        """``gone`` is called once, in the watch's own thread. A file that does not exist now is not watched."""
         self._file = file
         self._gone = gone
         self._interval_s = interval_s
@@ -27,11 +27,11 @@ class DataDirWatch:
         self._thread = threading.Thread(target=self._run, name="folder-watch", daemon=True)
 
     def start(self) -> None:
-        """Begin to look."""
+        """Start the thread."""
         self._thread.start()
 
     def stop(self) -> None:
-        """End. A look that hangs on a dead disk is not waited for."""
+        """Stop without waiting, since a check may hang on a dead disk."""
         self._stopped.set()
 
     def _run(self) -> None:
@@ -39,7 +39,7 @@ class DataDirWatch:
             try:
                 present = _identity(self._file)
             except OSError:
-                # A disk that fails is not a folder that is gone; the log finds out.
+                # A failing disk is not a missing directory; the replicated log detects that.
                 continue
             if present != self._known:
                 self._gone()
@@ -47,7 +47,7 @@ class DataDirWatch:
 
 
 def _identity(file: Path) -> tuple[int, int] | None:
-    """None if it is not there. Raises OSError when nobody can say."""
+    """Return the device and inode of a file, or None if it is missing. Raises OSError if that cannot be determined."""
     try:
         found = file.stat()
     except (FileNotFoundError, NotADirectoryError):

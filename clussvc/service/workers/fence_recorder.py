@@ -1,7 +1,7 @@
-"""Writes what this node's fence devices did into the event history, in order and without delaying the fencing.
+"""Fencing history: records the actions of this node's fence devices as events, in order and without delaying them.
 
-A record is retried until the Raft log accepts it, so a switch that cost this node its quorum is recorded when that
-returns. Below functional level 2 the Raft log has no such entry, and only the service log has the record.
+A record is retried until the Raft log accepts it, so a fencing action that cost this node its quorum is recorded when
+quorum returns. Below functional level 2 the Raft log has no such entry, and only the service log has the record.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ log = structlog.get_logger()
 
 
 class FenceRecorder:
-    """A bounded queue of records with a thread that starts at the first one."""
+    """A bounded queue of records, with a thread that starts at the first one."""
 
     def __init__(self, execute: Callable[[RecordFencing, RequestId], Report | None], level: Callable[[], int]) -> None:
         self._execute = execute
@@ -37,7 +37,7 @@ class FenceRecorder:
         self._thread = threading.Thread(target=self._run, name="fence-recorder", daemon=True)
 
     def record(self, note: RecordFencing) -> None:
-        """Queue a record. Returns at once; may be called from any thread."""
+        """Queue a record. Does not block, and may be called from any thread."""
         if self._level() < 2:
             return
         with self._lock:

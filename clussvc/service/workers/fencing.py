@@ -1,4 +1,4 @@
-"""All fencing of one node, wired: its own means, its watchdog, and the agents that it runs against others."""
+"""Fencing (STONITH) in the service: self-fencing, the watchdog, and the fence agents run against other nodes."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ from clussvc.model.states import ResourceState
 
 POLL_INTERVAL_S = 0.05
 SELF_FENCE_RETRY_S = 5.0
-"""A node that still lives so long after it used its means may use them again."""
+"""A node that is still alive this long after self-fencing may try again."""
 
 log = structlog.get_logger()
 
 
 class FencingManager:
-    """What can switch machines off, for the assembly."""
+    """Performs the fencing actions of one node."""
 
     def __init__(
         self,
@@ -41,10 +41,12 @@ class FencingManager:
         holds_quorum: Callable[[], bool],
         record: Callable[[RecordFencing], None],
     ) -> None:
-        """``entries`` is ``self_fence`` of the node file; ``ended`` takes the results of orders, from any thread.
-        ``silence``: for how many milliseconds a node has not been heard (None: it never was), and after how many it has
-        let go of everything. ``holds_quorum`` is checked immediately before a device switches off, and ``record``
-        is given every switch; both are called from any thread.
+        """``entries`` is ``self_fence`` from the node configuration file. ``ended`` receives the results of fence
+        orders.
+
+        ``silence`` returns how many milliseconds a node has been unreachable (None if it was never reachable), and
+        after how many it has certainly stopped its resources. ``holds_quorum`` is checked immediately before a device
+        powers off, and ``record`` receives every power action. The callbacks are called from any thread.
 
         Raises ClusterError(``self-fence-bad``).
         """
@@ -56,13 +58,15 @@ class FencingManager:
         self._record = record
         self._last_failure: dict[str, str] = {}
         self._leaves_running: dict[str, bool] = {}
-        """What is known of agents: whether they only cut machines off."""
+        """For each known agent, whether it only isolates a machine (fabric fencing) and leaves it running."""
         self._feeder: WatchdogFeeder | None = None
         self._lock = threading.Lock()
         self._used_s: float | None = None
 
     def open(self, timing: Timing) -> tuple[str, ...]:
-        """Look at every means and arm the watchdog; what does not work, and what that means, in sentences."""
+        """Check every self-fencing method and arm the watchdog. Returns one sentence per problem, with its
+        consequence.
+        """
         found = []
         for means in self._means:
             problem = self._arm(means, timing) if means.kind == "watchdog" else problem_of(means)
@@ -103,12 +107,12 @@ class FencingManager:
         )
 
     def feed_watchdog(self, until_ms: int) -> None:
-        """The core lives."""
+        """Allow the watchdog to be fed until ``until_ms``, because the core is alive."""
         if self._feeder is not None:
             self._feeder.feed_until(until_ms)
 
     def stop(self, *, disarm: bool) -> None:
-        """The service ends; ``disarm`` if nothing is left that could run."""
+        """Stop feeding the watchdog. Pass ``disarm`` if nothing can be running any more."""
         if self._feeder is None:
             return
         left_s = self._feeder.stop(disarm=disarm)
@@ -120,10 +124,10 @@ class FencingManager:
                 remedy="start the service again before, or another program that feeds the watchdog",
             )
 
-    # --- this machine -----------------------------------------------------------------------------------------------
+    # --- Self-fencing -------------------------------------------------------------------------------------------------
 
     def fence_self(self, why: str) -> None:
-        """End this machine by all means; without one, say loudly that nothing was done. Returns at once."""
+        """Fence this machine by all configured methods, or log a critical error if there is none. Does not block."""
         if not self._means:
             log.critical("fence.not-configured", because=why, remedy="set self_fence in the node file")
             return
@@ -142,10 +146,10 @@ class FencingManager:
             report=lambda means, outcome: log.critical("fence.used", means=means, outcome=outcome),
         )
 
-    # --- other machines ---------------------------------------------------------------------------------------------
+    # --- Fencing other nodes ------------------------------------------------------------------------------------------
 
     def fence_node(self, order: FenceOrder, node: str) -> None:
-        """Carry out an order; its result is told later."""
+        """Execute a fence order in the background. The result is reported later."""
         log.warning("fence.begins", node=node, device=level_name(order.devices), because=order.why)
         threading.Thread(target=self._execute_order, args=(order, node), name=f"fence-{node}", daemon=True).start()
 
@@ -158,14 +162,15 @@ class FencingManager:
         self._on_result(FenceFinished(ticket=order.ticket, off=True, detail=""))
 
     def switch_level_off(self, devices: Sequence[FenceDevice], node: str, why: str) -> None:
-        """Switch all devices of a level off together; those with Action=reboot are switched on again afterwards.
+        """Power off all devices of a fencing level together. Those with Action=reboot are powered on again afterwards.
 
-        Raises ClusterError unless all were off at the same time. Those that did switch are then switched on again.
+        Raises ClusterError unless all were off at the same time. Devices that did switch are then powered on again.
         """
         problems = _for_each(devices, lambda device: self._switch_and_record(device, node, why))
         switched = [device for device in devices if device.name not in problems]
         if not problems and len(devices) > 1:
-            # One feed may have come back before the last one went off, and then the machine never lost power.
+            # One power feed may have come back before the last one went off, in which case the machine never lost
+            # power.
             problems = _for_each(devices, lambda device: self._still_off(device, node))
         if problems:
             stuck = _for_each(switched, lambda device: self._switch_on(device, node, "its level has failed"))
@@ -183,7 +188,7 @@ class FencingManager:
             self.switch_off(device, node)
         except ClusterError as error:
             log.error("fence.failed", node=node, device=device.name, because=error.message)
-            # Required fencing is retried for ever, and a broken device must not fill the history.
+            # Required fencing is retried forever, and a broken device must not fill the history.
             if error.code != "no-quorum" and self._last_failure.get(device.id) != error.message:
                 self._last_failure[device.id] = error.message
                 self._note(device, "off-failed", error.message)
@@ -203,7 +208,7 @@ class FencingManager:
             raise ClusterError("fence-failed", "it was on again before all devices of its level were off")
 
     def _switch_on(self, device: FenceDevice, node: str, why: str) -> None:
-        """Undo this node's own switch. That needs no quorum, which may depend on the fenced node coming back."""
+        """Undo this node's own power-off. That needs no quorum, since quorum may depend on the fenced node's return."""
         try:
             agents.switch_on(device.agent, agent_parameters(device, "on", node), timeout_ms=device.timeout_ms)
         except ClusterError as error:
@@ -217,7 +222,7 @@ class FencingManager:
         self._record(RecordFencing(node=device.node, device=device.name, step=step, because=because[:WHY_LENGTH_MAX]))
 
     def use(self, device: FenceDevice, action: str, node: str, *, timeout_ms: int) -> None:
-        """What administrators ask for; see ports.ClusterAccess. Raises ClusterError."""
+        """Run a device action for an administrator; see ``ClusterAccess.use_fence_device``. Raises ClusterError."""
         match action:
             case "monitor":
                 self._check_device(device, node, timeout_ms=timeout_ms)
@@ -230,7 +235,7 @@ class FencingManager:
 
     @staticmethod
     def _check_device(device: FenceDevice, node: str, *, timeout_ms: int) -> None:
-        """See whether the device answers, and knows the machine by the parameters with which it would switch it off."""
+        """Check that the device responds and recognises the machine with the parameters that a power-off would use."""
         end_s = time.monotonic() + timeout_ms / 1000
         agents.check_device(device.agent, agent_parameters(device, "monitor", node), timeout_ms=timeout_ms)
         if "status" not in agents.read_metadata(device.agent).actions:
@@ -240,8 +245,8 @@ class FencingManager:
             raise ClusterError("fence-says-off", f"fence agent {device.agent} says that {node} is off")
 
     def switch_off(self, device: FenceDevice, node: str) -> None:
-        """Have the device do it, and see that it was done. Raises ClusterError."""
-        # Its metadata are read meanwhile, so that nobody waits for them.
+        """Power off through one device and verify the result. Raises ClusterError."""
+        # Read the agent's metadata in parallel, so that it does not delay the fencing.
         learning = threading.Thread(
             target=self._read_metadata, args=(device.agent,), name="fence-metadata", daemon=True
         )
@@ -261,15 +266,17 @@ class FencingManager:
             self._wait_until_silent(device, node, end_s)
 
     def _read_metadata(self, agent: str) -> None:
-        """Whether an agent leaves a machine running. One that does not tell is for switching off."""
+        """Record whether an agent leaves the machine running. An agent without metadata is assumed to power off."""
         found = False
         with contextlib.suppress(ClusterError):
             found = agents.read_metadata(agent).leaves_running
         self._leaves_running[agent] = found
 
     def _wait_until_silent(self, device: FenceDevice, node: str, end_s: float) -> None:
-        """A machine that was only cut off may run what needs neither disks nor network, until it has let go by itself:
-        wait until it has been silent for as long as that takes (rule R3). Raises ClusterError."""
+        """Wait until an isolated node has been unreachable long enough to have stopped its resources (rule R3).
+
+        Until then it may still run resources that need neither disks nor network. Raises ClusterError.
+        """
         begun_s = time.monotonic()
         while True:
             silent_ms, needed_ms = self._silence(device.node)
@@ -304,7 +311,7 @@ def _for_each(devices: Sequence[FenceDevice], work: Callable[[FenceDevice], None
 
 
 def with_suspects(why: str, config: Config, node: NodeId) -> str:
-    """With the names of the resources that it speaks of, or else of what the node ran."""
+    """Append the names of the resources that ``why`` mentions by id, or else of those that the node was running."""
     own = [each for each in config.resources.values() if config.groups[each.group].owner == node]
     named = [each.name for each in own if each.id in why]
     ran = [each.name for each in own if each.state is not ResourceState.OFFLINE]

@@ -1,8 +1,8 @@
-"""Watches what a node needs in order to act: a data folder that takes writes, and connections to the other nodes.
+"""Node health probe: checks that the data directory is writable and that the other nodes can be connected to.
 
-A small file is written, synced and removed again and again, on a thread of its own, since a disk that hangs keeps
-whoever waits for it. Another thread looks at that and at the connections a few times in a second, and tells the core
-when something has changed. What follows is decided there (:mod:`clussvc.membership.node_health`).
+One thread repeatedly writes, syncs and removes a small file. It is separate because a hung disk blocks it. A second
+thread polls that result and the connections a few times per second, and notifies the core of changes. The core decides
+what follows (:mod:`clussvc.membership.node_health`).
 """
 
 from __future__ import annotations
@@ -21,20 +21,21 @@ from clussvc.model.ids import NodeId
 POLL_INTERVAL_S: Final = 0.25
 WRITE_INTERVAL_S: Final = 5.0
 WRITE_RETRY_S: Final = 1.0
-"""Pause after a write that failed, and while the node is not a member."""
+"""Delay after a failed write, and while the node is not a member."""
 STUCK_S: Final = 5.0
-"""A write that takes longer does not end, as far as anybody can tell. Busy disks take seconds now and then."""
+"""A write that takes longer than this counts as hung. Busy disks occasionally take seconds."""
 
 MEMBER_BYTES: Final = 4_096
 JOINING_BYTES: Final = 1_048_576
-"""Who is to be admitted shows that there is room for more than the next few entries of the log: else it would be given
-groups, and fail at once."""
+"""A joining node must show room for more than the next few log entries. Otherwise it would be given groups and fail at
+once.
+"""
 
 FILE_NAME: Final = "probe"
 
 
 def try_to_write(directory: Path, size: int) -> str:
-    """Write a file of that size, sync it and remove it; the sentence that says why that failed, or an empty one."""
+    """Write, sync and remove a file of that size. Returns the error message, or an empty string."""
     path = directory / FILE_NAME
     try:
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -53,7 +54,7 @@ def try_to_write(directory: Path, size: int) -> str:
 
 
 class HealthProbe:
-    """Of one node; ``start`` and ``stop`` may be called once each."""
+    """The health probe of one node. ``start`` and ``stop`` may be called once each."""
 
     def __init__(
         self,
@@ -63,31 +64,32 @@ class HealthProbe:
         is_member: Callable[[], bool],
         notify: Callable[[HealthProbed], None],
     ) -> None:
-        """``unreached``: the nodes to which no connection leads, and why. ``tell`` is called on a thread of this
-        object."""
+        """``unreached`` returns the nodes without a connection, with the reasons. ``notify`` is called in the probe's
+        own thread.
+        """
         self._directory = directory
         self._unreached = unreached
         self._is_member = is_member
         self._notify = notify
         self._unwritable = ""
         self._began_s: float | None = None
-        """When the write under way began."""
+        """When the current write began."""
         self._stopping = threading.Event()
         self._writer = threading.Thread(target=self._write, name="probe", daemon=True)
         self._poller = threading.Thread(target=self._poll, name="abilities", daemon=True)
 
     def first_check(self) -> Abilities:
-        """Before the node asks for anything. Waits for the disk."""
+        """Check the disk once, before the node asks to be admitted. Blocks on the disk."""
         self._unwritable = try_to_write(self._directory, JOINING_BYTES)
         return Abilities(unwritable=self._unwritable)
 
     def start(self) -> None:
-        """Begin to watch."""
+        """Start both threads."""
         self._writer.start()
         self._poller.start()
 
     def stop(self) -> None:
-        """End the threads; one that waits for a disk is left behind."""
+        """Stop the threads. One that is blocked on the disk is abandoned."""
         self._stopping.set()
         for thread in (self._poller, self._writer):
             if thread.is_alive():

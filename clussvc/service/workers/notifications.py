@@ -1,7 +1,7 @@
-"""Tells others of events, as the private properties of the cluster say (docs/operations/monitoring.md).
+"""Notifications (alerts): sends events to the hooks configured in the cluster's private properties.
 
-Each hook has a bounded queue, and a thread while there is something in it; each attempt is a process with a time limit.
-So one that hangs holds up nothing but itself.
+See docs/operations/monitoring.md. Each hook has a bounded queue, and a thread while the queue is not empty. Each
+attempt is a process with a timeout, so a hung hook delays only itself.
 """
 
 from __future__ import annotations
@@ -37,16 +37,16 @@ DEFAULT_EVENTS: Final = "warning,error,group.moved,node.up"
 WAITING_MAX: Final = 1_000
 DELIVERY_TIMEOUT_S: Final = 30.0
 ATTEMPT_DELAYS_S: Final = (1.0, 10.0, 60.0)
-"""Before each attempt. In the first one the events of a failover gather, and its work is done."""
+"""Delay before each attempt. The first one lets a failover finish and collects its events."""
 
 log = structlog.get_logger()
 
 
 class Notifier:
-    """Of one node. ``take`` returns at once."""
+    """Sends the notifications of one node. ``submit`` does not block."""
 
     def __init__(self, report: Callable[[str], object] = lambda _: None) -> None:
-        """``report`` adds a sentence to the event history, from where it reaches the hooks that still work."""
+        """``report`` adds a warning to the event history, from where it reaches the hooks that still work."""
         self._report = report
         self._failing: dict[str, tuple[tuple[str, str], str]] = {}
         """For each hook whose latest delivery lost events: its settings at that time, and a description."""
@@ -56,7 +56,7 @@ class Notifier:
         self._config: Config | None = None
 
     def submit(self, config: Config, entry: HistoryEntry, *, is_sender: bool) -> None:
-        """``speaks``: this node is the one that tells hooks of it; each tells the log of its machine."""
+        """Write an event to this machine's system log, and queue it for the hooks if this node ``is_sender`` of it."""
         self._config, record = config, entry.record
         logs = config.setting("EventLog").casefold() or ("journald" if "JOURNAL_STREAM" in os.environ else "")
         for kind in (each for each in SOCKETS if each in logs):
@@ -73,7 +73,7 @@ class Notifier:
                     self._waiting[hook].append(entry)
 
     def problems(self, config: Config) -> Iterator[str]:
-        """Why notifications from this node do not arrive, each with its remedy."""
+        """Yield the reasons why notifications from this node do not arrive, each with its remedy."""
         for hook, (settings, text) in list(self._failing.items()):
             if settings == _settings(config, hook):
                 yield f"{text}; correct the setting or the receiver"
@@ -107,7 +107,9 @@ class Notifier:
             self._conclude(hook, why)
 
     def _conclude(self, hook: str, why: str) -> None:
-        """Report the first loss of a series only: the report is an event itself, which may be lost in turn."""
+        """Record the result of a delivery. Only the first loss of a series is reported, since the report is an event
+        too and may be lost in turn.
+        """
         with self._lock:
             dropped, self._dropped[hook] = self._dropped[hook], 0
         why = why or (f"{dropped} events were dropped because too many were waiting" if dropped else "")
@@ -121,7 +123,7 @@ class Notifier:
             self._report(text)
 
     def _attempt(self, hook: str, entries: list[HistoryEntry]) -> tuple[str, bool]:
-        """Why the delivery has failed, if it has, and whether no further attempt should be made."""
+        """Try one delivery. Returns the error, if any, and whether to stop retrying."""
         config = self._config
         if config is None or not config.setting(hook):
             return "", True

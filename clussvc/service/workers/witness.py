@@ -1,7 +1,7 @@
-"""Looks after the file share witness for a service: one thread that may hang as long as the share does.
+"""File share witness access, in one thread that may hang for as long as the share does.
 
-It answers the newest question of the core and, in between, sees every few seconds whether the share can be reached.
-What it finds goes into the inbox; it decides nothing.
+The thread answers the core's latest request, and otherwise checks every few seconds that the share is reachable.
+Results go into the inbox; the thread decides nothing.
 """
 
 from __future__ import annotations
@@ -17,17 +17,17 @@ from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.quorum.witness import QueryWitness, WitnessAnswered
 
 CHECK_S = 5.0
-"""How often the share is looked at, and how long a stop waits for one that hangs."""
+"""Interval between checks, and how long a stop waits for a hung share."""
 
 
 PREPARE_S = 10.0
-"""How long an administrator waits for a share that does not answer."""
+"""How long an administrator waits for an unresponsive share."""
 
 
 def prepare_with_timeout(
     path: str, token: str, *, cluster: str, name: str, nodes: Collection[str], writer: WitnessWriter, force: bool
 ) -> None:
-    """See prepare_witness; a share that hangs is a ClusterError (``witness-refused``) as well."""
+    """Call ``prepare_witness`` with a timeout. A hung share also raises ClusterError(``witness-refused``)."""
     outcome: list[ClusterError | None] = []
 
     def prepare() -> None:
@@ -47,7 +47,7 @@ def prepare_with_timeout(
 
 
 class WitnessManager:
-    """One for a service. Every method may be called from any thread, and none waits for the share."""
+    """The witness thread of one service. The methods are thread-safe and do not access the share themselves."""
 
     def __init__(self, cluster: str, writer: WitnessWriter, notify: Callable[[Event], None]) -> None:
         self._cluster = cluster
@@ -63,7 +63,7 @@ class WitnessManager:
         self._thread = threading.Thread(target=self._run, name="witness", daemon=True)
 
     def watch(self, witness: Witness | None) -> None:
-        """See actions.WatchWitness."""
+        """Set the witness to check; see ``WatchWitness``."""
         with self._wake:
             self._witness, self._check_now = witness, True
             if witness is not None and self._thread.ident is None and not self._stopping:
@@ -71,13 +71,13 @@ class WitnessManager:
             self._wake.notify()
 
     def submit(self, question: QueryWitness) -> None:
-        """See the action."""
+        """Queue a request, replacing any that is still waiting; see ``AskWitness``."""
         with self._wake:
             self._request = question
             self._wake.notify()
 
     def stop(self) -> None:
-        """End the thread. One that hangs with the share is left to the end of the process."""
+        """Stop the thread. If it hangs on the share, it is abandoned until the process exits."""
         with self._wake:
             self._stopping = True
             self._wake.notify()
@@ -114,7 +114,8 @@ class WitnessManager:
         self._notify(WitnessAnswered(version=question.version, decision=decision, trouble=trouble))
 
     def _check(self, witness: Witness) -> str:
-        # A share whose server is gone may keep this thread for minutes; people are not to read "reached" meanwhile.
+        # A dead file server may block this thread for minutes, and the witness must not be shown as reachable
+        # meanwhile.
         late = WitnessChecked(trouble=f"{witness.path} has not answered for {CHECK_S:.0f} s")
         alarm = threading.Timer(CHECK_S, self._notify, (late,))
         alarm.daemon = True

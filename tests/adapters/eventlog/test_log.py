@@ -1,4 +1,4 @@
-"""The log: its lines, its bounds, and that it never gets in the way."""
+"""The service log: its line format, its limits, and that it never blocks the service."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ MOVED = Record(
 
 
 class Gate(io.RawIOBase):
-    """A stream that takes nothing until it is opened, as a hanging disk does."""
+    """A stream that blocks until it is opened, like a hung disk."""
 
     def __init__(self) -> None:
         self.lines: list[bytes] = []
@@ -72,8 +72,8 @@ def test_a_line_names_time_level_event_and_fields(tmp_path: Path, logs: Callable
     assert rest == 'info     group.moved node=n1 group="web server" epoch=8 because="it said \\"no\\"\\nand left"\n'
 
 
-def test_what_is_read_later_says_when_it_happened(tmp_path: Path, logs: Callable[..., ServiceLog]) -> None:
-    """A node that joins reads the whole log of the cluster in a moment."""
+def test_an_event_logged_late_includes_its_time(tmp_path: Path, logs: Callable[..., ServiceLog]) -> None:
+    """A joining node replays the whole replicated log in a moment."""
     made = logs(tmp_path / "cluster.log")
     record_to_log(MOVED, at_ms=1_700_000_000_123)
     record_to_log(MOVED, at_ms=time.time_ns() // 1_000_000)
@@ -134,7 +134,7 @@ def test_no_text_can_look_like_another_line(logs: Callable[..., ServiceLog], for
     assert shown.rstrip("\n").isprintable()
 
 
-def test_long_values_and_lines_are_cut(logs: Callable[..., ServiceLog]) -> None:
+def test_long_values_and_lines_are_truncated(logs: Callable[..., ServiceLog]) -> None:
     stream = io.BytesIO()
     made = logs(None, stream=stream)
     structlog.get_logger().info("long", value="x" * 1_000_000)
@@ -170,7 +170,7 @@ def test_a_log_is_continued_after_a_restart(tmp_path: Path, logs: Callable[..., 
 
 
 @pytest.mark.parametrize("form", ["text", "json"])
-def test_a_hanging_disk_holds_nobody_up_and_loss_is_told(logs: Callable[..., ServiceLog], form: str) -> None:
+def test_a_hung_disk_does_not_block_and_dropped_lines_are_reported(logs: Callable[..., ServiceLog], form: str) -> None:
     gate = Gate()
     made = logs(None, stream=gate, form=form)
     structlog.get_logger().info("first")
@@ -203,13 +203,13 @@ def test_a_critical_line_is_written_before_the_process_ends(tmp_path: Path) -> N
     assert "service.dies" in done.stderr
 
 
-def test_libraries_are_heard(logs: Callable[..., ServiceLog]) -> None:
+def test_standard_logging_of_libraries_is_forwarded(logs: Callable[..., ServiceLog]) -> None:
     stream = io.BytesIO()
     made = logs(None, stream=stream)
     library = logging.getLogger("some.library")
     library.info("not this")
     library.warning("bad %s", "thing")
-    # Handed over directly, since pytest's own handler cannot bear it.
+    # Passed directly, since pytest's own handler fails on this record.
     bad = {"name": "x", "msg": "worse %d", "args": ("not a number",), "levelno": 50, "levelname": "CRITICAL"}
     eventlog._StdlibBridge().handle(logging.makeLogRecord(bad))
     try:
@@ -223,7 +223,7 @@ def test_libraries_are_heard(logs: Callable[..., ServiceLog]) -> None:
     assert "ValueError: inner" in third
 
 
-def test_a_file_that_vanishes_with_its_folder_ends_nothing(tmp_path: Path, logs: Callable[..., ServiceLog]) -> None:
+def test_a_deleted_log_directory_is_tolerated(tmp_path: Path, logs: Callable[..., ServiceLog]) -> None:
     folder = tmp_path / "logs"
     folder.mkdir()
     path = folder / "cluster.log"

@@ -1,4 +1,4 @@
-"""A real monitor process behind a real host, fed by hand."""
+"""Fixtures that drive a real monitor process as the service would."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from cluster_cli.lab.cgroups import remove_groups
 from tests.waiting import wait_until
 
 SLOWNESS = int(os.environ.get("CLUSSVC_SLOWNESS", "1"))
-"""How many times slower than others this machine is: an emulated one is."""
+"""Timeout multiplier for slow machines, such as emulated ones."""
 WAIT_S = 20.0 * SLOWNESS
-"""Longer than anything here takes on a busy machine; a test that waits so long has failed."""
+"""Longer than anything here takes on a busy machine. A test that waits this long has failed."""
 
 
 def spec(name: str, type_name: str, *, group: str = "g", **changes: object) -> ResourceSpec:
-    """A resource with short intervals; words that are not fields of ResourceSpec are private properties."""
+    """Return a resource with short intervals. Keywords other than the intervals become private properties."""
     private: dict[str, PropertyValue] = {}
     fields: dict[str, int] = {"looks_alive_interval_ms": 100, "is_alive_interval_ms": 200, "pending_timeout_ms": 10_000}
     for key, value in changes.items():
@@ -58,14 +58,14 @@ class Driver(StandaloneMonitor):
         super().__init__(folder, hang_ms=hang_ms, command=command, wait_s=wait_s)
 
     def finish(self) -> None:
-        """End the monitor; everything it ran must be gone."""
+        """Stop the monitor, and assert that it has left no process behind."""
         self.stop()
         assert not marked(self.folder), "processes were left behind"
         remove_groups(self.folder)
 
 
 def marked(folder: Path) -> list[int]:
-    """The living processes that belong to a monitor of that run folder, itself included."""
+    """Return the live processes that belong to the monitor with this run directory, including the monitor."""
     wanted = os.fsencode(f"CLUSSVC_RUN={folder}")
     found = []
     for name in os.listdir("/proc"):
@@ -79,7 +79,7 @@ def marked(folder: Path) -> list[int]:
 
 
 def alive(pid: int) -> bool:
-    """Whether the process runs; a zombie does not."""
+    """Return whether the process is running. A zombie is not."""
     try:
         text = Path(f"/proc/{pid}/stat").read_text()
     except OSError:
@@ -88,14 +88,14 @@ def alive(pid: int) -> bool:
 
 
 def read_pid(path: Path) -> int:
-    """The number that a process wrote into a file, once it has."""
+    """Wait until a process has written a number to the file, and return it."""
     wait_until(lambda: path.exists() and path.read_text().strip(), f"{path} is written")
     return int(path.read_text())
 
 
 @pytest.fixture
 def driver(tmp_path: Path) -> Iterator[Driver]:
-    """A monitor that runs and holds a lease."""
+    """A running monitor with a lease."""
     made = Driver(tmp_path / "run").start()
     yield made
     made.finish()

@@ -1,4 +1,4 @@
-"""A node whose node file was changed: real processes on this machine's loopback."""
+"""A node whose addresses were changed in its configuration file, with real processes on loopback."""
 
 from __future__ import annotations
 
@@ -25,20 +25,22 @@ def pair(tmp_path: Path) -> Iterator[tuple[Machine, Machine]]:
 
 
 def use(machine: Machine, *addresses: str) -> None:
-    """Change the node file."""
+    """Write these addresses to the node configuration file."""
     text = machine.config.read_text()
     listed = ", ".join(f'"{address}"' for address in addresses)
     machine.config.write_text(re.sub(r"^addresses = .*$", f"addresses = [{listed}]", text, flags=re.MULTILINE))
 
 
 def interfaces(machine: Machine) -> dict[tuple[str, str], str]:
-    """The state of each address, by node and address."""
+    """Return the state of each interface, by node and address."""
     return {(one["node"], one["address"]): one["state"] for one in machine.ask("netinterface") or ()}
 
 
 def test_the_others_find_a_node_at_its_new_addresses(pair: tuple[Machine, Machine]) -> None:
-    """It was at another address before it ever took part, and of two nodes none may act without the other. One of its
-    new addresses makes a second network, and one is not there yet: it is used when it comes."""
+    """The node changes its address before it has ever taken part, and neither of the two nodes can act alone.
+
+    One new address creates a second network. Another is not assigned yet, and is used once it is.
+    """
     one, two = pair
     assert one.create().returncode == 0
     one.start()

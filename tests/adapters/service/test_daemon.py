@@ -1,7 +1,7 @@
-"""The service as an administrator meets it: real processes on this machine's loopback addresses.
+"""The service as an administrator uses it, with real processes on loopback addresses.
 
-What needs several machines is tested in namespaces (tests/cluster); here it is about starting, restarting, joining, and
-about every way in which a start can be refused.
+This covers starting, restarting, joining, and every way in which a start can be refused. Tests that need several
+machines use namespaces and are in tests/cluster.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ def free_port() -> int:
 
 
 class Machine:
-    """One node on an address of its own of this machine."""
+    """One node on its own loopback address."""
 
     def __init__(self, folder: Path, number: int, port: int) -> None:
         self.folder = folder / f"n{number}"
@@ -72,7 +72,7 @@ class Machine:
             self.process = preloaded.Started(("run", "--config", str(self.config)), output=nowhere, errors=said)
 
     def refused(self) -> str:
-        """Start the service, which must refuse; what it says."""
+        """Start the service, expect a refusal, and return its error output."""
         done = self.clussvc("run", "--config", str(self.config))
         assert done.returncode == 1, (done.returncode, done.stderr)
         return done.stderr
@@ -104,7 +104,7 @@ class Machine:
             said = (self.folder / "stderr").read_text()[-2_000:]
             assert time.monotonic() < deadline, f"{states}\n{said}"
             time.sleep(0.05)
-            # A service that has just started still shows what it knew when it ended.
+            # A service that has just started still shows the state from when it stopped.
             if (self.ask("cluster") or {}).get("phase") == "member":
                 states = {node["name"]: node["state"] for node in self.ask("node") or ()}
 
@@ -129,7 +129,7 @@ def machines(tmp_path: Path) -> Iterator[tuple[Machine, Machine]]:
 
 @pytest.fixture
 def one(machines: tuple[Machine, Machine]) -> Machine:
-    """A cluster of one node that is up, with a group that has something in it."""
+    """A running one-node cluster with one application online."""
     first, _ = machines
     assert first.create().returncode == 0
     first.start()
@@ -157,7 +157,7 @@ def wait_online(machine: Machine) -> None:
 
 
 def test_everything_is_kept_across_kill_9(one: Machine) -> None:
-    """The configuration, the wish to be online, and the history; the cursor goes on where it was."""
+    """The configuration, the desired state and the history survive, and the event cursor continues."""
     before = one.ask("events")
     one.kill()
     one.start()
@@ -169,8 +169,8 @@ def test_everything_is_kept_across_kill_9(one: Machine) -> None:
     assert after["cursor"] > before["cursor"]
 
 
-def test_a_mended_command_line_brings_the_group_online(one: Machine) -> None:
-    """It failed at once, again and again; nobody has to say more than what was wrong."""
+def test_a_corrected_command_line_brings_the_group_online(one: Machine) -> None:
+    """After repeated immediate failures, correcting the property is enough; no further command is needed."""
     assert one.cluster("res", "app", "/priv", "CommandLine=sleep 1000 and a typing mistake").returncode == 0
     assert one.cluster("res", "app", "/fail").returncode == 0
     deadline = time.monotonic() + LIMIT_S
@@ -185,7 +185,7 @@ def test_a_mended_command_line_brings_the_group_online(one: Machine) -> None:
 
 
 def monitor_folders(machine: Machine) -> dict[str, str]:
-    """The processes that monitors of this node are or have started: pid, and the monitor's folder."""
+    """Return the monitors of this node and their processes: pid and monitor directory."""
     marker = f"CLUSSVC_RUN={machine.data.resolve()}/run/"
     found: dict[str, str] = {}
     for entry in Path("/proc").iterdir():
@@ -200,8 +200,8 @@ def monitor_folders(machine: Machine) -> dict[str, str]:
     return found
 
 
-def test_whoever_waits_is_told_when_it_is_over(one: Machine) -> None:
-    """What the service says is true at that moment, and the end of the service ends the wait for it."""
+def test_waiting_for_an_operation_returns_when_it_is_done(one: Machine) -> None:
+    """The reported state is current at that moment, and a wait for the service to stop ends when it does."""
     with connect(socket_path=str(one.folder / "s")) as client:
         for wanted in ("offline", "online"):
             client.change("Group", wanted, "SQL")
@@ -214,16 +214,15 @@ def test_whoever_waits_is_told_when_it_is_over(one: Machine) -> None:
     assert (stopped.returncode, "has stopped" in stopped.stdout) == (0, True), stopped.stdout + stopped.stderr
 
 
-def test_an_orderly_stop_ends_with_success_and_leaves_nothing_running(one: Machine) -> None:
-    """The resource's process is gone, too."""
+def test_a_clean_stop_succeeds_and_leaves_nothing_running(one: Machine) -> None:
     assert monitor_folders(one)
     assert one.stop() == 0
 
     assert monitor_folders(one) == {}
 
 
-def test_the_monitor_of_a_deleted_resource_ends(one: Machine) -> None:
-    """And that of the others stays."""
+def test_the_separate_monitor_of_a_deleted_resource_exits(one: Machine) -> None:
+    """The default monitor keeps running."""
     for words in (
         ("res", "own", "/create", "/group:SQL", "/type:Generic Application", "/separate"),
         ("res", "own", "/priv", "CommandLine=sleep 1000"),
@@ -241,8 +240,8 @@ def test_the_monitor_of_a_deleted_resource_ends(one: Machine) -> None:
     assert app_state(one) == "Online"
 
 
-def test_a_damaged_database_is_named_and_can_be_made_anew_from_the_log(one: Machine) -> None:
-    """The way out that the message names works, and nothing is lost."""
+def test_a_damaged_database_is_named_and_can_be_rebuilt_from_the_log(one: Machine) -> None:
+    """The remedy in the message works, and nothing is lost."""
     assert one.stop() == 0
     database = one.data / "cluster.db"
     content = bytearray(database.read_bytes())
@@ -262,7 +261,7 @@ def test_a_damaged_database_is_named_and_can_be_made_anew_from_the_log(one: Mach
 
 
 def test_a_damaged_journal_is_named_and_changes_nothing(one: Machine) -> None:
-    """One flipped byte in the middle of what was already durable."""
+    """One byte is flipped in the middle of data that was already durable."""
     assert one.stop() == 0
     journal = max((one.data / "log").iterdir(), key=lambda path: path.stat().st_size)
     content = bytearray(journal.read_bytes())
@@ -276,7 +275,7 @@ def test_a_damaged_journal_is_named_and_changes_nothing(one: Machine) -> None:
 
 
 def test_a_lost_journal_is_not_taken_for_a_first_start(one: Machine) -> None:
-    """A node without its memory must not vote under its old identity."""
+    """A node that has lost its Raft state must not vote under its old identity."""
     assert one.stop() == 0
     shutil.rmtree(one.data / "log")
     said = one.refused()
@@ -285,7 +284,7 @@ def test_a_lost_journal_is_not_taken_for_a_first_start(one: Machine) -> None:
 
 
 def test_a_second_service_and_a_second_cluster_are_refused(one: Machine) -> None:
-    """On the same data folder, whatever its name."""
+    """The data directory is already in use, whatever the new cluster is called."""
     assert "already-running" in one.refused()
     again = one.create("OTHER")
 
@@ -293,8 +292,7 @@ def test_a_second_service_and_a_second_cluster_are_refused(one: Machine) -> None
     assert "'T'" in again.stderr
 
 
-def test_a_machine_that_is_no_node_is_told_what_to_do(machines: tuple[Machine, Machine]) -> None:
-    """Neither created nor joined."""
+def test_a_start_on_a_machine_that_is_not_a_node_names_the_remedy(machines: tuple[Machine, Machine]) -> None:
     assert "/create" in machines[0].refused()
 
 
@@ -307,7 +305,7 @@ def token_for(machine: Machine, name: str, *more: str) -> str:
 
 
 def test_a_token_admits_its_node_once(one: Machine, machines: tuple[Machine, Machine]) -> None:
-    """For another name, a second time, and damaged it is refused; the right node joins and gets a vote."""
+    """The token is refused for another name, when damaged, and on second use. The right node joins."""
     _, two = machines
     token = token_for(one, "NODE2")
     two.name = "OTHER"
@@ -331,7 +329,7 @@ def test_a_token_admits_its_node_once(one: Machine, machines: tuple[Machine, Mac
 
 
 def test_a_founder_without_its_database_finds_the_others(one: Machine, machines: tuple[Machine, Machine]) -> None:
-    """It was alone when it was born, and both votes are needed; it remembers whom it met since."""
+    """The founder was alone at creation and both votes are needed, so it must remember the nodes that joined since."""
     _, two = machines
     assert two.join(token_for(one, "NODE2")).returncode == 0
     two.start()
@@ -347,7 +345,7 @@ def test_a_founder_without_its_database_finds_the_others(one: Machine, machines:
 
 @pytest.mark.parametrize("name", ["node.key", "node.pem", "ca.key", "heartbeat.key"])
 def test_missing_and_damaged_keys_are_named(machines: tuple[Machine, Machine], name: str) -> None:
-    """With the way out; no traceback."""
+    """The error is a message, not a traceback."""
     first, _ = machines
     assert first.create().returncode == 0
     key = first.data / "keys" / name
@@ -360,7 +358,7 @@ def test_missing_and_damaged_keys_are_named(machines: tuple[Machine, Machine], n
 
 
 def test_an_expired_token_is_refused(one: Machine, machines: tuple[Machine, Machine]) -> None:
-    """By the cluster; nothing is written."""
+    """The cluster refuses it, and nothing is written."""
     _, two = machines
     token = token_for(one, "NODE2", "/validfor:1")
     expires_ms = parse_token(token).expires_ms
@@ -374,7 +372,7 @@ def test_an_expired_token_is_refused(one: Machine, machines: tuple[Machine, Mach
 
 
 def test_unknown_names_and_bad_values_change_nothing(one: Machine) -> None:
-    """Each names the thing and the way out, with a non-zero exit code; the log is where it was."""
+    """Each error names the object and has a non-zero exit code, and no event is recorded."""
     index = one.ask("events")["cursor"]
     for words, named in (
         (("group", "NOPE", "/online"), "NOPE"),
@@ -397,7 +395,7 @@ def test_unknown_names_and_bad_values_change_nothing(one: Machine) -> None:
 
 
 def test_a_service_does_not_outlive_one_of_its_threads() -> None:
-    """A broken invariant in an adapter's thread ends the process with the code for it, and is logged."""
+    """An exception in an adapter's thread is logged and exits the process with code 70."""
     program = (
         "import threading, time\n"
         "from clussvc.service.main import _die_with_thread\n"
@@ -412,8 +410,8 @@ def test_a_service_does_not_outlive_one_of_its_threads() -> None:
     assert "IndexError" in done.stdout + done.stderr
 
 
-def test_a_certificate_that_has_ended_is_renewed_by_the_running_service(one: Machine, monkeypatch) -> None:
-    """It does not keep the node from starting, and an administrator sees the new end."""
+def test_an_expired_certificate_is_renewed_by_the_running_service(one: Machine, monkeypatch) -> None:
+    """The node starts despite it, and the status shows the new expiry date."""
     keys = one.data / "keys"
     pair = KeyPair(certificate=(keys / "ca.pem").read_bytes(), key=(keys / "ca.key").read_bytes())
     authority = Authority(cluster_id=one.ask("cluster")["id"], pair=pair)

@@ -1,4 +1,4 @@
-"""Fence devices as the service uses them, with agents that are small scripts."""
+"""Fence devices as the service uses them, with small scripts as agents."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ echo "$action" >> "$0.done"
 
 
 def device(folder: Path, *actions: str, automatic: int = 0, state: int = 2, **values: object) -> FenceDevice:
-    """A device of NODE2 whose agent has these actions, and whose ``status`` ends so."""
+    """Return a device for NODE2 whose agent has these actions, and whose ``status`` exits with ``state``."""
     agent = folder / "fence_test"
     agent.write_text(AGENT)
     agent.chmod(0o755)
@@ -53,21 +53,21 @@ def fences(silence=lambda node: (None, 0), holds_quorum=lambda: True, record=lam
 
 
 def done(folder: Path) -> list[str]:
-    """What was done to the machine."""
+    """Return the actions that the agent has performed."""
     path = folder / "fence_test.done"
     return path.read_text().split() if path.exists() else []
 
 
-def test_a_question_finds_what_switching_off_would_miss(tmp_path: Path) -> None:
-    """The device answers, but nobody has said which plug; nothing is switched."""
+def test_a_device_check_finds_a_missing_plug_number(tmp_path: Path) -> None:
+    """The device responds, but a power-off would fail. Nothing is switched."""
     lacking = device(tmp_path, "off", "status", private={})
     with pytest.raises(ClusterError, match="You have to enter plug number"):
         fences().use(lacking, "monitor", "NODE2", timeout_ms=20_000)
     assert [] == done(tmp_path)
 
 
-def test_a_question_tells_a_machine_that_is_off(tmp_path: Path) -> None:
-    """Whoever asks knows whether that can be."""
+def test_a_device_check_reports_a_machine_that_is_off(tmp_path: Path) -> None:
+    """The caller decides whether that is plausible."""
     fences().use(device(tmp_path, "off", "status", state=0), "monitor", "NODE2", timeout_ms=20_000)
     with pytest.raises(ClusterError) as caught:
         fences().use(device(tmp_path, "off", "status", state=2), "monitor", "NODE2", timeout_ms=20_000)
@@ -75,20 +75,20 @@ def test_a_question_tells_a_machine_that_is_off(tmp_path: Path) -> None:
     assert set(done(tmp_path)) == {"status"}
 
 
-def test_nothing_is_switched_by_a_word_that_is_not_known(tmp_path: Path) -> None:
+def test_an_unknown_action_switches_nothing(tmp_path: Path) -> None:
     with pytest.raises(ClusterError):
         fences().use(device(tmp_path, "off", "status"), "reboot", "NODE2", timeout_ms=5_000)
     assert [] == done(tmp_path)
 
 
 def test_an_agent_that_can_only_reset_resets(tmp_path: Path) -> None:
-    """It refuses to switch off; with its word believed, a reset ends the machine as well."""
+    """The agent has no "off" action. Without verification, a reset also counts as fencing."""
     fences().switch_off(device(tmp_path, "reboot", verify=False), "NODE2")
     assert ["reboot"] == done(tmp_path)
 
 
-def test_a_machine_that_is_only_cut_off_must_have_let_go_by_itself(tmp_path: Path) -> None:
-    """Its disks are taken away, and what needs none runs on until it has been silent for long enough."""
+def test_fabric_fencing_waits_until_the_node_has_stopped_its_resources(tmp_path: Path) -> None:
+    """An isolated machine keeps running resources that need no disk until it has been unreachable for long enough."""
     cuts = device(tmp_path, "off", "status", automatic=1)
     heard_s = time.monotonic()
     fences(lambda node: (int((time.monotonic() - heard_s) * 1000), 1_500)).switch_off(cuts, "NODE2")
@@ -112,7 +112,7 @@ esac
 
 
 def feeds(folder: Path, action: str) -> list[FenceDevice]:
-    """The two power feeds of NODE2."""
+    """Return the two power feeds of NODE2."""
     agent = folder / "fence_test"
     agent.write_text(FEED)
     agent.chmod(0o755)

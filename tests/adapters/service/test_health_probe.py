@@ -1,4 +1,4 @@
-"""What a node finds out about its own disk, on real folders."""
+"""The health probe of a node's disk, on real directories."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ print(try_to_write(folder / "run", {MEMBER_BYTES}))
 """
 
 
-def test_what_was_written_to_try_is_removed(tmp_path: Path) -> None:
+def test_the_probe_file_is_removed(tmp_path: Path) -> None:
     assert try_to_write(tmp_path / "run", JOINING_BYTES) == ""
     assert list((tmp_path / "run").iterdir()) == []
 
@@ -43,8 +43,8 @@ def test_a_file_in_the_way_is_named(tmp_path: Path) -> None:
 
 @pytest.mark.namespaces
 @pytest.mark.skipif(os.geteuid() != 0, reason="mounting needs root")
-def test_a_disk_that_is_nearly_full_is_enough_for_a_member_alone(tmp_path: Path) -> None:
-    """And one that may only be read is enough for nobody."""
+def test_a_nearly_full_disk_suffices_for_a_member_but_not_for_joining(tmp_path: Path) -> None:
+    """A read-only disk suffices for neither."""
     done = subprocess.run(
         ["unshare", "--mount", sys.executable, "-c", ON_A_SMALL_DISK, str(tmp_path)],
         cwd=REPOSITORY,
@@ -59,9 +59,7 @@ def test_a_disk_that_is_nearly_full_is_enough_for_a_member_alone(tmp_path: Path)
     assert read_only.endswith("Read-only file system")
 
 
-def test_a_write_that_does_not_end_is_noticed_and_so_is_its_end(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_hung_write_and_its_recovery_are_detected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(health_probe, "STUCK_S", 0.2)
     monkeypatch.setattr(health_probe, "WRITE_RETRY_S", 0.05)
     answers = threading.Event()

@@ -1,4 +1,4 @@
-"""Exchanges of the keys on real folders, with real TLS and heartbeats, stopped and interleaved at every step."""
+"""Key rotation on real directories, with real TLS and heartbeats, interrupted and interleaved at every step."""
 
 import contextlib
 import itertools
@@ -22,7 +22,7 @@ from clussvc.setup.bootstrap import write_keys
 
 @pytest.fixture
 def nodes(tmp_path, monkeypatch):
-    monkeypatch.setattr(os, "fsync", lambda handle: None)  # Thousands of them would take a minute.
+    monkeypatch.setattr(os, "fsync", lambda handle: None)  # Thousands of syncs would take a minute.
     authority, made = Authority.create(cluster_id="c", cluster_name="C"), {}
     for number, name in enumerate("ABC", 1):
         made[name] = SimpleNamespace(data=tmp_path, keys=tmp_path / name, cluster_id="c", node=name, node_id=number)
@@ -33,12 +33,12 @@ def nodes(tmp_path, monkeypatch):
 
 
 def ask(node, **question):
-    """A service that has just been started."""
+    """Send a rotation request to a freshly started key manager."""
     return RotationState(*KeyManager(node, lambda ring: None).answer(question).values())
 
 
 def exchange(nodes, until):
-    """Pauses before each question."""
+    """Drive a rotation, yielding before each request."""
     while True:
         seen = {}
         for name, node in nodes.items():
@@ -71,7 +71,7 @@ def hears(folder, other):
 
 
 @pytest.mark.parametrize("seed", range(2))
-def test_all_understand_each_other_at_every_moment_while_three_lead(nodes, seed):
+def test_all_nodes_can_communicate_throughout_three_concurrent_rotations(nodes, seed):
     chance, leaders, steps = random.Random(seed), [exchange(nodes, 6) for _ in range(3)], []
     while leaders:
         if not next(leader := chance.choice(leaders), False):
@@ -85,7 +85,7 @@ def test_all_understand_each_other_at_every_moment_while_three_lead(nodes, seed)
     assert steps == [6, 6, 6]
 
 
-def test_old_keys_open_nothing_among_nodes(nodes, tmp_path):
+def test_old_keys_are_rejected_between_nodes(nodes, tmp_path):
     old, new = shutil.copytree(nodes["B"].keys, tmp_path / "stolen"), nodes["A"].keys
     list(exchange(nodes, 3))
     assert not hears(new, old)
@@ -96,7 +96,7 @@ def test_old_keys_open_nothing_among_nodes(nodes, tmp_path):
     assert {each.stat().st_mode & 0o777 for each in new.iterdir()} == {0o600}
 
 
-def test_who_knows_only_the_first_authority_still_reaches_the_administration(nodes):
+def test_a_client_with_the_first_ca_still_reaches_the_admin_api(nodes):
     keys, server = nodes["A"].keys, tls.server_context(require_client=True)
     first = member_contexts(keys)[1]
     for step in range(3 * FORMER_MAX):
@@ -119,7 +119,7 @@ def test_a_crash_within_a_step_leaves_it_done_or_not_begun(nodes, monkeypatch, r
     assert hears(one.keys, other.keys) and hears(other.keys, one.keys)
 
 
-def test_keys_are_not_given_away_meanwhile(nodes):
+def test_keys_are_not_handed_out_during_a_rotation(nodes):
     ask(nodes["A"], step=1)
     keeper = KeyManager(nodes["A"], print)
     with pytest.raises(ClusterError, match="/rotatekeys") as refused, keeper.locked():
@@ -127,6 +127,6 @@ def test_keys_are_not_given_away_meanwhile(nodes):
     assert keeper.problem == refused.value.message
 
 
-def test_nobody_uses_keys_that_another_does_not_trust():
+def test_a_rotation_stops_if_nodes_have_different_new_keys():
     with pytest.raises(ClusterError, match="different new keys"):
         next_step({"A": RotationState(1, "x"), "B": RotationState(1, "y")})

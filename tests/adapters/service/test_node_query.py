@@ -1,4 +1,4 @@
-"""Two nodes that ask each other, without the network between: clocks that differ, long logs, holes in a history."""
+"""Node queries between two nodes without a network: clock offsets, long logs, and gaps in the history."""
 
 import time
 from types import SimpleNamespace
@@ -17,7 +17,7 @@ HOUR_MS = 3_600_000
 
 @pytest.fixture
 def nodes(tmp_path, monkeypatch):
-    """The clock of the second is an hour ahead."""
+    """Two nodes, of which the second has a clock that is an hour ahead."""
     here, there, file = FakeAccess(), FakeAccess(), SimpleNamespace(data=tmp_path, keys=None)
     clock = [time.time_ns() // 1_000_000]
 
@@ -34,7 +34,7 @@ def nodes(tmp_path, monkeypatch):
     return here, there, make_handlers(here, Caller(who="ann", role=Role.OPERATOR))
 
 
-def test_a_log_comes_in_parts_and_by_the_clock_of_who_asks(nodes, tmp_path, monkeypatch):
+def test_a_log_is_paged_and_uses_the_clock_of_the_caller(nodes, tmp_path, monkeypatch):
     monkeypatch.setattr(node_query, "LOG_CHARS_MAX", 100)
     lines = [f"{stamp(HOUR_MS + 1_000 * second)}000Z info     a.b x=1\n" for second in range(9)]
     (tmp_path / "service.log.1").write_text("".join(lines[:4]))
@@ -44,7 +44,7 @@ def test_a_log_comes_in_parts_and_by_the_clock_of_who_asks(nodes, tmp_path, monk
     assert [line.at_ms for each in parts for line in parse_log_lines("NODE2", each)] == [3_000, 4_000, 5_000]
 
 
-def test_a_cursor_loses_nothing_that_another_node_has(nodes):
+def test_history_gaps_are_filled_from_another_node(nodes):
     here, there, servants = nodes
     whole = [each.cursor for each in there._history]
     gap = HistoryEntry(cursor=whole[4] + 999, at_ms=0, record=Record(name=GAP, message="", kind="cluster", object=""))
@@ -66,5 +66,5 @@ def test_a_cursor_loses_nothing_that_another_node_has(nodes):
     assert read() == (whole[:2] + whole[5:], True)
 
 
-def test_an_unknown_question_harms_nobody(nodes):
+def test_an_unknown_topic_is_answered_with_an_error(nodes):
     assert "cannot answer" in nodes[0].inquire({"topic": "weather"})["NODE2"]["silent"]

@@ -1,4 +1,4 @@
-"""No notification is lost without a word. The receivers are small servers on loopback."""
+"""Notification delivery: no notification is lost silently. The receivers are small servers on loopback."""
 
 import email
 import queue
@@ -20,7 +20,9 @@ EVENTS = [{"at_ms": 0, "message": "Something failed."}]
 
 @contextmanager
 def web_server(status=200, location="/new"):
-    """Answers /old with this status and everything else with 200. Yields its address and the requests."""
+    """Run a server that answers /old with this status and everything else with 200. Yields its address and the
+    requests.
+    """
     requests = []
 
     class Hook(BaseHTTPRequestHandler):
@@ -52,7 +54,7 @@ def test_a_redirect_is_followed_with_the_body(status):
 
 
 @pytest.mark.parametrize(("location", "why"), [("http://localhost:{port}/new", "final URL"), ("/old", "more than")])
-def test_a_redirect_to_another_host_or_in_a_circle_is_a_failure(location, why):
+def test_a_redirect_to_another_host_or_in_a_loop_is_a_failure(location, why):
     with web_server(301, location) as (address, requests), pytest.raises(ValueError, match=why):
         deliver("NotifyWebhook", f"http://{address}/old", "C", EVENTS, "")
     assert {path for _, path, *_ in requests} == {"/old"}
@@ -65,7 +67,7 @@ def test_credentials_in_the_url_become_basic_authentication():
 
 
 def relay_one_mail(server):
-    """Accept one mail for everybody but "gone". Returns the recipients that were asked for, and the mail."""
+    """Accept one mail for every recipient except "gone". Returns the requested recipients and the mail."""
     recipients, mail = [], None
     with server.accept()[0] as client, client.makefile("rb") as lines:
         client.sendall(b"220 .\r\n")

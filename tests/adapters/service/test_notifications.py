@@ -1,4 +1,4 @@
-"""Hooks with real processes, a mail server and a web server on loopback; the logs of the machine and of its setup."""
+"""Notifications with real processes and with mail and web servers on loopback; the system log and the setup log."""
 
 import email
 import email.policy
@@ -39,7 +39,7 @@ def tell(*entries, **properties):
         made.submit(config, entry, is_sender=True)
 
 
-def test_a_web_hook_is_tried_again_and_gets_what_matters(tmp_path, complaints):
+def test_a_webhook_is_retried_and_gets_only_selected_events(tmp_path, complaints):
     got = []
 
     class Hook(BaseHTTPRequestHandler):
@@ -62,7 +62,7 @@ def test_a_web_hook_is_tried_again_and_gets_what_matters(tmp_path, complaints):
     assert "503" in complaints.get_nowait()["because"]
 
 
-def test_text_stays_text_in_a_mail():
+def test_event_text_cannot_inject_mail_headers():
     with socket.create_server(("127.0.0.1", 0)) as server:
         server.settimeout(60)
         relay = f"127.0.0.1:{server.getsockname()[1]}"
@@ -81,7 +81,7 @@ def test_text_stays_text_in_a_mail():
     assert "<b>שלום</b>" in mail["Subject"] and "\x1b" not in mail.get_content()
 
 
-def test_a_hook_that_hangs_is_ended_and_events_do_not_pile_up(monkeypatch, complaints):
+def test_a_hung_hook_is_killed_and_the_queue_is_bounded(monkeypatch, complaints):
     monkeypatch.setattr(notifications, "DELIVERY_TIMEOUT_S", 1.0)
     monkeypatch.setattr(notifications, "WAITING_MAX", 5)
     tell(*[FAILED] * 50, NotifyProgram="sleep 1000")
@@ -89,7 +89,7 @@ def test_a_hook_that_hangs_is_ended_and_events_do_not_pile_up(monkeypatch, compl
     assert last == {"because": "NotifyProgram: it has not ended within 1 s", "events": 5}
 
 
-def test_syslog_gets_one_line_and_is_not_waited_for(tmp_path, monkeypatch):
+def test_syslog_gets_one_line_and_never_blocks(tmp_path, monkeypatch):
     monkeypatch.setitem(system_log.SOCKETS, "syslog", str(tmp_path / "log"))
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as unread:
         unread.bind(str(tmp_path / "log"))
@@ -98,7 +98,7 @@ def test_syslog_gets_one_line_and_is_not_waited_for(tmp_path, monkeypatch):
     assert line.startswith("<27>ClusSvc: [1069] resource.failed: Resource") and line.isprintable()
 
 
-def test_the_setup_log_tells_of_a_failure_without_the_token(tmp_path, monkeypatch):
+def test_the_setup_log_records_a_failure_without_the_token(tmp_path, monkeypatch):
     monkeypatch.setenv("CLUSSVC_SETUP_LOG", str(tmp_path / "setup.log"))
     assert main(["join", "clj1-hidden", "--node", "B", "--address", "127.0.0.1", "--config", f"{tmp_path}/n.toml"]) == 1
     line = (tmp_path / "setup.log").read_text()

@@ -1,4 +1,4 @@
-"""``cluster restype TYPE /check``: what it says of scripts that are well, and of some that are not."""
+"""The resource test (``cluster restype TYPE /check``) on correct and on faulty scripts."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ BLIND = "def looks_alive(resource):\n    return True\nis_alive = looks_alive\n"
 
 @pytest.fixture(autouse=True)
 def _quick(monkeypatch, tmp_path):
-    """Short waits, and folders whose processes can be looked for."""
+    """Shorten the waits, and use a temporary directory whose processes can be found."""
     monkeypatch.setattr(resource_tester, "POLLS_S", 1.2)
     monkeypatch.setattr(resource_tester, "NOTICE_S", 1.5)
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
@@ -37,7 +37,7 @@ def troubles(outcome: resource_tester.ResourceTestResult) -> dict[str, str]:
     return {step.name: step.trouble for step in outcome.steps if step.trouble}
 
 
-def test_the_script_that_teaches_is_well(tmp_path) -> None:
+def test_the_template_script_passes(tmp_path) -> None:
     outcome = resource_tester.run_resource_test(
         "Generic Script", str(SCRIPTS / "template.py"), {"StateFile": str(tmp_path / "state")}
     )
@@ -46,14 +46,14 @@ def test_the_script_that_teaches_is_well(tmp_path) -> None:
     assert ["check", "ready", "online", "polls", "offline"] == [step.name for step in outcome.steps][:5]
 
 
-def test_an_end_that_goes_unnoticed_is_told(tmp_path) -> None:
-    """The script says that all is well whatever happens to what it has started."""
+def test_an_undetected_crash_is_reported(tmp_path) -> None:
+    """The script reports itself alive whatever happens to the process that it started."""
     outcome = tried(tmp_path, BLIND + "import os\ndef online(resource):\n    os.system('sleep 1000 &')\n")
 
     assert any("Nothing was noticed" in remark for remark in outcome.remarks)
 
 
-def test_a_failed_start_is_told_with_its_cause(tmp_path) -> None:
+def test_a_failed_start_is_reported_with_its_cause(tmp_path) -> None:
     text = BLIND + "def online(resource):\n    print('looking')\n    raise OSError('no license')\n"
 
     outcome = tried(tmp_path, text)
@@ -63,8 +63,8 @@ def test_a_failed_start_is_told_with_its_cause(tmp_path) -> None:
     assert "looking" in outcome.said
 
 
-def test_what_dies_by_itself_and_what_ends_slowly(tmp_path, monkeypatch) -> None:
-    """The death is seen between the polls; a slow end is compared with what a node has for it."""
+def test_an_early_exit_and_a_slow_termination_are_reported(tmp_path, monkeypatch) -> None:
+    """The exit is detected between polls, and the termination time is compared with the release budgets."""
     with monkeypatch.context() as patch:
         patch.setattr(resource_tester, "POLLS_S", 30)
         dies = tried(tmp_path, BLIND + "def online(resource):\n    resource.start_process(['sleep', '1.5'])\n")
@@ -84,8 +84,8 @@ def test_wrong_values_are_refused_before_anything_runs(tmp_path) -> None:
         resource_tester.run_resource_test("Flux Capacitor", "x", {})
 
 
-def test_the_command_shows_it(tmp_path, capsys) -> None:
-    """Also for programs, and with an exit code."""
+def test_the_command_prints_the_result(tmp_path, capsys) -> None:
+    """It sets the exit code and also supports JSON."""
     path = tmp_path / "script.py"
     path.write_text(BLIND + "def check(values):\n    return f'Port is {values[\"port\"]}'\n")
     words = ("restype", "Generic Script", f"/check:{path}", "port=80")

@@ -1,4 +1,4 @@
-"""Nodes whose data folder was put back to an earlier copy: three real services on this machine's loopback addresses."""
+"""Nodes whose data directory was reverted to an earlier copy, with three real services on loopback."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.waiting import wait_until
 
 
 def snapshot(machine: Machine, copy: Path) -> None:
-    """The folder of one moment, at which its database knows the node as a member."""
+    """Take a consistent copy of the data directory while its database has the node as a member."""
     machine.wait_up()
     assert machine.ask("events") and machine.process is not None
     machine.process.send_signal(signal.SIGSTOP)
@@ -27,7 +27,7 @@ def snapshot(machine: Machine, copy: Path) -> None:
 
 @pytest.fixture
 def three(tmp_path: Path) -> Iterator[list[Machine]]:
-    """A cluster of three that are up; NODE1 has a copy of its folder from when it was alone."""
+    """A running cluster of three nodes. NODE1 has a copy of its data directory from when it was alone."""
     port = free_port()
     machines = [Machine(tmp_path, number, port) for number in (1, 2, 3)]
     first, *others = machines
@@ -52,9 +52,12 @@ def groups(machine: Machine) -> set[str]:
     return {group["name"] for group in machine.ask("group") or ()}
 
 
-def test_what_was_acknowledged_outlives_a_folder_that_was_put_back(three: list[Machine]) -> None:
-    """NODE1 and NODE3 acknowledge a group while NODE2 is off. NODE3 loses it with its folder: it says so, and does not
-    go on with NODE2 as if there had been no group. When NODE1 is back, the group is there, and NODE3 counts again."""
+def test_acknowledged_changes_survive_a_reverted_node(three: list[Machine]) -> None:
+    """NODE1 and NODE3 acknowledge a new group while NODE2 is down, and NODE3 is then reverted.
+
+    NODE3 reports that, and does not form a quorum with NODE2 without the group. When NODE1 returns, the group exists
+    and NODE3 votes again.
+    """
     first, second, third = three
     copy = third.folder / "copy"
     wait_until(lambda: first.ask("/quorum")["voters"] == ["NODE1", "NODE2", "NODE3"], "all have a vote")
@@ -65,7 +68,7 @@ def test_what_was_acknowledged_outlives_a_folder_that_was_put_back(three: list[M
     )
     for machine in (first, third):
         machine.kill()
-    third.data.rename(third.folder / "lost")  # Its monitor may still be at work in it.
+    third.data.rename(third.folder / "lost")  # Rename rather than delete: its monitor may still be using the directory.
     copy.rename(third.data)
 
     for machine in (second, third):
@@ -73,7 +76,7 @@ def test_what_was_acknowledged_outlives_a_folder_that_was_put_back(three: list[M
     wait_until(
         lambda: "was put back to an earlier state" in third.cluster("node").stderr, "NODE3 says what has happened"
     )
-    # Time for several elections, which NODE2 would win if NODE3 voted.
+    # Leave time for several elections, which NODE2 would win if NODE3 voted.
     time.sleep(3)
     first.start()
     for machine in (second, third):
@@ -82,7 +85,8 @@ def test_what_was_acknowledged_outlives_a_folder_that_was_put_back(three: list[M
     second.kill()
     wait_until(lambda: first.cluster("group", "AGAIN", "/create").returncode == 0, "NODE1 and NODE3 are a majority")
 
-    # With a folder in which there are no others it would run everything beside them. It ends as soon as one calls.
+    # Reverted to a state without peers, the node would run everything a second time. It exits as soon as a peer
+    # connects.
     first.kill()
     first.data.rename(first.folder / "lost")
     (first.folder / "alone").rename(first.data)

@@ -1,4 +1,4 @@
-"""What is done with the files of a node before a forced start, and what is refused."""
+"""Forced starts: what happens to a node's files beforehand, and what is refused."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ DISK = Quorum(kind=QuorumKind.DISK, device="/dev/sdb", disk="0" * 15 + "1", sect
 
 
 def made(tmp_path: Path, config: Config, *, index: int = 40) -> tuple[NodeConfig, Bootstrap]:
-    """A node that is stopped: its part of the log, if it has one, and the copy of the configuration."""
+    """Create a stopped node with its log, if it has one, and its configuration database."""
     file = NodeConfig(
         cluster="C",
         cluster_id=CLUSTER,
@@ -56,7 +56,7 @@ def made(tmp_path: Path, config: Config, *, index: int = 40) -> tuple[NodeConfig
 
 
 def taken_over(file: NodeConfig) -> tuple[int, Config]:
-    """With what the node goes on."""
+    """Return the index and configuration with which the node's log starts."""
     quorum = read_bootstrap(file).quorum
     stored = read_stored_log(file.log_directory(quorum.generation), cluster_id=CLUSTER, node_id=1)
     return stored.applied, codec.decode_config(stored.image)
@@ -73,7 +73,7 @@ THREE = cluster(node(1), node(2), node(3))
 
 
 @pytest.mark.parametrize("config", [THREE, replace(THREE, quorum=DISK)], ids=["majority", "disk"])
-def test_one_listed_node_goes_on_alone(tmp_path: Path, config: Config) -> None:
+def test_a_single_listed_node_continues_alone(tmp_path: Path, config: Config) -> None:
     file, birth = made(tmp_path, config)
     fresh = force_quorum(file, birth, ("node1",))
     assert fresh == read_bootstrap(file)
@@ -83,9 +83,9 @@ def test_one_listed_node_goes_on_alone(tmp_path: Path, config: Config) -> None:
     assert begun.voters == {1}
     assert begun.quorum == fresh.quorum
     assert begun.quorum.generation > 1_700_000_000
-    # It has been done: once more it is no forced start any more.
+    # Repeating the command does not force anything again.
     assert force_quorum(file, fresh, ("NODE1",)) is fresh
-    # A later one is a later generation, also within the same second.
+    # A later forced start gets a later generation, even within the same second.
     wider = replace(begun, nodes={each.id: replace(each, voter=True) for each in begun.nodes.values()})
     snapshot = initial_snapshot(
         cluster_id=CLUSTER, members=frozenset({1, 2, 3}), index=index, image=codec.encode_config(wider)
@@ -102,7 +102,7 @@ def test_one_listed_node_goes_on_alone(tmp_path: Path, config: Config) -> None:
         ((), "there is no node"),
     ],
 )
-def test_a_list_that_makes_no_sense_changes_nothing(tmp_path: Path, names: tuple[str, ...], words: str) -> None:
+def test_an_invalid_node_list_changes_nothing(tmp_path: Path, names: tuple[str, ...], words: str) -> None:
     file, birth = made(tmp_path, THREE)
     with pytest.raises(ClusterError, match=words) as caught:
         force_quorum(file, birth, names)
@@ -110,12 +110,12 @@ def test_a_list_that_makes_no_sense_changes_nothing(tmp_path: Path, names: tuple
     assert read_bootstrap(file) == birth
 
 
-def test_the_voters_need_no_force(tmp_path: Path) -> None:
+def test_listing_all_voters_forces_nothing(tmp_path: Path) -> None:
     file, birth = made(tmp_path, THREE)
     assert force_quorum(file, birth, ("NODE1", "NODE2", "NODE3")) is birth
 
 
-def test_a_crash_in_between_leaves_the_node_as_it_was(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_crash_in_between_leaves_the_node_unchanged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     file, birth = made(tmp_path, THREE)
 
     def crash(*_: object) -> None:
@@ -138,7 +138,7 @@ def test_a_log_that_cannot_be_read_forces_nothing(tmp_path: Path) -> None:
     assert read_bootstrap(file) == birth
 
 
-def test_the_damaged_log_of_one_node_is_made_anew_from_the_copy(tmp_path: Path) -> None:
+def test_the_damaged_log_of_a_single_node_is_rebuilt_from_the_database(tmp_path: Path) -> None:
     file, birth = made(tmp_path, cluster(node(1)))
     assert reset_log(file, birth) == (birth, "")
     damage(file)
@@ -149,15 +149,15 @@ def test_the_damaged_log_of_one_node_is_made_anew_from_the_copy(tmp_path: Path) 
     assert begun.voters == {1}
 
 
-def test_the_damaged_log_of_one_of_several_nodes_is_not(tmp_path: Path) -> None:
-    """The others may count on what it has promised; it has to wait for another log."""
+def test_the_damaged_log_of_one_of_several_nodes_is_not_rebuilt(tmp_path: Path) -> None:
+    """The other nodes may rely on its votes and acknowledgements, so it has to wait for a new log."""
     file, birth = made(tmp_path, THREE)
     damage(file)
     assert reset_log(file, birth) == (birth, "journal-damaged")
     assert read_bootstrap(file) == birth
 
 
-def test_without_even_a_copy_there_is_nothing_to_begin_with(tmp_path: Path) -> None:
+def test_a_damaged_log_cannot_be_reset_without_a_database(tmp_path: Path) -> None:
     file, birth = made(tmp_path, cluster(node(1)))
     damage(file)
     file.database.unlink()
@@ -165,17 +165,18 @@ def test_without_even_a_copy_there_is_nothing_to_begin_with(tmp_path: Path) -> N
         reset_log(file, birth)
 
 
-def test_in_a_log_begun_by_force_nobody_has_forgotten_anything(tmp_path: Path) -> None:
-    """Nobody has promised anything there."""
+def test_a_forced_start_clears_the_reverted_mark(tmp_path: Path) -> None:
+    """The new log has no votes or acknowledgements that could have been lost."""
     file, birth = made(tmp_path / "data", THREE)
     RollbackDetector(file).mark_reverted("somebody has put it back")
     force_quorum(file, birth, ("node1",))
     assert not RollbackDetector(file).reverted_reason
 
 
-def test_a_node_that_was_overruled_begins_without_its_log(tmp_path: Path) -> None:
-    """What it had is laid aside; whatever is interrupted is finished at the next start, and nothing is done without
-    need."""
+def test_an_overruled_node_starts_without_its_log(tmp_path: Path) -> None:
+    """Its files are set aside. An interrupted run is finished at the next start, and nothing happens without the
+    marker.
+    """
     file, birth = made(tmp_path / "data", THREE)
     assert discard_overruled_log(file, birth) == birth
     journal = (file.log_directory(0) / "raft.journal").read_bytes()

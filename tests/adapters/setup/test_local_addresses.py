@@ -1,4 +1,4 @@
-"""The addresses that a new node is given, on a machine with two cards."""
+"""Validation of a new node's addresses, on a machine with two interfaces."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ HAS = "This machine has 10.77.0.11 (eth1), 172.17.0.1 (eth0), fd77::11 (eth1): t
 
 @pytest.fixture(scope="module")
 def machine() -> Iterator[NamespaceThread]:
-    """The way out of here begins at the second card."""
+    """A machine whose default route uses the second interface."""
     machine = NamespaceThread()
     lines = [
         "link add eth0 type veth peer name port0",
@@ -56,8 +56,8 @@ def machine() -> Iterator[NamespaceThread]:
         ("", "'' is no IP address"),
     ],
 )
-def test_what_others_cannot_reach_is_refused(machine: NamespaceThread, typed: str, why: str) -> None:
-    """With the addresses that the machine has, and the one that would work."""
+def test_unreachable_addresses_are_refused(machine: NamespaceThread, typed: str, why: str) -> None:
+    """The error lists the machine's addresses and suggests one."""
     with pytest.raises(ClusterError) as refused:
         machine.call(check_local_addresses, [typed])
 
@@ -66,16 +66,16 @@ def test_what_others_cannot_reach_is_refused(machine: NamespaceThread, typed: st
     assert refused.value.message.endswith(HAS)
 
 
-def test_addresses_that_others_reach(machine: NamespaceThread) -> None:
-    """One for each network, in their usual form, and none twice."""
+def test_reachable_addresses_are_accepted(machine: NamespaceThread) -> None:
+    """They are normalised, and duplicates are refused."""
     assert ("10.77.0.11", "fd77::11") == machine.call(check_local_addresses, [" 10.77.0.11", "FD77:0::11"])
     assert not machine.call(loopback_note, ["10.77.0.11"])
     with pytest.raises(ClusterError, match="is given twice"):
         machine.call(check_local_addresses, ["10.77.0.11", "10.77.0.11"])
 
 
-def test_loopback_is_for_trying_things_out(machine: NamespaceThread) -> None:
-    """A cluster on one machine may be there, and says so; a node of one that is elsewhere may not."""
+def test_loopback_is_accepted_only_for_a_local_test_cluster(machine: NamespaceThread) -> None:
+    """A cluster on one machine gets a note. A node that joins a remote cluster is refused."""
     assert ("127.0.0.1",) == machine.call(check_local_addresses, ["127.0.0.1"])
     assert ("127.0.1.1",) == machine.call(check_local_addresses, ["127.0.1.1"], on_loopback=True)
     assert ("127.0.0.2",) == machine.call(check_local_addresses, ["127.0.0.2"], contacts=["127.0.0.1"])
@@ -85,5 +85,5 @@ def test_loopback_is_for_trying_things_out(machine: NamespaceThread) -> None:
     with pytest.raises(ClusterError, match=r"and not from 172\.17\.0\.2") as refused:
         machine.call(check_local_addresses, ["127.0.0.1"], contacts=["172.17.0.2"])
 
-    # The address that leads to the members is named first.
+    # The address that leads to the members is suggested first.
     assert refused.value.message.endswith("the same command works with 172.17.0.1")

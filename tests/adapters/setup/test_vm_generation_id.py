@@ -1,4 +1,4 @@
-"""The generation ID of a virtual machine, where there is one: in the machine of script/test-kernels."""
+"""The VM Generation ID of the virtual machine that script/test-kernels runs."""
 
 from __future__ import annotations
 
@@ -10,6 +10,6 @@ from clussvc.setup.rollback_detection import vm_generation_id
 
 
 @pytest.mark.skipif("CLUSSVC_EMULATED" not in os.environ, reason="only in the machine of script/test-kernels")
-def test_qemu_shows_the_number_that_it_was_given() -> None:
-    """324e6eaf-d1d1-4bf6-bf41-b9bb6c91fb87, whose first three parts are stored the other way round."""
+def test_the_generation_id_given_to_qemu_is_read() -> None:
+    """The id is 324e6eaf-d1d1-4bf6-bf41-b9bb6c91fb87; its first three fields are stored little-endian."""
     assert vm_generation_id() == "af6e4e32d1d1f64bbf41b9bb6c91fb87"

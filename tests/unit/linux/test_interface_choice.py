@@ -1,4 +1,4 @@
-"""Which card an address belongs on, where several fit."""
+"""The choice of an interface for an address when several fit."""
 
 from __future__ import annotations
 
@@ -13,7 +13,9 @@ VIP = ipaddress.IPv4Address("10.77.5.200")
 
 
 def machine(*cards: str) -> tuple[list[Link], list[Address]]:
-    """Cards eth1, eth2, ... with these addresses; a word behind one says that its cable is out."""
+    """Return interfaces eth1, eth2, ... with these addresses. A word after an address means that the cable is
+    unplugged.
+    """
     links, addresses = [], []
     for index, card in enumerate(cards, start=1):
         network, *out = card.split()
@@ -47,8 +49,9 @@ def machine(*cards: str) -> tuple[list[Link], list[Address]]:
         "a subnet of one address has no room",
     ],
 )
-def test_the_card_for_an_address(cards: tuple[str, ...], routed: int, expected: tuple[str, int] | None) -> None:
-    """And the prefix that the address gets there."""
+def test_the_interface_and_prefix_for_an_address(
+    cards: tuple[str, ...], routed: int, expected: tuple[str, int] | None
+) -> None:
     links, addresses = machine(*cards)
 
     place = choose_interface(VIP, links, addresses, routed=routed)

@@ -1,4 +1,4 @@
-"""What an administrator may say of a virtual server's name."""
+"""Validation of the DNS properties of a Network Name."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ GOOD = {"Name": "FS1", "DnsSuffix": "corp.test", "DnsServers": ("192.0.2.53",), 
         ({"Services": ('_smb._tcp 445 a="b"',)}, "_NAME._tcp PORT"),
     ],
 )
-def test_values(changes, words):
+def test_invalid_values_are_named_without_revealing_the_key(changes, words):
     found = "; ".join(check_names({**GOOD, **changes}))
     assert words in found
     assert bool(words) == bool(found), found
@@ -50,10 +50,10 @@ def test_values(changes, words):
         ("192.0.2.353", None),
     ],
 )
-def test_the_address_of_a_server(text, expected):
+def test_server_addresses_are_parsed(text, expected):
     assert expected == parse_server(text)
 
 
-def test_a_key_is_written_as_for_nsupdate():
+def test_keys_use_the_nsupdate_format():
     assert ("hmac-sha256", "cluster", "c2VjcmV0") == parse_tsig_key("cluster:c2VjcmV0")
     assert ("hmac-sha512", "k.corp", "c2VjcmV0") == parse_tsig_key("hmac-sha512:k.corp:c2VjcmV0")

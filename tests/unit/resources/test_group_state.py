@@ -1,4 +1,4 @@
-"""The state of a group follows from those of its resources."""
+"""The state of a group is derived from the states of its resources."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ ON, OFF, FAILED = ResourceState.ONLINE, ResourceState.OFFLINE, ResourceState.FAI
     ],
 )
 def test_group_state(states: list[ResourceState], expected: GroupState) -> None:
-    """Failed before pending before all-of-one-kind before partial."""
+    """The precedence is failed, pending, all online or all offline, partially online."""
     resources = [
         Resource(id=ResourceId(f"r{at}"), name=f"r{at}", type="Generic Script", group=GroupId("g"), state=state)
         for at, state in enumerate(states)

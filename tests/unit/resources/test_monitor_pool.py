@@ -1,4 +1,4 @@
-"""The books on resource monitors: when the next one is started after a death."""
+"""The monitor pool: restarts and isolation of resources after a monitor crash."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ A, B, C = ResourceId("a"), ResourceId("b"), ResourceId("c")
 
 
 def live_and_die(pool: MonitorPool, now_ms: int, life_ms: int) -> int:
-    """A monitor starts, is clean, and dies after so long; how long its successor waits for its start."""
+    """Start a monitor and crash it after ``life_ms``. Returns the delay before its restart."""
     pool.due_to_start(now_ms)
     monitor = pool.handle_started("", now_ms)
     assert monitor.owes is not None
@@ -26,8 +26,7 @@ def live_and_die(pool: MonitorPool, now_ms: int, life_ms: int) -> int:
     return monitor.start_at_ms - now_ms - life_ms
 
 
-def test_a_monitor_that_cannot_live_is_started_ever_more_slowly() -> None:
-    """At once at first, then with a pause."""
+def test_restarts_are_delayed_after_repeated_crashes() -> None:
     pool = MonitorPool()
     pool.ensure("", 0)
     pauses_ms = [live_and_die(pool, 0, 10) for _ in range(RESTARTS_AT_ONCE_MAX + 2)]
@@ -35,8 +34,7 @@ def test_a_monitor_that_cannot_live_is_started_ever_more_slowly() -> None:
     assert pauses_ms == [0] * RESTARTS_AT_ONCE_MAX + [RESTART_PAUSE_MS] * 2
 
 
-def test_a_long_life_forgets_the_deaths_before() -> None:
-    """Bad days of long ago do not slow down what follows a single death."""
+def test_a_stable_run_resets_the_crash_count() -> None:
     pool = MonitorPool()
     pool.ensure("", 0)
     for _ in range(RESTARTS_AT_ONCE_MAX + 1):
@@ -47,16 +45,16 @@ def test_a_long_life_forgets_the_deaths_before() -> None:
     assert [live_and_die(pool, 0, 10) for _ in range(RESTARTS_AT_ONCE_MAX)][-1] == RESTART_PAUSE_MS
 
 
-def test_who_holds_the_interpreter_is_set_apart_at_once() -> None:
-    """Whoever was at work beside it is innocent."""
+def test_the_gil_holder_is_isolated_at_once() -> None:
+    """Other resources with calls in progress are not blamed."""
     pool = MonitorPool()
     assert pool.isolate("", MonitorDied(why="hung", culprit=A, held=True, running=(A, B)), 0) == [A]
     assert pool.isolate("", MonitorDied(why="hung", culprit=B, running=(B,)), 1) == []
     assert pool.isolated == {A}
 
 
-def test_who_was_at_work_in_several_deaths_is_set_apart() -> None:
-    """One death proves nothing, and an old one neither; what happens in a monitor of its own concerns nobody else."""
+def test_a_resource_active_in_several_crashes_is_isolated() -> None:
+    """A single crash, an old crash and a crash of a separate monitor do not count."""
     pool = MonitorPool()
     assert pool.isolate("", MonitorDied(why="signal 11", running=(A, B)), 0) == []
     assert pool.isolate("own", MonitorDied(why="signal 11", running=(B,)), 1) == []
@@ -64,7 +62,7 @@ def test_who_was_at_work_in_several_deaths_is_set_apart() -> None:
     assert pool.isolate("", MonitorDied(why="signal 11", running=(C,)), SUSPICION_MS + 2) == []
 
 
-def test_what_was_deleted_is_forgotten() -> None:
+def test_deleted_resources_are_forgotten() -> None:
     pool = MonitorPool()
     pool.isolate("", MonitorDied(why="hung", culprit=A, held=True), 0)
     pool.isolate("", MonitorDied(why="hung", running=(B,)), 0)

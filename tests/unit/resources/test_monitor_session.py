@@ -1,4 +1,4 @@
-"""What resource monitors are told, in which order."""
+"""The monitor session: which commands are sent to resource monitors, and in which order."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ A, B = ResourceId("a"), ResourceId("b")
 
 
 class Owned:
-    """The groups of this node; ``b`` has a monitor of its own."""
+    """Fake of this node's groups. Resource ``b`` has a separate monitor."""
 
     def __init__(self):
         self.command_line = "x"
@@ -61,7 +61,7 @@ def owned():
 
 @pytest.fixture
 def monitoring():
-    """The default monitor is ready, and fed until 1000."""
+    """A session whose default monitor is ready and has a lease until 1000."""
     made = MonitorSession(leftovers=(), now_ms=0)
     assert made.start(0) == [StartMonitor(monitor="")]
     clean(made)
@@ -90,7 +90,7 @@ def test_a_resource_is_opened_before_it_is_started_and_when_it_has_changed(monit
     assert kinds(monitoring.dispatch(online, (), owned, 0)) == [OpenResource, BringOnline]
 
 
-def test_what_nobody_knows_any_more_is_closed(monitoring, owned):
+def test_a_deleted_resource_is_closed(monitoring, owned):
     monitoring.dispatch([BringOnline(resource=A, epoch=1)], (), owned, 0)
     owned.gone = {A}
     other = ResourceId("other")
@@ -112,8 +112,8 @@ def test_a_separate_monitor_lives_as_long_as_something_runs_in_it(monitoring, ow
     assert monitoring.stop_idle(owned) == [StopMonitor(monitor=B)]
 
 
-def test_deadmen_are_fed_in_steps(monitoring, owned):
-    """And at once when little is left."""
+def test_leases_are_extended_in_steps(monitoring, owned):
+    """A lease that is about to expire is extended at once."""
     step_ms = LAN.heartbeat_interval_ms // 2
 
     assert monitoring.extend_leases(1_000 + step_ms - 1, LAN, 0, stopping=False) == []
@@ -122,8 +122,8 @@ def test_deadmen_are_fed_in_steps(monitoring, owned):
     assert monitoring.extend_leases(1_000 + step_ms + 1, LAN, 1_000, stopping=False)
 
 
-def test_who_was_not_fed_in_time_has_ended_what_ran(monitoring, owned):
-    """Nobody need be asked who has nothing."""
+def test_an_expired_monitor_lease_is_detected_and_explained(monitoring, owned):
+    """A monitor that runs nothing is not reported."""
     assert monitoring.expired_monitor(1_000) is None
     monitoring.dispatch([BringOnline(resource=A, epoch=1)], (), owned, 0)
     assert [monitoring.expired_monitor(now_ms) for now_ms in (999, 1_000)] == [None, ""]
@@ -133,7 +133,7 @@ def test_who_was_not_fed_in_time_has_ended_what_ran(monitoring, owned):
     assert "ended, and the next one did not start" in monitoring.expiry_reason("", None)
 
 
-def test_a_monitor_that_was_to_end_may_die(monitoring):
+def test_only_the_exit_of_a_wanted_monitor_is_a_crash(monitoring):
     assert monitoring.handle_died("unknown", MonitorDied(why="signal 9"), None, 0) is None
     death = monitoring.handle_died("", MonitorDied(why="signal 9"), None, 0)
     assert death is not None

@@ -1,4 +1,4 @@
-"""What a node says of addresses that the log does not have, and which words of others it believes."""
+"""Address announcements: the warning about changed addresses, and the validation of peers' announcements."""
 
 from __future__ import annotations
 
@@ -28,8 +28,8 @@ def trouble(config: Config, home: Endpoint) -> str:
     return AddressAnnouncer(N1, home, tls=None, config=lambda: config, is_member=lambda: True, reached=dict).problem
 
 
-def test_a_second_address_needs_the_new_level(config: Config) -> None:
-    """At level 0 the node says what to do; where nothing is wrong for the others, it says nothing."""
+def test_a_second_address_needs_functional_level_1(config: Config) -> None:
+    """At level 0 the warning names the remedy. A change that does not affect the peers causes no warning."""
     known = config.nodes[N1]
     home = Endpoint(addresses=known.addresses, port=known.port, admin_port=known.admin_port)
 
@@ -38,8 +38,8 @@ def test_a_second_address_needs_the_new_level(config: Config) -> None:
     assert trouble(config, replace(home, addresses=(*home.addresses, "198.51.100.1"))).endswith("'cluster /upgrade'")
 
 
-def test_where_a_node_says_that_it_is(config: Config) -> None:
-    """Passed on if it can be so; else the answer says why not."""
+def test_announcements_are_validated(config: Config) -> None:
+    """A valid one is passed to the core; otherwise the reply gives the reason."""
     heard: list[PeerMoved] = []
 
     def said(addresses: object, port: object = 7) -> str:

@@ -1,4 +1,4 @@
-"""A data folder that is deleted or replaced under the running service."""
+"""A data directory that is deleted or replaced under the running service."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from clussvc.service.workers.data_dir_watch import DataDirWatch
 
 
 @pytest.mark.parametrize("replaced", [False, True])
-def test_a_folder_that_is_gone_is_noticed(tmp_path: Path, replaced: bool) -> None:
+def test_a_missing_or_replaced_directory_is_detected(tmp_path: Path, replaced: bool) -> None:
     data = tmp_path / "data"
     data.mkdir()
     (data / "lock").touch()
@@ -30,8 +30,8 @@ def test_a_folder_that_is_gone_is_noticed(tmp_path: Path, replaced: bool) -> Non
     watch.stop()
 
 
-def test_a_file_that_was_deleted_keeps_no_promise(tmp_path: Path) -> None:
-    """The kernel would write to it as if nothing had happened."""
+def test_syncing_a_deleted_journal_fails(tmp_path: Path) -> None:
+    """The kernel would otherwise accept the writes as if nothing had happened."""
     path = tmp_path / "journal"
     path.write_bytes(b"")
     file = DiskStorage().append_to(path, 0)

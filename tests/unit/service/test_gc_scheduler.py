@@ -1,4 +1,4 @@
-"""Python searches for garbage when the core has time, and not while thousands of resources are changed."""
+"""Full garbage collections run when the core is idle, not while thousands of resources are being changed."""
 
 from __future__ import annotations
 
@@ -28,8 +28,8 @@ print(full)
 """
 
 
-def test_full_searches_wait_for_spare_time() -> None:
-    """In a process of its own, since it changes how Python works. Otherwise they would come in the middle."""
+def test_full_collections_wait_for_idle_time() -> None:
+    """Runs in a separate process, since it changes the interpreter's GC settings."""
     done = subprocess.run([sys.executable, "-c", CODE], capture_output=True, text=True, check=True)
 
     assert done.stdout.split("\n")[:3] == ["True 0", "[False, False, True, False, True]", "2"]

@@ -1,4 +1,4 @@
-"""What a node says of resources that others have."""
+"""The readiness check: what a node reports about resources that run on other nodes."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def program(identifier, name, group, line):
 
 @pytest.fixture
 def world():
-    """NODE2 has SQL, whose program is nowhere; NODE1 has WEB."""
+    """NODE2 owns SQL, whose program is not installed anywhere. NODE1 owns WEB."""
     world = newest().do(
         program(APP, "APP", SQL, "no-such-program --serve"),
         CreateGroup(group=WEB, name="WEB"),
@@ -34,7 +34,7 @@ def world():
 
 @pytest.fixture
 def told(world):
-    """What NODE1 proposes, applied at once."""
+    """NODE1's readiness checker, and a queue of its proposals, which are applied at once."""
     said, inspector = queue.Queue(), TypeInspector(background=True)
 
     def execute(update):
@@ -50,7 +50,7 @@ def told(world):
     inspector.close()
 
 
-def test_a_missing_program_is_told_and_taken_back(world, told):
+def test_a_missing_program_is_reported_until_it_is_fixed(world, told):
     rehearsal, said = told
     first = said.get(timeout=20)
     assert isinstance(first, ReportUnready) and set(first.resources) == {APP}, "what is here is not asked about"

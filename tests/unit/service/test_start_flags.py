@@ -1,4 +1,4 @@
-"""The switches of a start."""
+"""The start flags of ``clussvc run``."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ from clussvc.service.start_flags import StartFlags, expand_flags
         ("run --loglevel 3 /ng", "run --loglevel 3 --nogroupinfoevtlogging"),
     ],
 )
-def test_the_forms_of_the_original_are_understood(words: str, meant: str) -> None:
+def test_mscs_style_flags_are_accepted(words: str, meant: str) -> None:
     assert expand_flags(words.split()) == meant.split()
 
 
-def test_a_switch_that_changes_nothing_is_accepted_and_says_so() -> None:
+def test_a_flag_without_effect_is_accepted_and_explained() -> None:
     assert StartFlags(nogroupinfoevtlogging=True).without_effect == ()
     [why] = StartFlags(norepevtlogging=True).without_effect
     assert why.startswith("/norepevtlogging changes nothing: ")
@@ -37,7 +37,7 @@ def test_a_switch_that_changes_nothing_is_accepted_and_says_so() -> None:
 
 @pytest.mark.parametrize("quiet", [{"fixquorum": True}, {"noquorumlogging": True}])
 @pytest.mark.parametrize("loud", [{"resetquorumlog": True}, {"forcequorum": ("NODE1",)}])
-def test_who_takes_no_part_changes_nothing(quiet: dict[str, bool], loud: dict[str, object]) -> None:
+def test_observer_flags_exclude_flags_that_change_the_log(quiet: dict[str, bool], loud: dict[str, object]) -> None:
     with pytest.raises(ClusterError, match=r"changes nothing, and /\w+ does; give one of the two"):
         StartFlags(**quiet, **loud).validate()  # type: ignore[arg-type]
     StartFlags(**quiet).validate()  # type: ignore[arg-type]

@@ -1,4 +1,4 @@
-"""What a node says of its resource types when it becomes a member, and when the cluster learns of others."""
+"""Type registration: what a node reports about its resource types on becoming a member and when types change."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ BUILT_IN = built_in_declarations()
 
 @pytest.fixture
 def told():
-    """Keepers are given what is installed and a world; what they propose is applied there and comes out here."""
+    """Factory for registrars. Their proposals are applied to the given world and put into a queue."""
     keepers = []
 
     def start(world, installed):
@@ -40,7 +40,7 @@ def told():
         keeper.stop()
 
 
-def test_it_tells_what_it_lacks_and_takes_it_back(told):
+def test_missing_types_are_reported_until_they_are_installed(told):
     world = newest(MARKER)
     _, said = told(world, BUILT_IN)
     assert said.get(timeout=10) == ReportMissingTypes(node=N1, types=("marker file",))
@@ -50,7 +50,7 @@ def test_it_tells_what_it_lacks_and_takes_it_back(told):
     assert world.node(N1).lacking == ()
 
 
-def test_it_brings_newer_and_missing_declarations_of_the_product(told):
+def test_newer_and_new_built_in_types_are_registered(told):
     world = newest()
     newer = replace(BUILT_IN[0], version=BUILT_IN[0].version + 1, description="newer")
     new = replace(BUILT_IN[1], name="Brand New")

@@ -1,4 +1,4 @@
-"""How a machine becomes a node, and what it finds at every start."""
+"""Node bootstrap: creating and joining a cluster, and the state that is read at every start."""
 
 from __future__ import annotations
 
@@ -45,7 +45,9 @@ def path(tmp_path: Path) -> Path:
 
 
 def test_creating_leaves_everything_a_first_start_needs(path: Path, file: NodeConfig) -> None:
-    """Keys for their owner alone, a birth certificate with the first update, the node file last."""
+    """That is: keys readable only by their owner, a bootstrap record with the first update, and the
+    configuration file.
+    """
     create_cluster(path, file, profile="lan")
     birth = read_bootstrap(file)
 
@@ -64,7 +66,7 @@ def test_creating_leaves_everything_a_first_start_needs(path: Path, file: NodeCo
 
 
 def test_a_second_cluster_on_the_same_machine_is_refused(path: Path, file: NodeConfig) -> None:
-    """By creating and by joining, with the name of the first one; nothing is changed."""
+    """Both create and join are refused with the name of the first cluster, and nothing is changed."""
     create_cluster(path, file, profile="lan")
     before = path.read_bytes(), (file.keys / "ca.pem").read_bytes()
     token = make_token(
@@ -91,7 +93,7 @@ def test_a_second_cluster_on_the_same_machine_is_refused(path: Path, file: NodeC
 def test_a_token_is_not_used_with_an_address_that_the_machine_does_not_have(
     path: Path, file: NodeConfig, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """The cluster is not even asked, and would say that nobody answers there."""
+    """The cluster is not contacted at all; otherwise the error would be that it is unreachable."""
     expires_ms = time.time_ns() // 1_000_000 + 60_000
     contacts = (("127.0.0.1", 1),)
     parts = {"cluster": "T", "contacts": contacts, "authority_sha256": "", "id": "x", "secret": "y"}
@@ -105,7 +107,7 @@ def test_a_token_is_not_used_with_an_address_that_the_machine_does_not_have(
 
 
 def test_a_damaged_token_is_refused_before_anything_is_sent(path: Path, file: NodeConfig) -> None:
-    """Whether one has expired is for the cluster to say: the clock of a new machine may be wrong."""
+    """Expiry is for the cluster to decide, since the clock of a new machine may be wrong."""
     expired = make_token(
         JoinToken(cluster="O", contacts=(("127.0.0.1", 1),), authority_sha256="", id="x", secret="y", expires_ms=1)
     )
@@ -119,8 +121,8 @@ def test_a_damaged_token_is_refused_before_anything_is_sent(path: Path, file: No
     assert not file.data.exists()
 
 
-def test_an_unknown_profile_makes_nothing(path: Path, file: NodeConfig) -> None:
-    """The profiles that exist are named."""
+def test_an_unknown_profile_creates_nothing(path: Path, file: NodeConfig) -> None:
+    """The error lists the existing profiles."""
     with pytest.raises(ClusterError, match="loopback"):
         create_cluster(path, file, profile="moon")
 
@@ -128,7 +130,7 @@ def test_an_unknown_profile_makes_nothing(path: Path, file: NodeConfig) -> None:
 
 
 def test_the_boot_counter_never_goes_back(path: Path, file: NodeConfig, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Not with a clock that was set back, not when the counter is lost, not when the folder is put back."""
+    """This holds if the clock is set back, the counter is lost, or the data directory is reverted."""
     create_cluster(path, file, profile="lan")
     monkeypatch.setattr(time, "time", lambda: 2_000.9)
     assert [next_boot(file, 0), next_boot(file, 0), next_boot(file, 4_000)] == [2_000, 2_001, 4_001]
@@ -147,8 +149,7 @@ def test_the_boot_counter_never_goes_back(path: Path, file: NodeConfig, monkeypa
 
 
 @pytest.mark.parametrize("content", ["", "{}", "[]", '{"profile": 1', json.dumps({"profile": "lan", "members": 3})])
-def test_a_damaged_birth_certificate_is_named(path: Path, file: NodeConfig, content: str) -> None:
-    """Empty, truncated, of another shape."""
+def test_a_damaged_bootstrap_record_is_named(path: Path, file: NodeConfig, content: str) -> None:
     create_cluster(path, file, profile="lan")
     (file.data / "birth.json").write_text(content)
     with pytest.raises(ClusterError, match="birth") as caught:
@@ -158,7 +159,7 @@ def test_a_damaged_birth_certificate_is_named(path: Path, file: NodeConfig, cont
 
 
 def test_only_one_service_at_a_time(path: Path, file: NodeConfig) -> None:
-    """The second one is told so; after the first has ended it may."""
+    """The second service is refused until the first has stopped."""
     create_cluster(path, file, profile="lan")
     with service_lock(file.data):
         with pytest.raises(ClusterError) as caught, service_lock(file.data):

@@ -1,4 +1,4 @@
-"""A member's answer to a machine that wants to join, whatever the clocks of the two and of the token's maker say."""
+"""The join handler: token expiry does not depend on the clocks of the nodes involved."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.cli.fake_access import FakeAccess
 
 HOUR_MS = 3_600_000
 MADE_MS = 1_800_000_000_000
-"""By the clock of the node that made the token."""
+"""Creation time by the clock of the node that made the token."""
 
 
 class Clocks:
@@ -33,8 +33,8 @@ class Clocks:
 
 @pytest.mark.parametrize("wall_ms", [0, MADE_MS, MADE_MS + 70 * 365 * 24 * HOUR_MS])
 @pytest.mark.parametrize(("after_ms", "admitted"), [(HOUR_MS - 1, True), (HOUR_MS, False)])
-def test_a_token_lives_as_long_as_was_said(wall_ms: int, after_ms: int, admitted: bool) -> None:
-    """The member that is asked counts on its own monotonic clock since it saw the token being made."""
+def test_a_token_is_valid_for_exactly_its_duration(wall_ms: int, after_ms: int, admitted: bool) -> None:
+    """The member counts on its own monotonic clock from the moment it saw the token being created."""
     access, clocks = FakeAccess(), Clocks(wall_ms)
     authority = Authority.create(cluster_id=access.config().cluster, cluster_name="DEMO")
     files = {"ca.pem": authority.pair.certificate, "ca.key": authority.pair.key, "heartbeat.key": b"k" * 16}

@@ -1,4 +1,4 @@
-"""The node file: what is written can be read, and every mistake is named with its key."""
+"""The node configuration file: round trip, and errors that name the key."""
 
 from __future__ import annotations
 
@@ -23,8 +23,8 @@ GOOD = NodeConfig(
 )
 
 
-def test_what_is_written_can_be_read(tmp_path: Path) -> None:
-    """Quotes in names included; the file is for its owner alone."""
+def test_the_file_round_trips(tmp_path: Path) -> None:
+    """Names may contain quotes, and only the owner can read the file."""
     path = tmp_path / "deep" / "node.toml"
     write_node_config(path, GOOD)
 
@@ -48,7 +48,7 @@ def test_what_is_written_can_be_read(tmp_path: Path) -> None:
     ],
 )
 def test_mistakes_are_named(tmp_path: Path, old: str, new: str, named: str) -> None:
-    """Wrong types and ranges, unknown and missing keys, no TOML at all."""
+    """Covers wrong types and ranges, unknown and missing keys, and invalid TOML."""
     path = tmp_path / "node.toml"
     write_node_config(path, GOOD)
     text = path.read_text()
@@ -60,8 +60,7 @@ def test_mistakes_are_named(tmp_path: Path, old: str, new: str, named: str) -> N
     assert caught.value.code == "node-file-bad"
 
 
-def test_a_machine_without_the_file_is_told_what_to_do(tmp_path: Path) -> None:
-    """Form a cluster, or join one."""
+def test_a_missing_file_is_reported_with_the_remedy(tmp_path: Path) -> None:
     with pytest.raises(ClusterError, match="/create") as caught:
         read_node_config(tmp_path / "node.toml")
 
@@ -69,7 +68,7 @@ def test_a_machine_without_the_file_is_told_what_to_do(tmp_path: Path) -> None:
 
 
 def test_a_file_that_cannot_be_written_leaves_the_old_one(tmp_path: Path) -> None:
-    """The folder is a file."""
+    """The parent directory is a regular file."""
     (tmp_path / "folder").write_text("x")
     with pytest.raises((ClusterError, FileExistsError, NotADirectoryError)):
         write_node_config(tmp_path / "folder" / "node.toml", replace(GOOD, port=1))

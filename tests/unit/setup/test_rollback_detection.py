@@ -1,4 +1,4 @@
-"""How a node notices that its data folder is that of an earlier moment."""
+"""Rollback detection: how a node notices that its data directory was reverted."""
 
 from __future__ import annotations
 
@@ -33,8 +33,8 @@ def nowhere() -> str:
     return ""
 
 
-def test_a_folder_that_was_put_back_lacks_what_stands_beside_it(file: NodeConfig) -> None:
-    """It is noticed at every start, until the node has everything again."""
+def test_a_log_behind_the_recorded_position_marks_the_node_as_reverted(file: NodeConfig) -> None:
+    """The mark survives restarts until the node has caught up."""
     memory = RollbackDetector(file, machine=nowhere)
     assert not memory.detect_rollback((0, 3, 3, 10))
     memory.record_position((0, 3, 3, 12))
@@ -52,8 +52,8 @@ def test_a_folder_that_was_put_back_lacks_what_stands_beside_it(file: NodeConfig
         assert not RollbackDetector(file, machine=nowhere).reverted_reason
 
 
-def test_a_log_that_was_left_is_an_earlier_moment(file: NodeConfig) -> None:
-    """The former log goes on for a moment beside the new one, and does not count any more."""
+def test_a_previous_log_generation_counts_as_an_earlier_position(file: NodeConfig) -> None:
+    """The previous log keeps running for a moment beside the new one, and its positions are not recorded."""
     memory = RollbackDetector(file, machine=nowhere)
     memory.record_position((7, 1, 1, 3))
     memory.record_position((0, 90, 90, 90))
@@ -62,8 +62,7 @@ def test_a_log_that_was_left_is_an_earlier_moment(file: NodeConfig) -> None:
     assert RollbackDetector(file, machine=nowhere).detect_rollback((0, 90, 90, 90))
 
 
-def test_the_past_of_another_node_says_nothing(file: NodeConfig) -> None:
-    """Nor does one that cannot be read."""
+def test_a_foreign_or_damaged_position_file_is_ignored(file: NodeConfig) -> None:
     memory = RollbackDetector(file, machine=nowhere)
     memory.record_position((0, 3, 3, 12))
     memory.close()
@@ -77,8 +76,8 @@ def test_the_past_of_another_node_says_nothing(file: NodeConfig) -> None:
         assert not RollbackDetector(file, machine=nowhere).detect_rollback((0, 0, 0, 0))
 
 
-def test_a_past_that_cannot_be_written_stops_nobody(file: NodeConfig, tmp_path: Path) -> None:
-    """The node knows less then, and says so in its log."""
+def test_an_unwritable_position_file_is_tolerated(file: NodeConfig, tmp_path: Path) -> None:
+    """The node then merely cannot detect a rollback this way."""
     high_water_file(file.data).mkdir()
     memory = RollbackDetector(file, machine=nowhere)
     memory.record_position((0, 3, 3, 12))
@@ -87,8 +86,8 @@ def test_a_past_that_cannot_be_written_stops_nobody(file: NodeConfig, tmp_path: 
     assert not RollbackDetector(file, machine=nowhere).detect_rollback((0, 0, 0, 0))
 
 
-def test_a_virtual_machine_that_was_put_back_has_another_number(file: NodeConfig, tmp_path: Path) -> None:
-    """The first number is no news, and neither is a machine without one; a changed one is, once."""
+def test_a_changed_vm_generation_id_marks_the_node_as_reverted(file: NodeConfig, tmp_path: Path) -> None:
+    """The first id and a missing id are not changes. A changed id is detected once."""
     numbers = ["", "aa", "aa", "", "bb"]
     assert [RollbackDetector(file, machine=lambda each=each: each).reverted_reason for each in numbers[:-1]] == [""] * 4
     memory = RollbackDetector(file, machine=lambda: "bb")
@@ -101,8 +100,8 @@ def test_a_virtual_machine_that_was_put_back_has_another_number(file: NodeConfig
     assert RollbackDetector(replace(file, data=copy), machine=lambda: "cc").reverted_reason
 
 
-def test_the_number_is_read_where_qemu_has_it(tmp_path: Path) -> None:
-    """A page with 16 bytes behind the first 40; nothing there is no number."""
+def test_the_vm_generation_id_is_read_from_qemu_fw_cfg(tmp_path: Path) -> None:
+    """The id is the 16 bytes after the first 40 of a page. Zeros mean that there is none."""
     page = tmp_path / "raw"
     assert vm_generation_id(page) == ""
     page.write_bytes(bytes(4096))

@@ -1,8 +1,8 @@
-"""Who was at work when a monitor stopped answering or died: a small file that both processes share.
+"""Table of active calls in a shared file, which shows what a monitor was doing when it hung or crashed.
 
-The interpreter runs one thread at a time, so one entry point that holds it (an endless regular expression, say) stops
-all others, and the main loop. From outside such a monitor looks stuck, with several calls under way. Which of them
-holds it is told by the processor's time: only that thread has used any.
+The interpreter runs one thread at a time. An entry point that holds the GIL (in an endless regular expression, for
+example) therefore stops all other calls and the main loop. From outside, the monitor appears stuck with several calls
+in progress. CPU time identifies the culprit, because only its thread uses any.
 """
 
 from __future__ import annotations
@@ -20,16 +20,16 @@ from clussvc.model.ids import ResourceId
 SLOTS: Final = 32
 SLOT_BYTES: Final = 128
 GIL_HOLDER_SHARE: Final = 0.5
-"""Of what the whole process has used meanwhile, so much at least was used by a thread that held the interpreter."""
+"""A thread counts as the GIL holder if it used at least this share of the process's CPU time."""
 GIL_HOLDER_S_MIN: Final = 0.05
-"""A process that used less of a processor was kept from running, and not by itself."""
+"""A process that used less CPU time than this was kept from running by something else."""
 
 _THREAD: Final = struct.Struct("=Q")
 _NAME_BYTES: Final = SLOT_BYTES - _THREAD.size
 
 
 class ActiveCalls:
-    """The monitor's side: a slot for each call of an entry point that runs now."""
+    """The monitor's side of the table, with one slot for each running entry point."""
 
     def __init__(self, path: Path) -> None:
         size = SLOTS * SLOT_BYTES
@@ -40,7 +40,9 @@ class ActiveCalls:
         self._lock = threading.Lock()
 
     def write(self, resource: ResourceId | None) -> int | None:
-        """The calling thread works for a resource now; None when the board is full or it works for none."""
+        """Record that the calling thread works for a resource. Returns the slot, or None if the table is full or there
+        is no resource.
+        """
         if resource is None:
             return None
         text = resource.encode()[:_NAME_BYTES].ljust(_NAME_BYTES, b"\0") + _THREAD.pack(threading.get_native_id())
@@ -52,7 +54,7 @@ class ActiveCalls:
             return slot
 
     def erase(self, slot: int | None) -> None:
-        """Take a call off the board."""
+        """Free a slot."""
         if slot is not None:
             with self._lock:
                 self._map[slot * SLOT_BYTES] = 0
@@ -60,7 +62,7 @@ class ActiveCalls:
 
 
 def read_active_calls(path: Path) -> dict[int, ResourceId]:
-    """For whom each thread of a monitor works, or worked when it died."""
+    """Return the resource that each thread of a monitor works for, or worked for when the monitor crashed."""
     try:
         content = path.read_bytes()
     except OSError:
@@ -74,7 +76,7 @@ def read_active_calls(path: Path) -> dict[int, ResourceId]:
 
 
 def cpu_times(pid: int) -> dict[int, float]:
-    """How many seconds of a processor each thread of a process has used."""
+    """Return the CPU seconds used by each thread of a process."""
     used = {}
     try:
         for name in os.listdir(f"/proc/{pid}/task"):
@@ -83,14 +85,14 @@ def cpu_times(pid: int) -> dict[int, float]:
             fields = text[text.rfind(b")") + 2 :].split()
             used[int(name)] = (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
     except (OSError, IndexError, ValueError):
-        pass  # It has just ended, or a thread of it.
+        pass  # The process or one of its threads has just exited.
     return used
 
 
 def gil_holder(
     board: Mapping[int, ResourceId], before: Mapping[int, float], now: Mapping[int, float]
 ) -> ResourceId | None:
-    """Whose entry point has held the interpreter between two looks at :func:`processor_times`; None: nobody's."""
+    """Return the resource whose entry point held the GIL between two :func:`cpu_times` samples, or None."""
     used = _used_between(before, now)
     for thread, resource in board.items():
         if used.get(thread, 0.0) >= max(GIL_HOLDER_SHARE * sum(used.values()), GIL_HOLDER_S_MIN):
@@ -99,7 +101,7 @@ def gil_holder(
 
 
 def is_busy(main: int, before: Mapping[int, float], now: Mapping[int, float]) -> bool:
-    """Whether it has worked between two such looks, and no thread has kept the main one from it."""
+    """Return whether the process did work between two samples, with no other thread starving the main thread."""
     used = _used_between(before, now)
     others = (used_s for thread, used_s in used.items() if thread != main)
     all_s = sum(used.values())

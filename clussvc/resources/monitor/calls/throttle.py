@@ -1,11 +1,11 @@
-"""Which calls of entry points may begin: not all of five hundred at once.
+"""Throttle for entry point calls, so that five hundred resources do not all start at once.
 
-Python runs one thread at a time, and each that waits for its turn asks for it two hundred times a second. A hundred
-workers that all want to compute get nothing done, and hold up the main loop, which must keep feeding the deadman. So
-only a few calls that are *young* run at the same time. A call that has run for a while is most likely waiting for
-something outside and is not counted any more: one that hangs delays the others by that while and no longer.
+Python runs one thread at a time, and each waiting thread requests the GIL two hundred times a second. A hundred busy
+workers get nothing done and starve the main loop, which must keep extending the deadman's lease. Only a few *young*
+calls may therefore run at once. An older call is most likely waiting for something external and no longer counts, so a
+hung call delays the others only that long.
 
-Decides only. Not thread-safe: the owner has a lock.
+The throttle only decides. It is not thread-safe; its owner holds a lock.
 """
 
 from __future__ import annotations
@@ -17,28 +17,28 @@ T = TypeVar("T")
 
 
 class Throttle(Generic[T]):
-    """Calls that wait for their turn, first come first served."""
+    """First-in, first-out queue of calls that wait to start."""
 
     def __init__(self, at_once: int, young_ms: int) -> None:
-        """At most ``at_once`` calls run that are younger than ``young_ms``."""
+        """Allow at most ``at_once`` running calls younger than ``young_ms``."""
         assert at_once >= 1, at_once
         self._at_once = at_once
         self._young_ms = young_ms
         self._waiting: OrderedDict[int, T] = OrderedDict()
-        """By the identity of the call."""
+        """The queued calls by object id."""
         self._young: dict[int, int] = {}
-        """When each young call began, by its identity, oldest first."""
+        """The start time of each young call by object id, oldest first."""
 
     def enqueue(self, call: T) -> None:
-        """The call waits for its turn from now on."""
+        """Queue a call."""
         self._waiting[id(call)] = call
 
     def withdraw(self, call: T) -> bool:
-        """The call is not wanted any more; False when it does not wait, but has had its turn already."""
+        """Remove a call from the queue. Returns False if it has already started."""
         return self._waiting.pop(id(call), None) is not None
 
     def next(self, now_ms: int) -> T | None:
-        """The call whose turn it is now, if any; it begins with that."""
+        """Return the next call that may start now, if any, and count it as started."""
         while self._young and now_ms - next(iter(self._young.values())) >= self._young_ms:
             del self._young[next(iter(self._young))]
         if not self._waiting or len(self._young) >= self._at_once:
@@ -48,12 +48,12 @@ class Throttle(Generic[T]):
         return call
 
     def finished(self, call: T) -> None:
-        """The call has returned."""
+        """Record that a call has returned."""
         self._young.pop(id(call), None)
 
     @property
     def next_check_ms(self) -> int | None:
-        """When a place becomes free though no call returns; None when nobody waits for one."""
+        """When capacity becomes free even if no call returns; None if no call is queued."""
         if not self._waiting or not self._young:
             return None
         return next(iter(self._young.values())) + self._young_ms

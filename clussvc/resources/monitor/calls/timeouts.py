@@ -1,4 +1,4 @@
-"""Calls of entry points that are under way, and when each of them will have taken too long."""
+"""Call timeouts: tracks the entry point calls in progress and detects start, stop and poll timeouts."""
 
 from __future__ import annotations
 
@@ -10,41 +10,41 @@ from clussvc.resources.monitor.calls.workers import Call, CallKind, CallPool
 from clussvc.resources.monitor.resource_slot import ResourceSlot
 
 POLL_TIMEOUT_MS_MAX: Final = 30_000
-"""How long looks_alive, is_alive, open, close and event handlers may take, unless the pending timeout is shorter."""
+"""Timeout of looks_alive, is_alive, open, close and event handlers, unless the pending timeout is shorter."""
 NEVER_MS: Final = 1 << 62
 CHECK_INTERVAL_MS: Final = 50
-"""How often the limits of calls are looked at while calls begin."""
+"""Interval between timeout checks while new calls are starting."""
 
 _UNTHROTTLED: Final = frozenset({CallKind.TERMINATE, CallKind.EVENT})
-"""Calls that never wait for a turn: they end something, or were called by something that ended."""
+"""Calls that bypass the throttle, because they stop something or react to something that has stopped."""
 
 
 def short_timeout_ms(slot: ResourceSlot) -> int:
-    """The limit of whatever should not take long."""
+    """Return the timeout for calls that should be quick."""
     return min(slot.spec.pending_timeout_ms, POLL_TIMEOUT_MS_MAX)
 
 
 class CallTracker:
-    """Used by the main loop alone."""
+    """The calls in progress and their deadlines. Used only by the main loop."""
 
     def __init__(self, pool: CallPool, overrun: Callable[[ResourceSlot, Call], None]) -> None:
-        """``overrun(slot, call)`` is called once for each call that has taken too long."""
+        """``overrun(slot, call)`` is called once for each call that times out."""
         self._pool = pool
         self._on_timeout = overrun
         self._busy: dict[int, tuple[ResourceSlot, Call]] = {}
-        """The calls whose outcome is not in the books yet, those that wait for their turn among them."""
+        """Calls whose outcome is not in the state table yet, including those queued in the throttle."""
         self._checked_ms = 0
         self._deadline_ms = NEVER_MS
-        """When the first of them will have taken too long, as of the last check."""
+        """The earliest deadline as of the last check."""
         self._unchecked = False
-        """Calls were made since then."""
+        """Calls have started since the last check."""
 
     def __bool__(self) -> bool:
-        """Whether any call is under way."""
+        """Return whether any call is in progress."""
         return bool(self._busy)
 
     def begin(self, slot: ResourceSlot, kind: CallKind, work: Callable[[], object], limit_ms: int) -> Call:
-        """Have a worker do ``work``, at once or when its turn has come."""
+        """Run ``work`` in a worker thread, at once or when the throttle allows."""
         call = Call(kind, slot.spec.resource, work, limit_ms)
         self._busy[id(call)] = (slot, call)
         self._unchecked = True
@@ -56,7 +56,7 @@ class CallTracker:
         return self._pool.submit_throttled(call)
 
     def returned(self, call: Call) -> ResourceSlot | None:
-        """The call is under way no more; whose it was, or None when nobody waits for its outcome."""
+        """Stop tracking a call. Returns its resource, or None if the outcome is not expected."""
         slot, known = self._busy.pop(id(call), (None, None))
         if slot is None or known is not call:
             return None
@@ -67,7 +67,7 @@ class CallTracker:
         return slot
 
     def withdraw(self, slot: ResourceSlot, call: Call) -> bool:
-        """Take back a call that still waits for its turn; False when it runs already."""
+        """Withdraw a call that is still queued. Returns False if it is already running."""
         if not self._pool.withdraw(call):
             return False
         call.finished.set()
@@ -77,17 +77,17 @@ class CallTracker:
 
     @property
     def next_check_ms(self) -> int:
-        """When ``check`` should be called at the latest."""
+        """The latest time at which ``check_timeouts`` should be called."""
         at_ms = self._deadline_ms
         if self._busy:
-            # What began since the last check may be due earlier than what was known then.
+            # A call started since the last check may have an earlier deadline.
             at_ms = min(at_ms, self._checked_ms + CHECK_INTERVAL_MS) if self._unchecked else at_ms
             if (due_ms := self._pool.next_check_ms) is not None:
                 at_ms = min(at_ms, due_ms)
         return at_ms
 
     def check_timeouts(self) -> None:
-        """Look at every call that is under way, but not at every turn of the loop."""
+        """Check all calls for timeouts. Skips the scan if no deadline can have passed."""
         now_ms = monotonic_ms()
         if (due_ms := self._pool.next_check_ms) is not None and now_ms >= due_ms:
             self._pool.start_due()

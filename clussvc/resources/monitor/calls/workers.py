@@ -1,14 +1,13 @@
-"""Worker threads for the entry points of resources: one call occupies one thread, so a hung call delays nobody.
+"""Worker thread pool for entry points. Each call has its own thread, so a hung call delays no other.
 
-Threads are made when they are needed and end after a while without work. Calls that stop something run at once; those
-that start something or look at it take turns (:mod:`clussvc.resources.monitor.calls.throttle`), so that many at once do
-not hinder each other. A call that is no longer wanted is *aborted*: an exception is raised in its thread before its
-next step of Python code, so it can do nothing more even if the system call it sits in returns much later. Calls that
-are under way stand on the board (:mod:`clussvc.resources.monitor.calls.active_calls`).
+Threads are created on demand and exit when idle. Calls that stop something run at once. Calls that start or poll
+something are throttled (:mod:`clussvc.resources.monitor.calls.throttle`). A call that is no longer wanted is *aborted*:
+an exception is raised in its thread before its next Python instruction, so it can do nothing more even if its current
+system call returns much later. Running calls are listed in :mod:`clussvc.resources.monitor.calls.active_calls`.
 
-An abort may strike between any two calls of functions, and then leaves an Event, a Condition or a Future locked. So
-what calls share with the threads of the monitor is a plain lock in a ``with``, or a SimpleQueue. A finalizer that
-happens to run swallows the exception; the call is then still refused every start, and ends at its next pause.
+An abort can arrive between any two function calls, and would leave an Event, a Condition or a Future locked. Calls
+therefore share only plain locks in ``with`` blocks and SimpleQueues with the monitor's threads. A finalizer that
+happens to be running swallows the exception. The call is then still refused every start, and ends at its next pause.
 """
 
 from __future__ import annotations
@@ -28,12 +27,12 @@ from clussvc.resources.monitor.calls.active_calls import ActiveCalls
 from clussvc.resources.monitor.calls.throttle import Throttle
 
 IDLE_S: Final = 30.0
-"""After this long without work a thread ends."""
+"""An idle thread exits after this time."""
 STARTS_AT_ONCE: Final = 16
-"""Young calls that start or stop a resource, at the same time; the node file may say otherwise."""
+"""Default limit of concurrent young calls that start or stop a resource (``parallel_starts``)."""
 STARTS_YOUNG_MS: Final = 200
 POLLS_AT_ONCE: Final = 2
-"""Few: most polls take less than waking another thread."""
+"""Kept low, since most polls take less time than waking another thread."""
 POLLS_YOUNG_MS: Final = 20
 
 _here = threading.local()
@@ -42,7 +41,7 @@ _start_thread = threading.Thread.start
 
 @unique
 class CallKind(Enum):
-    """Which entry point a call runs; the value is how it is named to people."""
+    """The entry point that a call runs. The value is its name in messages."""
 
     OPEN = "open"
     ONLINE = "online"
@@ -56,30 +55,30 @@ class CallKind(Enum):
 
 
 class CallAborted(BaseException):
-    """Raised inside a call that is no longer wanted. Not an Exception, so that entry points do not swallow it."""
+    """Raised inside an aborted call. It is not an Exception, so that entry points do not swallow it."""
 
 
 CallOutcome: TypeAlias = object
-"""What the call returned, or the exception that it raised."""
+"""The return value of a call, or the exception that it raised."""
 
 
 class Latch:
-    """Something that happens once and can be waited for. An Event that costs nothing as long as nobody waits."""
+    """A one-shot event that costs nothing while no thread waits for it."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._lock.acquire()
 
     def set(self) -> None:
-        """It has happened; once only."""
+        """Set the latch. Call this only once."""
         self._lock.release()
 
     def is_set(self) -> bool:
-        """Whether it has happened."""
+        """Return whether the latch is set."""
         return not self._lock.locked() or self.wait(0)
 
     def wait(self, timeout_s: float) -> bool:
-        """Wait until it has happened; False when it took too long."""
+        """Wait until the latch is set. Returns False on timeout."""
         if not self._lock.acquire(timeout=timeout_s):
             return False
         self._lock.release()
@@ -98,23 +97,23 @@ class Call:
         self.timeout_ms = timeout_ms
         self.aborted = False
         self.begun = False
-        """Something of it may have run. One that was aborted before that never will."""
+        """Part of the call may have run. A call that is aborted before this is set never runs."""
         self.since_ms: int | None = None
-        """From when its limit counts: it has a thread since then, or has told of progress. None: it waits its turn."""
+        """Start of the timeout: when the call got a thread or last reported progress. None while it is queued."""
         self.timed_out = False
         self.finished = Latch()
         self._abort_latch = Latch()
         self.native_id = 0
         self.adopt: Callable[[set[int]], None] | None = None
-        """Told, before the outcome is, which processes the call forked by itself and left running."""
+        """Called, before the outcome is reported, with the processes that the call forked directly and left running."""
         self._before: set[int] = set()
         self._lock = threading.Lock()
         self._abort_deferred = False
-        """An abort is left for the call itself to find."""
+        """While set, an abort is only flagged, and the call raises it itself."""
         self._ident: int | None = None
 
     def abort(self) -> None:
-        """The result is not wanted any more, and no further step is to be taken."""
+        """Abort the call: its result is no longer wanted, and it must take no further step."""
         with self._lock:
             if not self.aborted:
                 self.aborted = True
@@ -123,7 +122,7 @@ class Call:
                 self._abort_latch.set()
 
     def without_abort(self, step: Callable[[], None]) -> None:
-        """Take a short step, in the thread of the call; an abort that comes meanwhile strikes after it."""
+        """Run a short step in the call's thread, deferring any abort until the step is done."""
         with self._lock:
             self._abort_deferred, before = True, self.aborted
         try:
@@ -135,12 +134,12 @@ class Call:
                 raise CallAborted
 
     def pause(self, pause_ms: int) -> None:
-        """Let time pass, in the thread of the call. Ends at once when it is aborted, by CallAborted."""
+        """Sleep in the call's thread. Raises CallAborted as soon as the call is aborted."""
         if self._abort_latch.wait(pause_ms / 1000):
             raise CallAborted
 
     def run(self) -> CallOutcome:
-        """Called once, by its worker thread."""
+        """Run the call. Its worker thread calls this once."""
         with self._lock:
             if self.aborted:
                 return CallAborted()
@@ -161,17 +160,19 @@ class Call:
                 self._ident = None
 
     def forked(self) -> set[int]:
-        """What its thread forked by itself since the call began. Meaningful until ``finished``."""
+        """Return the processes that the call's thread has forked since the call began. Valid until
+        ``finished`` is set.
+        """
         return children_of_thread(self.native_id) - self._before if self.native_id else set()
 
     def hand_over(self) -> None:
-        """Tell whom it leaves running."""
+        """Pass the processes that the call leaves running to ``adopt``."""
         if self.adopt is not None and self.native_id:
             self.adopt(self.forked())
 
 
 class CallPool:
-    """Runs calls; ``done(call, outcome)`` is called in the worker's thread, at least once for each call."""
+    """Runs calls in worker threads. ``done(call, outcome)`` is called in the worker at least once per call."""
 
     def __init__(
         self,
@@ -180,7 +181,7 @@ class CallPool:
         starts_at_once: int = STARTS_AT_ONCE,
         tag_thread: Callable[[ResourceId | None], None] = lambda _: None,
     ) -> None:
-        """``wear`` marks what the calling thread starts from then on as coming from a resource."""
+        """``tag_thread`` tags everything that the calling thread starts afterwards with a resource."""
         self._done = done
         self._active_calls = active_calls
         self._tag_thread = tag_thread
@@ -192,19 +193,19 @@ class CallPool:
         _protect_thread_starts()
 
     def submit_throttled(self, call: Call) -> Call:
-        """Run ``call`` when its turn has come."""
+        """Run ``call`` when the throttle allows."""
         with self._lock:
             self._throttle_of(call).enqueue(call)
         self.start_due()
         return call
 
     def withdraw(self, call: Call) -> bool:
-        """Take back a call that still waits for its turn; False when it runs already."""
+        """Withdraw a call that is still queued. Returns False if it is already running."""
         with self._lock:
             return self._throttle_of(call).withdraw(call)
 
     def start_due(self) -> None:
-        """Begin the calls whose turn has come; for the main loop at ``look_ms``."""
+        """Start the queued calls that the throttle now allows. The main loop calls this at ``next_check_ms``."""
         for throttle in (self._starts, self._polls):
             while True:
                 with self._lock:
@@ -215,7 +216,7 @@ class CallPool:
 
     @property
     def next_check_ms(self) -> int | None:
-        """When to look although no call returns."""
+        """When ``start_due`` must be called even if no call returns."""
         with self._lock:
             times = [at_ms for throttle in (self._starts, self._polls) if (at_ms := throttle.next_check_ms) is not None]
         return min(times, default=None)
@@ -239,7 +240,7 @@ class CallPool:
         return call
 
     def current(self) -> Call | None:
-        """The call that the calling thread runs."""
+        """Return the call that the calling thread is running."""
         return getattr(_here, "call", None)
 
     def _work(self, first: Call) -> None:
@@ -249,7 +250,7 @@ class CallPool:
             call = self._next(call)
 
     def _serve(self, call: Call) -> None:
-        """Run a call and tell its outcome, though an abort may strike at any step on the way out."""
+        """Run a call and report its outcome, even though an abort may arrive at any step afterwards."""
         outcome: CallOutcome = CallAborted()
         try:
             _here.call = call
@@ -286,20 +287,20 @@ class CallPool:
             with contextlib.suppress(queue.Empty):
                 return self._queue.get(timeout=IDLE_S)
             if children_of_thread(threading.get_native_id()):
-                continue  # They would pass for orphans; see the module ``reaper``.
+                continue  # Its children would be mistaken for orphans; see the ``reaper`` module.
             with self._lock:
                 if self._idle > 0:
                     self._idle -= 1
                     return None
-            # Somebody has counted on this thread just now.
+            # Another thread has just assigned a call to this one.
             return self._queue.get()
 
 
 def _protect_thread_starts() -> None:
-    """From now on no call is aborted while it starts a thread, be it in a script or a library.
+    """Patch ``Thread.start`` so that no call is aborted while it starts a thread, even in a script or a library.
 
-    Until a new thread runs, Python 3.11 knows it under the number of its maker. It would get the exception and die, and
-    the call would wait for ever to hear that it has started.
+    Until a new thread runs, Python 3.11 knows it under its creator's id. The new thread would receive the exception and
+    die, and the call would wait forever for it to start.
     """
 
     def start(thread: threading.Thread) -> None:
@@ -313,7 +314,7 @@ def _protect_thread_starts() -> None:
 
 
 def _release_import_lock() -> None:
-    """An abort that meets an import can leave the interpreter's lock of all imports with this thread."""
-    with contextlib.suppress(RuntimeError):  # It is another thread's.
+    """Release the global import lock, which this thread may still hold if it was aborted during an import."""
+    with contextlib.suppress(RuntimeError):  # Another thread holds it.
         while _imp.lock_held():
             _imp.release_lock()

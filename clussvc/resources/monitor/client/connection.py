@@ -1,13 +1,13 @@
-"""The service's end of a resource monitor: starts the process, talks to it, notices when it dies or hangs.
+"""Client side of a resource monitor: starts the process, exchanges messages, and detects crashes and hangs.
 
-One thread does all input and output; ``send`` only queues. The monitor is deliberately not tied to the life of the
-service: when the service dies the connection closes, and the monitor terminates its resources before it ends.
+One thread does all I/O; ``send`` only queues. The monitor is deliberately not killed with the service: when the service
+dies, the connection closes and the monitor terminates its resources before it exits.
 
-A monitor counts as hung when it has not answered a ping for ``hang_ms`` (it may be stopped by a signal) and is not
-merely busy, or when it does not read its commands; it is then killed. Its death, however it came, is reported exactly
-once as MonitorDied, with the resource whose entry point was running when there was only one. Afterwards ``start`` may
-be called again; whether and when is the service's decision. The new monitor finds leftovers of the old one when it is
-told TerminateEverything, provided that it is given the same run folder; two living monitors never share one.
+A monitor is killed as hung if it does not read its commands, or if it has not answered a ping for ``hang_ms`` (it may
+be stopped by a signal) and is not merely busy. Every unexpected exit is reported exactly once as MonitorDied, which
+names the resource whose entry point was running if there was only one. The service decides whether and when to call
+``start`` again. On TerminateEverything the new monitor cleans up after the old one, provided that it has the same run
+directory. Two running monitors never share a directory.
 """
 
 from __future__ import annotations
@@ -36,23 +36,23 @@ from clussvc.resources.monitor.failsafe.lease_shm import SharedLease, make_lease
 from clussvc.resources.monitor.protocol import HUNG_STATUS, FrameReader, Ping, Pong, command_codec, report_codec
 
 COMMANDS_MAX: Final = 20_000
-"""Commands that wait to be read by the monitor; beyond it the monitor counts as stuck."""
+"""Maximum number of unread commands; beyond it the monitor counts as hung."""
 LOG_BYTES_MAX: Final = 1 << 20
 PINGS_PER_HANG: Final = 4
-"""Pings within ``hang_ms``, so that one that is late means nothing."""
+"""Pings per ``hang_ms``, so that a single late reply does not matter."""
 HANG_UP_MS: Final = 500
-"""How long a monitor that has closed its connection may take to end."""
+"""How long a monitor may take to exit after closing its connection."""
 START_FACTOR: Final = 10
-"""How many times longer the first answer may take: the interpreter has to start first."""
+"""Timeout multiplier for the first reply, since the interpreter has to start."""
 BUSY_FACTOR: Final = 10
-"""How many times longer a monitor may be silent that works all the while: hundreds of starts on a busy machine."""
+"""Timeout multiplier for a monitor that is busy throughout, as with hundreds of starts on a loaded machine."""
 
 _log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MonitorDescriptors:
-    """A monitor that lives, and the descriptors that lead to it."""
+    """The pid and descriptors of a running monitor, as handed over in an in-place restart."""
 
     pid: int
     connection: int
@@ -61,7 +61,7 @@ class MonitorDescriptors:
 
 @dataclass(slots=True)
 class _InheritedChild:
-    """A child that this process had before it became this program."""
+    """A child process inherited across the exec of an in-place restart."""
 
     pid: int
     returncode: int | None = None
@@ -72,10 +72,10 @@ class _InheritedChild:
 
 
 class MonitorClient:
-    """One monitor process at a time. All methods may be called from any thread.
+    """Controls one monitor process at a time. Thread-safe.
 
     ``command`` is the program and its first arguments; ``--fd N --lease-fd M --run-folder P`` is appended.
-    ``on_report`` is called in the host's own thread, one report at a time, and should return quickly.
+    ``on_report`` is called in the client's own thread, one report at a time, and should return quickly.
     """
 
     def __init__(
@@ -95,14 +95,14 @@ class MonitorClient:
 
     @property
     def pid(self) -> int | None:
-        """The monitor process that runs now."""
+        """The pid of the running monitor, or None."""
         current = self._current
         return current.process.pid if current is not None else None
 
     def start(self, tie: MonitorDescriptors | None = None) -> None:
-        """Start a monitor process; MonitorStarted follows. Or go on with the one of the ``tie``.
+        """Start a monitor process, which then reports MonitorStarted, or adopt the running one described by ``tie``.
 
-        Raises ClusterError: ``monitor-runs`` when there is one, ``monitor-start-failed`` when the system refuses.
+        Raises ClusterError: ``monitor-runs`` if there already is one, ``monitor-start-failed`` if the system refuses.
         """
         with self._lock:
             if self._current is not None:
@@ -114,7 +114,7 @@ class MonitorClient:
 
     @contextlib.contextmanager
     def paused(self) -> Iterator[MonitorDescriptors | None]:
-        """Nothing is sent or reported meanwhile. None: there is no monitor, or a message is half on its way."""
+        """Suspend all I/O and yield the descriptors. Yields None if there is no monitor or a message is in transit."""
         current = self._current
         if current is None or not current.io_lock.acquire(blocking=False):
             yield None
@@ -125,7 +125,7 @@ class MonitorClient:
             current.io_lock.release()
 
     def send(self, command: MonitorCommand) -> None:
-        """Queue a command; never waits. Without a living monitor the command is dropped: MonitorDied was reported.
+        """Queue a command without blocking. If no monitor is running it is dropped, since MonitorDied was reported.
 
         Raises ClusterError(``message-too-large``).
         """
@@ -134,9 +134,10 @@ class MonitorClient:
             current.send(command)
 
     def stop(self, timeout_ms: int) -> bool:
-        """Have the monitor terminate everything and end; kill it after ``timeout_ms``. No MonitorDied is reported.
+        """Have the monitor terminate everything and exit, and kill it after ``timeout_ms``. MonitorDied is not
+        reported.
 
-        True: it ended by itself, with nothing left running. Not to be called from ``on_report``.
+        Returns True if it exited by itself and left nothing running. Must not be called from ``on_report``.
         """
         current = self._current
         if current is None:
@@ -150,7 +151,7 @@ class MonitorClient:
 
 
 class _MonitorProcess:
-    """One monitor process from start to end."""
+    """One monitor process from start to exit."""
 
     def __init__(
         self,
@@ -175,9 +176,9 @@ class _MonitorProcess:
         self._stopping = False
         self._killed_because = ""
         self._gil_holder: ResourceId | None = None
-        """Whose entry point held the interpreter when the process was killed."""
+        """The resource whose entry point held the GIL when the process was killed."""
         self._used: dict[int, float] = {}
-        """What its threads had used of the processor when it began to be silent."""
+        """The CPU time of its threads when it stopped responding."""
         self._answered = False
         self._unanswered = 0
         self._pings = 0
@@ -212,7 +213,7 @@ class _MonitorProcess:
             ) from error
 
     def descriptors(self) -> MonitorDescriptors | None:
-        """For who holds ``at_work``."""
+        """Return the descriptors if the connection is idle. The caller must hold ``io_lock``."""
         if self._exited or self._stopping or self._outbox or not (self._open and self._frames.is_empty):
             return None
         return MonitorDescriptors(
@@ -220,7 +221,7 @@ class _MonitorProcess:
         )
 
     def send(self, message: MonitorCommand | Ping) -> None:
-        """Queue a message and wake the thread; most extensions of the lease are no more than a word in memory."""
+        """Queue a message and wake the I/O thread. Most lease extensions only need a write to shared memory."""
         if isinstance(message, LeaseExtended) and self._write_lease(message.until_ms, message.budget_ms):
             return
         frame = self._encode(message)
@@ -233,11 +234,11 @@ class _MonitorProcess:
         if full:
             self._kill(f"it has left {COMMANDS_MAX} commands unread")
         if first:
-            # Whoever rings may lose the interpreter to another thread, and hundreds of commands follow each other.
+            # Wake only for the first message: waking may release the GIL, and commands come by the hundred.
             self._wake_thread()
 
     def _write_lease(self, until_ms: int, budget_ms: int) -> bool:
-        """Write the lease down; False when the monitor must be told as well, since its timer has to be set."""
+        """Write the lease to shared memory. Returns False if the monitor also needs a command to set its timer."""
         with self._lock:
             gap = boottime_ms() >= self._lease_until_ms
             shorter = until_ms < self._lease_until_ms
@@ -249,7 +250,7 @@ class _MonitorProcess:
         return not gap and not shorter
 
     def stop(self, timeout_ms: int) -> bool:
-        """See MonitorHost."""
+        """See :meth:`MonitorClient.stop`."""
         with self._lock:
             self._stopping = True
         self._wake_thread()
@@ -268,7 +269,7 @@ class _MonitorProcess:
             with contextlib.suppress(OSError):
                 signal.pidfd_send_signal(self._pidfd, signal.SIGKILL)
 
-    # --- the thread -----------------------------------------------------------------------------------------------
+    # --- The I/O thread -----------------------------------------------------------------------------------------------
 
     def _serve(self) -> None:
         self._selector.register(self._wake, selectors.EVENT_READ)
@@ -310,7 +311,9 @@ class _MonitorProcess:
                 self._kill("it closed its connection")
 
     def _ends_within(self, limit_ms: int) -> bool:
-        """A dying process closes its files before its end is told, so an end of the stream alone accuses nobody."""
+        """Wait for the process to exit. An exiting process closes its files first, so EOF alone does not
+        prove a fault.
+        """
         poller = select.poll()
         poller.register(self._pidfd, select.POLLIN)
         return bool(poller.poll(limit_ms))
@@ -330,7 +333,7 @@ class _MonitorProcess:
         if not self._open:
             return
         if self._stopping:
-            # Closing for writing alone lets the last reports come through.
+            # Shut down only the write side, so that the last reports still arrive.
             with contextlib.suppress(OSError):
                 self._connection.shutdown(socket.SHUT_WR)
             return
@@ -341,7 +344,7 @@ class _MonitorProcess:
                 except BlockingIOError:
                     break
                 except OSError:
-                    self._outbox.clear()  # It is dead or dying, which its pidfd will tell.
+                    self._outbox.clear()  # The process is exiting; its pidfd will report that.
                     break
                 if sent < len(self._outbox[0]):
                     self._outbox[0] = self._outbox[0][sent:]
@@ -354,8 +357,8 @@ class _MonitorProcess:
     def _ping(self) -> None:
         if self._stopping:
             return
-        # Unanswered pings are counted, not time: a service that was itself stopped for a while would otherwise kill a
-        # healthy monitor. A monitor that is just starting is given longer.
+        # Count unanswered pings rather than time. Otherwise a service that was itself stopped for a while would kill a
+        # healthy monitor. A monitor that is still starting gets longer.
         allowed = PINGS_PER_HANG if self._answered else PINGS_PER_HANG * START_FACTOR
         if self._unanswered == 1:
             self._used = cpu_times(self.process.pid)
@@ -378,7 +381,7 @@ class _MonitorProcess:
             self._connection.close()
 
     def _reap(self) -> None:
-        """The process has ended: read what it still said, reap it, tell."""
+        """Reap the exited process, read its remaining reports, and report its death."""
         status = self.process.wait()
         while self._open:
             self._transfer(selectors.EVENT_READ)

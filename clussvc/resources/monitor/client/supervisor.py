@@ -1,8 +1,8 @@
-"""The resource monitors' processes of this node by name: started, commanded and ended without anybody waiting.
+"""Supervisor of this node's resource monitor processes: starts, commands and stops them by name without blocking.
 
-A monitor that is told to end may take its time, and the thread that owns the core must not. So each end has a thread of
-its own, which ends by itself: after ``stop_ms`` the process is killed. Two processes never share one monitor's folder:
-a start that comes while the former one still ends is carried out when that has ended.
+A monitor may take a while to stop, and the core thread must not wait for it. Each stop therefore runs in its own
+thread, which kills the process after ``stop_ms``. Two processes never share a monitor directory: a start that arrives
+while the previous process is stopping is deferred until it has exited.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ log = structlog.get_logger()
 
 
 class SupervisedMonitor(Protocol):
-    """What is used of a MonitorHost."""
+    """The part of MonitorClient that the supervisor uses."""
 
     @property
     def pid(self) -> int | None: ...
@@ -39,12 +39,12 @@ class SupervisedMonitor(Protocol):
 
 
 class MonitorSupervisor:
-    """All monitors of one node. Its methods may be called from one thread only, that of the core."""
+    """All monitor processes of one node. Call its methods only from the core thread."""
 
     def __init__(
         self, make: Callable[[str], SupervisedMonitor], on_death: Callable[[str, MonitorDied], None], *, stop_ms: int
     ) -> None:
-        """``on_death`` is told of a monitor that could not be started, from any thread."""
+        """``on_death`` is called, from any thread, for a monitor that could not be started."""
         self._make = make
         self._on_death = on_death
         self._stop_ms = stop_ms
@@ -56,17 +56,19 @@ class MonitorSupervisor:
         self._resources: object = None
         self._types: tuple[str, ...] = ()
         self._loaded: dict[str, tuple[int | None, tuple[str, ...]]] = {}
-        """Which process of each monitor was told of which types."""
+        """For each monitor, the process that was last sent a list of types, and that list."""
 
     def update_config(self, config: Config) -> None:
-        """Monitors learn which types are used with their next command, at the latest that of their lease. This alone
-        may be called from another thread."""
+        """Note the types in use. Monitors receive them with their next command, at the latest the next lease extension.
+
+        This is the only method that may be called from another thread.
+        """
         if config.resources is not self._resources:
             self._resources = config.resources
             self._types = tuple(sorted({each.type for each in config.resources.values()}))
 
     def start(self, name: str) -> None:
-        """Start the monitor, or have it started once the former one of that name has ended; never waits."""
+        """Start a monitor, after its predecessor of the same name has exited. Does not block."""
         if not self._clients:
             _warn_if_no_cgroups()
         if name not in self._clients:
@@ -80,24 +82,24 @@ class MonitorSupervisor:
         if self._clients[name].pid is None:
             self._start(name)
         else:
-            # It was started anew while the news of its predecessor's death was on its way; begin once more.
+            # It was restarted while the report of its predecessor's death was in transit; restart it again.
             self._stop_async(name, then_start=True)
 
     @contextmanager
     def paused(self) -> Iterator[Mapping[str, MonitorDescriptors]]:
-        """Those that can be left to the next process of the service; they report nothing meanwhile."""
+        """Suspend the monitors' I/O, and yield those that can be handed over in an in-place restart."""
         with ExitStack() as stack:
             ties = {name: stack.enter_context(client.paused()) for name, client in self._clients.items()}
             yield {name: tie for name, tie in ties.items() if tie and not self._stopping}
 
     def resume(self, ties: Mapping[str, MonitorDescriptors]) -> None:
-        """These were left by the process before."""
+        """Adopt the monitors handed over by the previous service process."""
         for name, tie in ties.items():
             self._clients[name] = self._make(name)
             self._clients[name].start(tie)
 
     def send(self, name: str, command: MonitorCommand) -> None:
-        """Hand a command to the monitor, if there is one."""
+        """Send a command to a monitor, if it exists."""
         client = self._clients.get(name)
         if client is not None:
             client.send(command)
@@ -106,12 +108,12 @@ class MonitorSupervisor:
                 client.send(LoadTypes(names=types))
 
     def stop(self, name: str) -> None:
-        """Have the monitor terminate what it runs and end; returns at once."""
+        """Have a monitor terminate its resources and exit. Does not block."""
         if name in self._clients:
             self._stop_async(name, then_start=False)
 
     def close(self) -> None:
-        """End all of them and wait for that; nothing is started any more."""
+        """Stop all monitors and wait for them. Nothing is started afterwards."""
         with self._lock:
             self._closed = True
             self._start_after.clear()
@@ -119,7 +121,7 @@ class MonitorSupervisor:
             client.stop(self._stop_ms)
 
     def pid(self, name: str) -> int | None:
-        """The process of that monitor, if it runs."""
+        """Return the pid of a monitor, or None if it is not running."""
         client = self._clients.get(name)
         return client.pid if client is not None else None
 
@@ -149,7 +151,7 @@ class MonitorSupervisor:
 
 
 def _warn_if_no_cgroups() -> None:
-    """Say so once when monitors will have to do without control groups."""
+    """Log a warning if monitors cannot use cgroups."""
     try:
         own_group()
     except ClusterError as error:

@@ -1,7 +1,7 @@
-"""What dead monitors have made in the system, undone side by side, so that one slow service holds up nobody else.
+"""Crash cleanup: undoes the changes left by crashed monitors, in parallel so that a slow service delays no other.
 
-Each record of a resource that this monitor does not know is undone in a worker of its own, again and again until it
-succeeds. Whoever needs all of it gone waits; whoever asks piece by piece is told of each that is done.
+Each undo record of a resource that this monitor does not know is processed in its own worker and retried until it
+succeeds. Callers can wait for all of them, or be notified of each one.
 """
 
 from __future__ import annotations
@@ -19,25 +19,25 @@ from clussvc.resources.monitor.failsafe.undo_log import UndoLog, UndoRecord
 from clussvc.resources.monitor.resource_slot import TypeRegistry
 
 RETRY_INTERVAL_S: Final = 1.0
-"""Pause before another attempt."""
+"""Delay between attempts."""
 CLEANUP_TIMEOUT_MS: Final = 30_000
-"""How long an end of everything waits for them; others decide sooner whether that is too late."""
+"""How long a terminate-all waits for the cleanup. Other components decide earlier whether that is too late."""
 
 
 @dataclass(slots=True)
 class _Cleanup:
     problem: str = ""
-    """Why the latest attempt failed; empty while the next one is due or under way."""
+    """Why the latest attempt failed; empty while the next one is due or running."""
     call: Call | None = None
 
 
 class CrashCleanup:
-    """May be used from any thread."""
+    """Undoes the records left by crashed monitors. Thread-safe."""
 
     def __init__(
         self, undo_log: UndoLog, catalogue: TypeRegistry, pool: CallPool, on_result: Callable[[ResourceId, str], None]
     ) -> None:
-        """``told(resource, trouble)`` is called when a record was undone (no trouble), and for each new trouble."""
+        """``on_result(resource, problem)`` is called for each new problem, and with an empty one on success."""
         self._undo_log = undo_log
         self._catalogue = catalogue
         self._pool = pool
@@ -46,33 +46,33 @@ class CrashCleanup:
         self._busy: dict[ResourceId, _Cleanup] = {}
 
     def undo(self) -> None:
-        """Begin to undo all records on which nobody works yet, and try the others again without a pause."""
+        """Start undoing all records that have no worker yet, and retry the others immediately."""
         with self._changed:
             for each in self._busy.values():
                 each.problem = ""
             self._changed.notify_all()
         for record in self._undo_log.all():
             with self._changed:
-                # A worker may have finished with it since it was listed.
+                # A worker may have finished this record since it was listed.
                 if record.resource in self._busy or self._undo_log.read(record.resource) != record:
                     continue
                 undoing = self._busy[record.resource] = _Cleanup()
-            # In the name of no resource: what it starts must survive when those of the resource are killed.
+            # The call belongs to no resource, so that its processes survive when those of the resource are killed.
             undoing.call = self._pool.submit(Call(CallKind.INTERNAL, None, self._worker(record), CLEANUP_TIMEOUT_MS))
 
     def busy(self) -> set[ResourceId]:
-        """Of which resources something is still there."""
+        """Return the resources whose cleanup is not finished."""
         with self._changed:
             return set(self._busy)
 
     def helpers(self) -> set[int]:
-        """The processes by which something is being undone right now."""
+        """Return the processes that are performing a cleanup right now."""
         with self._changed:
             calls = [each.call for each in self._busy.values() if each.call is not None]
         return {pid for call in calls for pid in call.forked()}
 
     def wait(self, limit_ms: int) -> set[ResourceId]:
-        """Wait until each was undone or has refused since ``undo``; those of which something is left."""
+        """Wait until each cleanup has succeeded or failed once since ``undo``. Returns the unfinished resources."""
         deadline_ms = monotonic_ms() + limit_ms
         with self._changed:
             while any(not each.problem for each in self._busy.values()):
@@ -104,7 +104,7 @@ class CrashCleanup:
                 self._busy[record.resource].problem = ""
 
     def _attempt(self, record: UndoRecord) -> str:
-        """Why it could not be undone; empty: it was, or somebody else has done it."""
+        """Try once, and return the error; empty if the record is undone, by this attempt or otherwise."""
         try:
             if self._undo_log.read(record.resource) == record:
                 retry_until_known(lambda: self._catalogue.clean(record.type, record.made), TERMINATE_RETRY_WINDOW_MS)

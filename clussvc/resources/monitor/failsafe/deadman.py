@@ -1,13 +1,14 @@
-"""The deadman and the gate: nothing is started without a lease, and everything ends when the lease does (rule R4).
+"""Deadman switch and start gate: nothing starts without a lease, and everything stops when it expires (rule R4).
 
-The *gate* numbers the terms in which things may be started. Whoever is about to start something shows the number it
-was permitted under; closing the gate raises the number first, under the same lock that starting takes, so whatever is
-ended afterwards cannot be joined by a late starter.
+The *start gate* numbers the terms during which things may be started. Every start presents the number of its permit.
+Closing the gate first increments the number, under the same lock that a start takes, so no late start can slip in after
+a termination.
 
-The *deadman* is a thread of its own with a timer of its own on CLOCK_BOOTTIME. It shares no queue with the work it
-ends, so workers may hang as they like, and it reads from memory how the lease goes on (``lease_word``). Invariants: a
-lease that ended fires exactly once, also when a newer one has arrived meanwhile; between the end of the lease and the
-end of the termination nothing is permitted.
+The *deadman* is a dedicated thread with its own timer on CLOCK_BOOTTIME. It shares no queue with the work that it
+terminates, so hung workers cannot delay it, and it reads lease extensions from shared memory (``lease_shm``).
+
+Invariants: an expired lease fires exactly once, even if a newer lease has arrived meanwhile. Nothing is permitted
+between the expiry of the lease and the end of the termination.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from clussvc.resources.monitor.failsafe.lease_shm import SharedLease
 
 
 class StartGate:
-    """Terms in which things may be started; see the module's docstring."""
+    """Issues permits to start things; see the module docstring."""
 
     def __init__(self) -> None:
         self.lock = threading.Lock()
@@ -31,17 +32,17 @@ class StartGate:
         self._closed = 0
 
     def permit(self) -> int | None:
-        """The number to show when starting; None while the gate is closed."""
+        """Return the current permit, or None while the gate is closed."""
         with self.lock:
             return None if self._closed else self._term
 
     def valid(self, permit: int | None) -> bool:
-        """Whether something may be started under that permit. The caller holds ``lock``."""
+        """Return whether a permit still allows a start. The caller must hold ``lock``."""
         return permit is not None and not self._closed and permit == self._term
 
     @contextlib.contextmanager
     def closed(self) -> Iterator[None]:
-        """While this lasts nothing is permitted, and every earlier permit is void for good."""
+        """Close the gate for the duration of the block, and void all earlier permits permanently."""
         with self.lock:
             self._closed += 1
             self._term += 1
@@ -53,10 +54,10 @@ class StartGate:
 
 
 class Deadman:
-    """Calls ``fire(lease_ended_ms)`` in its own thread when the lease runs out. Made disarmed: no lease, no start."""
+    """Calls ``fire(lease_ended_ms)`` in its own thread when the lease expires. It starts disarmed, without a lease."""
 
     def __init__(self, fire: Callable[[int], None], shared_lease: SharedLease | None = None) -> None:
-        """``word`` is where the service writes how the lease goes on; without it only ``extend`` does."""
+        """The service writes lease extensions to ``shared_lease``. Without it, only ``extend`` extends the lease."""
         self._fire = fire
         self._shared_lease = shared_lease
         self._gaps = 0
@@ -68,13 +69,13 @@ class Deadman:
         self._thread = threading.Thread(target=self._watch, name="deadman", daemon=True)
 
     def start(self) -> None:
-        """Begin to watch."""
+        """Start the deadman thread."""
         self._thread.start()
 
     def extend(self, until_ms: int) -> None:
-        """The lease now runs until ``until_ms`` (CLOCK_BOOTTIME); a shorter one than before is believed as well.
+        """Set the lease to expire at ``until_ms`` (CLOCK_BOOTTIME), even if that shortens it.
 
-        A lease that has ended is not revived: it fires first, and the new one counts from then on.
+        An expired lease is not revived: the deadman fires first, and the new lease applies afterwards.
         """
         with self._lock:
             overdue = self._until_ms is not None and boottime_ms() >= self._until_ms and not self._was_extended()
@@ -87,14 +88,14 @@ class Deadman:
             arm_boottime_timer(self._timer, until_ms)
 
     def lease_runs(self) -> bool:
-        """Whether a lease was given and has not ended."""
+        """Return whether a lease was granted and has not expired."""
         with self._lock:
             if self._firing or self._until_ms is None:
                 return False
             return boottime_ms() < self._until_ms or self._was_extended()
 
     def lease_until_ms(self) -> int | None:
-        """When the present lease ends (CLOCK_BOOTTIME), as far as it is known; None if none runs."""
+        """Return the known expiry of the current lease (CLOCK_BOOTTIME), or None if there is no lease."""
         with self._lock:
             if self._until_ms is None:
                 return None
@@ -105,7 +106,9 @@ class Deadman:
             return until_ms
 
     def _was_extended(self) -> bool:
-        """Whether the lease that ends now has been extended in time; then that is taken over. Under the lock."""
+        """Adopt an extension that was written to shared memory in time, and return whether there was one. Hold the
+        lock.
+        """
         if self._shared_lease is None or self._until_ms is None:
             return False
         gaps, until_ms = self._shared_lease.read()
@@ -126,7 +129,7 @@ class Deadman:
             with self._lock:
                 ended_ms = self._until_ms
                 if ended_ms is None or boottime_ms() < ended_ms or self._was_extended():
-                    continue  # Extended in the meantime, by a command or in the word.
+                    continue  # Extended meanwhile, by a command or in shared memory.
                 self._firing = True
                 self._until_ms = None
             try:
@@ -143,8 +146,8 @@ class Deadman:
 
 
 def _raise_priority() -> None:
-    """Real-time scheduling where the system allows it, else a better nice value, else nothing."""
-    # What this thread starts (other threads among them) must not inherit the privilege.
+    """Switch to real-time scheduling if permitted, or else try a better nice value."""
+    # Threads and processes started by this thread must not inherit the priority.
     try:
         os.sched_setscheduler(0, os.SCHED_FIFO | os.SCHED_RESET_ON_FORK, os.sched_param(1))
     except OSError:

@@ -1,8 +1,8 @@
-"""Which monitors of an earlier life of the service can have left something running on this machine.
+"""Dirty markers, which show the monitors of an earlier service process that may have left something running.
 
-A file in a monitor's folder names the boot of the kernel under which it was started last. It is removed when the
-monitor has nothing any more and is to end. So a service that finds the present boot in such a file follows a life that
-ended in another way; after a reboot of the machine nothing can be left.
+A file in each monitor's directory holds the kernel boot id under which the monitor was last started. It is removed when
+the monitor runs nothing and is about to exit. A marker with the current boot id therefore indicates an unclean exit.
+After a reboot nothing can be left.
 """
 
 from __future__ import annotations
@@ -14,12 +14,12 @@ _DEFAULT_DIRECTORY = "default"
 
 
 def monitor_directory(run_dir: Path, monitor: str) -> Path:
-    """Where a monitor keeps what belongs to it; the default monitor has an empty name."""
+    """Return the directory of a monitor. The default monitor has an empty name."""
     return run_dir / (monitor or _DEFAULT_DIRECTORY)
 
 
 def dirty_monitors(run_dir: Path) -> tuple[str, ...]:
-    """The names of the monitors of which something may still run; in doubt, one is among them."""
+    """Return the names of the monitors that may have left something running, including doubtful cases."""
     boot = _boot_id()
     if not run_dir.exists():
         return ()
@@ -28,7 +28,7 @@ def dirty_monitors(run_dir: Path) -> tuple[str, ...]:
 
 
 def mark_dirty(run_dir: Path, monitor: str) -> None:
-    """The monitor will be started now. Raises OSError."""
+    """Set the marker before a monitor is started. Raises OSError."""
     directory = monitor_directory(run_dir, monitor)
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     boot = _boot_id()
@@ -36,12 +36,12 @@ def mark_dirty(run_dir: Path, monitor: str) -> None:
         return
     fresh = directory / "occupied.new"
     fresh.write_text(boot)
-    # A service that dies here must not leave a file that says nothing.
+    # A service that dies here must not leave an empty marker.
     fresh.replace(_marker(directory))
 
 
 def mark_clean(run_dir: Path, monitor: str) -> None:
-    """The monitor has terminated everything and is not commanded any more."""
+    """Remove the marker of a monitor that has terminated everything and gets no more commands."""
     _marker(monitor_directory(run_dir, monitor)).unlink(missing_ok=True)
 
 

@@ -1,12 +1,12 @@
-"""The last will of a service: what its last monitor sends to the other nodes when the service is dead.
+"""Last will: the "I am down" datagram that the last monitor of a dead service sends to the other nodes.
 
-The service writes it while it lives: the datagram, complete and signed, and where it goes. It says that this
-incarnation is over and that nothing of it runs. That is not true yet, so the file is as secret as the key of the
-heartbeats; and it is sent only by a monitor that has terminated everything, when the process of the service is gone and
-no other monitor's folder is marked as occupied (``leftovers``). Whatever of this is in doubt keeps it unsent, and the
-others wait for the silence as ever.
+The running service writes the complete, signed datagram and its targets to a file. The datagram states that this
+incarnation is over and runs nothing. That is not true yet, so the file must be kept as secret as the heartbeat key. A
+monitor sends it only after terminating everything, when the service process is gone and no other monitor's directory is
+marked dirty (``dirty_marker``). If any of that is in doubt, it is not sent, and the other nodes wait for the usual
+heartbeat timeout.
 
-The will is true for good from then on, so it does no harm when it comes late, twice, or not at all.
+From then on the statement stays true, so it is harmless if it arrives late, twice or not at all.
 """
 
 from __future__ import annotations
@@ -23,10 +23,10 @@ from typing import Final
 from clussvc.resources.monitor.failsafe.dirty_marker import dirty_monitors
 
 SEND_DELAYS_S: Final = (0.0, 0.01, 0.04)
-"""Pauses before each sending; datagrams may be lost."""
+"""Delay before each transmission. It is repeated because datagrams may be lost."""
 
 PARENT_EXIT_TIMEOUT_MS: Final = 500
-"""How long the end of a process whose connections are closed already may take to be known."""
+"""How long to wait for the exit of a service whose connections are already closed."""
 
 TARGETS_MAX: Final = 64 * 8
 
@@ -34,20 +34,20 @@ _FILE = "will.json"
 
 
 def write_will(run_dir: Path, datagram: bytes, targets: tuple[tuple[str, int], ...]) -> None:
-    """Have this sent to these addresses and ports when the service is dead. Raises OSError."""
+    """Store the datagram to send to these addresses and ports when the service is dead. Raises OSError."""
     run_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
     fresh = run_dir / f"{_FILE}.new"
     with open(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w", encoding="ascii") as file:
         json.dump({"datagram": datagram.hex(), "targets": targets}, file)
-    # What a service that dies here leaves is the old will, or the new one, and never half of one.
+    # A service that dies here leaves the old will or the new one, never a partial one.
     fresh.replace(run_dir / _FILE)
 
 
 class ParentService:
-    """The process that started this one, held by a descriptor, so that its number cannot come to mean another."""
+    """The parent service process, held by a pidfd so that pid reuse cannot confuse it with another."""
 
     def __init__(self) -> None:
-        """To be made early; if the service is dead by then, or cannot be seen from here, nothing is known of it."""
+        """Create this early. If the service is already dead or not visible from here, ``is_dead`` is always False."""
         self._handle: int | None = None
         parent = os.getppid()
         with contextlib.suppress(OSError):
@@ -58,7 +58,7 @@ class ParentService:
                 os.close(handle)
 
     def is_dead(self) -> bool:
-        """Whether it is certainly gone, with all its threads."""
+        """Return whether the service has certainly exited, with all its threads."""
         if self._handle is None:
             return False
         poller = select.poll()
@@ -67,9 +67,9 @@ class ParentService:
 
 
 def send_will(run_dir: Path, service: ParentService) -> bool:
-    """Send the will if it is true now. The caller holds nothing, and has said so in its folder.
+    """Send the will if it is true now, and return whether it was sent.
 
-    Whether it was sent.
+    The caller must have terminated everything and marked its directory clean.
     """
     if not service.is_dead() or dirty_monitors(run_dir):
         return False

@@ -1,11 +1,12 @@
-"""Until when the lease runs, in a few bytes of memory that the service and one monitor share.
+"""Lease expiry in a few bytes of memory shared by the service and one monitor.
 
-Feeding the deadman through the connection would make it depend on the monitor's main loop, which may have five hundred
-commands before it, on a machine that has other work; and it would wake four threads ten times a second. So the service
-*writes* the end of the lease, and the deadman reads it when the end that it knew has come. Only the first lease, and
-one after a gap, is sent as a command, since somebody has to set the timer.
+Extending the lease over the connection would make the deadman depend on the monitor's main loop, which may have five
+hundred commands queued on a busy machine. It would also wake four threads ten times a second. Instead the service
+writes the expiry to shared memory, and the deadman reads it when the expiry it knew of arrives. Only the first lease
+and a lease after a gap are sent as commands, because the timer has to be set.
 
-The word also counts the gaps: a lease that ended before the next one was written must not look like one that went on.
+The same 64-bit word counts the gaps, so that a lease that expired before the next was written does not appear
+continuous.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ _UNTIL_BITS: Final = 64 - _GAP_BITS
 
 
 class SharedLease:
-    """The word, mapped into this process. One process writes, and one reads; either may do so from any thread."""
+    """The shared lease, mapped into this process. One process writes and one reads, each from any thread."""
 
     def __init__(self, descriptor: int) -> None:
         """Map the memory behind the descriptor, which stays open."""
@@ -29,18 +30,18 @@ class SharedLease:
         self._budget = ctypes.c_uint64.from_buffer(memory, ctypes.sizeof(ctypes.c_uint64))
 
     def write(self, gaps: int, until_ms: int) -> None:
-        """The lease runs until then (CLOCK_BOOTTIME), and has had so many gaps (counted modulo 65536)."""
-        # Aligned to eight bytes, it is written in one step on every machine with 64 bits.
+        """Store the expiry (CLOCK_BOOTTIME) and the number of gaps so far (modulo 65536)."""
+        # An aligned eight-byte store is atomic on every 64-bit machine.
         self._word.value = (gaps % (1 << _GAP_BITS)) << _UNTIL_BITS | max(until_ms, 0)
 
     def read(self) -> tuple[int, int]:
-        """Gaps, and until when."""
+        """Return the number of gaps and the expiry."""
         word = self._word.value
         return word >> _UNTIL_BITS, word & ((1 << _UNTIL_BITS) - 1)
 
     @property
     def budget_ms(self) -> int:
-        """How long ending everything may take after the end of the lease; 0 as long as nobody has said so."""
+        """The release budget: how long termination may take after the lease expires. 0 until it has been set."""
         return self._budget.value
 
     @budget_ms.setter
@@ -49,7 +50,7 @@ class SharedLease:
 
 
 def make_lease_memory() -> int:
-    """A descriptor of new memory for a word that says: no lease."""
+    """Return the descriptor of new shared memory that holds no lease."""
     descriptor = os.memfd_create("clussvc-lease", os.MFD_CLOEXEC)
     os.ftruncate(descriptor, mmap.PAGESIZE)
     return descriptor

@@ -1,11 +1,10 @@
-"""The monitor's own fence (rule R4): what the others rely on must be true also when the service is dead.
+"""Self-fencing by the resource monitor (rule R4), which also works when the service is dead.
 
-When the lease ends, or the service goes, everything this monitor runs must have ended a release budget later. If it has
-not, the machine is ended by the means of the node file. The service does the same when it is alive; but it may be the
-one that is stopped, or was killed.
+When the lease expires or the service exits, everything in this monitor must have stopped one release budget later.
+Otherwise the machine is fenced by the ``self_fence`` methods of the node configuration file. The service does the same
+while it runs, but it may itself be stopped or killed.
 
-A thread of its own waits for that moment. It is made before anything is wrong, and shares nothing with the work that it
-judges.
+A dedicated thread waits for the deadline. It is created in advance and shares nothing with the work that it supervises.
 """
 
 from __future__ import annotations
@@ -16,29 +15,31 @@ from collections.abc import Callable
 from clussvc.linux.syscalls import boottime_ms
 
 POLL_INTERVAL_MS = 50
-"""How late the moment may be noticed when no clock of threads can be trusted (a machine that was suspended)."""
+"""How late the deadline may be noticed when thread timeouts are unreliable, as after a suspend."""
 
 
 class SelfFenceTimer:
-    """Ends of everything that have to be over in time. May be used from any thread."""
+    """Fences the machine if a terminate-all misses its deadline. Thread-safe."""
 
     def __init__(self, fence: Callable[[str], None], budget_ms: Callable[[], int]) -> None:
-        """``fence(why)`` ends the machine; ``budget_ms`` tells the release budget of the present timings."""
+        """``fence(why)`` fences the machine. ``budget_ms`` returns the release budget of the current timing profile."""
         self._fence = fence
         self._budget_ms = budget_ms
         self._changed = threading.Condition()
         self._armed: dict[int, tuple[int, str]] = {}
-        """When each must be over (CLOCK_BOOTTIME), and why it began."""
+        """The deadline (CLOCK_BOOTTIME) and the reason of each terminate-all in progress."""
         self._count = 0
         self._thread = threading.Thread(target=self._watch, name="last-resort", daemon=True)
 
     def start(self, then: Callable[[], None]) -> None:
-        """Begin to watch. ``then`` is called in the thread of this object when the fence has been used in vain."""
+        """Start the timer thread. It calls ``then`` if the process is still alive after fencing."""
         self._then = then
         self._thread.start()
 
     def arm(self, lease_ended_ms: int, why: str) -> int:
-        """An end of everything has begun, for a lease that ended (or will end) then. Returns its number."""
+        """Set the deadline for a terminate-all whose lease expired, or will expire, at that time. Returns its
+        number.
+        """
         with self._changed:
             self._count += 1
             budget_ms = self._budget_ms()
@@ -48,10 +49,12 @@ class SelfFenceTimer:
             return self._count
 
     def finish(self, number: int, *, clean: bool) -> None:
-        """It has ended. What is left, unless it was ``clean``, may yet end by the moment, by another attempt."""
+        """Record the end of a terminate-all. Unless it was ``clean``, the deadline stays, and a later attempt may meet
+        it.
+        """
         with self._changed:
             if clean:
-                # Whatever began before has ended as well: nothing runs.
+                # Nothing runs, so all earlier requests are complete as well.
                 self._armed = {other: held for other, held in self._armed.items() if other > number}
                 self._changed.notify()
 

@@ -1,6 +1,7 @@
-"""Ends of everything: who wants them, who is told, and what they leave in the books.
+"""Terminate-all requests: starts them, reports their result, and updates the resource states.
 
-A command of the service, the end of the lease and the end of the service each begin one; :mod:`.ender` does the work.
+A command from the service, the expiry of the lease and the exit of the service each trigger one. :mod:`.terminator`
+does the work.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ Survivors = tuple[ResourceId, ...]
 
 
 class TerminateRequests:
-    """What begins an end may come from any thread; the answers are given in the main loop."""
+    """Runs terminate-all requests. They may come from any thread; the replies are sent from the main loop."""
 
     def __init__(
         self,
@@ -43,12 +44,14 @@ class TerminateRequests:
         self._self_fence = self_fence
         self._report = report
         self.in_progress = 0
-        """How many ends of everything are under way or not yet entered in the books; guarded by the gate's lock."""
+        """Number of requests that are running or not yet in the state table. Guarded by the start gate's lock."""
         self.unacknowledged = False
-        """Everything was ended for the lease, and the service has not confirmed that it knows; see DeadmanFired."""
+        """The lease expired and everything was terminated, but the service has not acknowledged that; see
+        DeadmanFired.
+        """
 
     def handle_command(self, command: TerminateEverything) -> None:
-        """The service wants everything to end."""
+        """Handle TerminateEverything from the service."""
 
         def answer(left: Survivors) -> None:
             undoing = tuple(sorted(self._crash_cleanup.busy() - set(left))) if command.piecemeal else ()
@@ -58,7 +61,7 @@ class TerminateRequests:
         self.start_in_thread("ender", command.why, answer, piecemeal=command.piecemeal)
 
     def handle_lease_expired(self, ended_ms: int) -> None:
-        """The deadman has fired, in whose thread this runs."""
+        """Handle the expiry of the lease. Runs in the deadman thread."""
 
         def answer(left: Survivors) -> None:
             self._report(DeadmanFired(lease_ended_ms=ended_ms, left=left))
@@ -69,13 +72,15 @@ class TerminateRequests:
     def start_in_thread(
         self, name: str, why: str, then: Callable[[Survivors], None], *, piecemeal: bool = False
     ) -> None:
-        """End everything in a thread of that name."""
+        """Terminate everything in a new thread of that name."""
         threading.Thread(
             target=self.terminate_all, args=(why, then), kwargs={"piecemeal": piecemeal}, name=name, daemon=True
         ).start()
 
     def terminate_or_fence(self, lease_ended_ms: int, why: str, then: Callable[[Survivors], None]) -> None:
-        """End everything, which others rely on a release budget after the end of the lease. Returns when it is done."""
+        """Terminate everything, and self-fence if that is not done one release budget after the lease
+        expired. Blocks.
+        """
         if self._self_fence is None:
             self.terminate_all(why, then)
             return
@@ -84,7 +89,7 @@ class TerminateRequests:
         self._self_fence.finish(number, clean=not left)
 
     def terminate_all(self, why: str, then: Callable[[Survivors], None], *, piecemeal: bool = False) -> Survivors:
-        """End everything; returns when it is done, while ``then`` runs in the main loop."""
+        """Terminate everything. Blocks until that is done; ``then`` runs in the main loop."""
         with self._gate.lock:
             self.in_progress += 1
         left = self._terminator.terminate_all(piecemeal=piecemeal)

@@ -1,7 +1,7 @@
-"""The end of everything that a monitor runs: for a lost lease, a dead service, a new beginning.
+"""Terminate-all: stops everything that a monitor runs after a lost lease, the death of the service, or a new start.
 
-First all processes are killed together, then every resource is terminated side by side, then what dead monitors have
-made is undone. Nothing is started meanwhile, and one end follows the other.
+First all processes are killed together. Then all resources are terminated in parallel. Finally the changes left by
+crashed monitors are undone. Nothing can start meanwhile, and terminate-all runs do not overlap.
 """
 
 from __future__ import annotations
@@ -35,11 +35,11 @@ from clussvc.resources.monitor.resource_slot import ResourceSlot
 
 ABORTABLE: Final = frozenset({CallKind.OPEN, CallKind.ONLINE, CallKind.OFFLINE, CallKind.POLL, CallKind.RELOAD})
 INCREMENTAL_WAIT_MS: Final = 100
-"""How long remains are waited for when their owner can go on without them: most are gone by then."""
+"""How long to wait for crash cleanup when the caller can continue without it. Most cleanups finish by then."""
 
 
 class Terminator:
-    """Ends everything; called from threads that may take their time. Hung workers are not waited for."""
+    """Performs a terminate-all. It blocks the calling thread, but does not wait for hung workers."""
 
     def __init__(
         self,
@@ -66,7 +66,10 @@ class Terminator:
         self._lock = threading.Lock()
 
     def terminate_all(self, *, piecemeal: bool = False) -> tuple[ResourceId, ...]:
-        """End everything; what could not be terminated. ``piecemeal``: remains are undone on while others begin."""
+        """Terminate everything, and return the resources that could not be terminated.
+
+        With ``piecemeal``, crash cleanup continues in the background while other resources start.
+        """
         with self._lock, self._gate.closed():
             slots = self._slots()
             calls = [call for slot in slots if (call := slot.call) is not None and call.kind in ABORTABLE]
@@ -89,7 +92,7 @@ class Terminator:
         return tuple(sorted(left))
 
     def _terminate(self, slots: list[ResourceSlot]) -> set[ResourceId]:
-        """Terminate what this monitor has started; of which it is known that it runs on."""
+        """Terminate the resources started by this monitor, and return those that may still be running."""
         left: set[ResourceId] = set()
         recorded = {record.resource for record in self._undo_log.all()}
         active = [
@@ -110,7 +113,7 @@ class Terminator:
             try:
                 self._entry.terminate_without_kill(slot, aborted)
             except ClusterError as error:
-                # What cannot be undone for other reasons is tried once more, with all records.
+                # Undo failures with other codes are retried afterwards, together with all other undo records.
                 if error.code in MAY_STILL_RUN:
                     left.add(slot.spec.resource)
                     self._log_left(slot.spec.resource, f"it could not be terminated: {describe_error(error)}")
@@ -119,10 +122,10 @@ class Terminator:
 
 
 def _exit_if_hung(calls: list[Call]) -> None:
-    """Nobody can vouch for what an online that has not returned will do; only the end of this process settles it.
+    """Exit the process if an online call is hung, since only that guarantees that the call starts nothing later.
 
-    So no answer is given in that case: the service is told of the death, starts the next monitor, and has that one
-    make sure that nothing is left.
+    No reply is sent in that case. The service notices the exit, starts a new monitor, and has it confirm that nothing
+    is left.
     """
     hung = [
         call.resource for call in calls if call.kind is CallKind.ONLINE and call.begun and not call.finished.is_set()

@@ -1,7 +1,7 @@
-"""What resources made in the system, written down before it is made, so that a crash of the monitor leaves a trail.
+"""Undo log: resources record their changes to the system in advance, so that these can be undone after a monitor crash.
 
-One small JSON file for each resource in ``<run folder>/state``. It is not synced to the disk: a crash of the monitor
-does not lose it, and a crash of the machine undoes what it describes.
+There is one small JSON file per resource in ``<run directory>/state``. It is not synced to disk: a monitor crash does
+not lose it, and a machine crash undoes the changes that it describes.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from clussvc.model.ids import ResourceId
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UndoRecord:
-    """What one resource made."""
+    """The changes that one resource has made."""
 
     resource: ResourceId
     type: str
@@ -28,14 +28,14 @@ class UndoRecord:
 
 
 class UndoLog:
-    """The records of one run folder."""
+    """The undo records in one run directory."""
 
     def __init__(self, run_dir: Path) -> None:
         self._directory = run_dir / "state"
         self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
 
     def write(self, record: UndoRecord) -> None:
-        """Remember; replaces what was remembered of the resource before."""
+        """Store a record, replacing the resource's previous one."""
         path = self._path(record.resource)
         text = json.dumps({"resource": record.resource, "type": record.type, "made": dict(record.made)})
         scratch = path.with_suffix(".new")
@@ -43,16 +43,16 @@ class UndoLog:
         os.replace(scratch, path)
 
     def read(self, resource: ResourceId) -> UndoRecord | None:
-        """What is remembered of a resource; None: nothing."""
+        """Return the record of a resource, or None."""
         return _parse(self._path(resource))
 
     def erase(self, resource: ResourceId) -> None:
-        """It has been undone."""
+        """Delete a record whose changes have been undone."""
         with contextlib.suppress(FileNotFoundError):
             self._path(resource).unlink()
 
     def all(self) -> Iterator[UndoRecord]:
-        """Every record, also those of resources that this monitor was never told of."""
+        """Yield every record, including those of resources that this monitor does not know."""
         for path in sorted(self._directory.glob("*.json")):
             record = _parse(path)
             if record is not None:

@@ -1,22 +1,22 @@
-"""The control groups of one resource monitor, by which nothing that it ever started can get lost.
+"""Control groups (cgroups) of one resource monitor, which keep track of every process that it has started.
 
 ```
-  the group in which the service is
-    clussvc-1f0c7a92         one life of a monitor
-      monitor                the monitor itself, and for a moment what was just forked from it
+  the cgroup of the service
+    clussvc-1f0c7a92         one monitor process
+      monitor                the monitor itself, and briefly its new children
       resources
-        r-<resource>         everything that belongs to the resource
+        r-<resource>         all processes of the resource
 ```
 
-A process is born in the group of the one that forks it, so what comes from the monitor itself is *sorted*: moved to the
-group of the resource whose mark it bears (:mod:`clussvc.resources.monitor.process.tags`). Sorting is not urgent. Until
-then the mark says whose the process is; and if the monitor dies before, the process is found in the group ``monitor``,
-where nothing else is by then. A number that is sorted may have died and been given out anew in theory; since numbers
-are given out in turn, that takes a whole round of them within a few milliseconds.
+A process starts in its parent's cgroup, so the monitor's children are *sorted*: moved to the cgroup of the resource
+whose tag they carry (:mod:`clussvc.resources.monitor.process.tags`). Sorting is not urgent. Until then the tag
+identifies the resource, and if the monitor crashes first, the process is found in ``monitor``, which by then contains
+nothing else. In theory a pid could be reused before it is sorted, but pids are assigned in sequence, so they would have
+to wrap around within milliseconds.
 
-Which groups there are stands in a file of the monitor's folder, written before they are made. So the next monitor of
-that folder finds those of dead ones, ends what is in them, and removes them. A systemd unit that a resource has started
-is in none of these groups: it belongs to systemd.
+The cgroups are listed in a file in the monitor's directory before they are created. The next monitor with that
+directory finds the cgroups of crashed monitors there, kills their processes and removes them. A systemd unit started by
+a resource is in none of these cgroups; it belongs to systemd.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from clussvc.resources.monitor.process.escaped_pids import EscapedPids
 from clussvc.resources.monitor.process.tags import ProcessTags
 
 SORT_AFTER_S: Final = 0.05
-"""Most commands have ended by then, and need not be moved."""
+"""Delay before sorting. Most commands have exited by then and need not be moved."""
 REMOVE_TIMEOUT_MS: Final = 200
 FORMER_MAX: Final = 1_000
 
@@ -45,54 +45,56 @@ _FILE = "groups"
 
 
 class ResourceOrigin:
-    """What the kernel knows of where the processes of one resource come from. Without control groups, the marks."""
+    """Identifies the processes of one resource by cgroup, or by tag where there are no cgroups."""
 
     def __init__(self, groups: MonitorCgroups, resource: ResourceId) -> None:
         self._cgroups = groups
         self._resource = resource
 
     def members(self) -> set[int]:
-        """Those in its control group."""
+        """Return the processes in the resource's cgroup."""
         group = self._cgroups.of(self._resource)
         return group.members() if group is not None else set()
 
     def has_tag(self, pid: int) -> bool | None:
-        """Whether a descendant of this process comes from the resource; None: it has no mark."""
+        """Return whether a descendant of the monitor belongs to the resource, or None if it has no tag."""
         owner = self._cgroups.tags.owner(pid)
         if owner != self._resource:
             return None if owner is None else False
-        # A monitor that runs as a resource of this one gives out marks of its own.
+        # A monitor that runs as a resource of this one assigns its own tags.
         return not self._cgroups.is_elsewhere(pid, self._resource)
 
     def kill(self) -> None:
-        """Kill the members in one step, where the kernel can do that."""
+        """Kill the members atomically, if the kernel supports that."""
         group = self._cgroups.of(self._resource)
         if group is not None:
             _kill(group)
 
     def forget(self) -> None:
-        """Remove the group, if nobody is in it."""
+        """Remove the cgroup if it is empty."""
         group = self._cgroups.of(self._resource)
         if group is not None:
             group.remove()
 
 
 class MonitorCgroups:
-    """See the module's docstring. Without control groups all of it does nothing. May be used from any thread."""
+    """The cgroups of one monitor; see the module docstring. Does nothing without cgroup support. Thread-safe."""
 
     def __init__(self, run_dir: Path, tags: ProcessTags) -> None:
         self._file = run_dir / _FILE
         self.tags = tags
         self._lock = threading.Lock()
         self._original: ControlGroup | None = None
-        """Where this process came from."""
+        """The cgroup in which this process started."""
         self._base: ControlGroup | None = None
         self._former = [ControlGroup(Path(line)) for line in self._read()]
         self._escaped = EscapedPids(run_dir)
         self._wanted = threading.Event()
 
     def enter(self) -> None:
-        """Make the groups of this monitor and go there; once, before anything is started."""
+        """Create this monitor's cgroups and move into them. Call it before starting anything; later calls do
+        nothing.
+        """
         if self._base is not None:
             return
         try:
@@ -104,7 +106,7 @@ class MonitorCgroups:
             monitor.make()
             ControlGroup(base.path / "resources").make()
         except (ClusterError, OSError):
-            return  # The service has said so.
+            return  # The service has already logged a warning.
         if not monitor.add(os.getpid()):
             base.remove()
             return
@@ -112,24 +114,24 @@ class MonitorCgroups:
         threading.Thread(target=self._sort_when_wanted, name="sorter", daemon=True).start()
 
     def leave(self) -> None:
-        """Nothing runs any more, and this process is about to end: leave no group behind."""
+        """Remove all cgroups just before the process exits, when nothing runs any more."""
         self._escaped.record(())
         if self._base is None or self._original is None or not self._original.add(os.getpid()):
             return
         self._write([group for group in (*self._former, self._base) if not group.remove(REMOVE_TIMEOUT_MS)])
 
     def of(self, resource: ResourceId) -> ControlGroup | None:
-        """The group of a resource, which may not exist at this moment; None without control groups."""
+        """Return the cgroup of a resource, which may not exist yet; None without cgroup support."""
         if self._base is None:
             return None
         return ControlGroup(self._base.path / "resources" / _name(resource))
 
     def members(self) -> set[int]:
-        """All that resources of this monitor run, and what dead monitors have left."""
+        """Return the processes of this monitor's resources and those left by crashed monitors."""
         return self._escaped.left().union(*(group.members() for group in self._all()))
 
     def kill(self) -> None:
-        """Kill them in one step, where the kernel can do that."""
+        """Kill all members atomically, if the kernel supports that."""
         for group in self._all():
             _kill(group)
 
@@ -138,17 +140,17 @@ class MonitorCgroups:
         return own + self._former
 
     def remove_stale(self) -> None:
-        """Remove the groups of dead monitors, after their processes have been ended."""
+        """Remove the cgroups of crashed monitors after their processes were killed."""
         if self._former:
             self._former = [group for group in self._former if not group.remove(REMOVE_TIMEOUT_MS)]
             self._write([*self._former, *([self._base] if self._base is not None else [])])
 
     def sort_soon(self) -> None:
-        """Something was forked from this process."""
+        """Schedule sorting after this process has forked."""
         self._wanted.set()
 
     def sort(self) -> None:
-        """Move what was forked from this process to the groups of the resources; see the module's docstring."""
+        """Move the monitor's children to the cgroups of their resources; see the module docstring."""
         if self._base is None:
             return
         monitor = ControlGroup(self._base.path / "monitor")
@@ -161,14 +163,14 @@ class MonitorCgroups:
                     group.add(pid)
 
     def record_escaped(self, orphans: set[int]) -> None:
-        """Which of the adopted orphans are in none of these groups; see
+        """Record the adopted orphans that are outside these cgroups; see
         :mod:`clussvc.resources.monitor.process.escaped_pids`.
         """
         if self._base is not None:
             self._escaped.record(pid for pid in orphans if f"/{self._base.path.name}/" not in _group_of(pid))
 
     def is_elsewhere(self, pid: int, resource: ResourceId) -> bool:
-        """Whether a process is in the group of another resource of this monitor."""
+        """Return whether a process is in the cgroup of another resource of this monitor."""
         if self._base is None:
             return False
         _, here, below = _group_of(pid).partition(f"/{self._base.path.name}/resources/")
@@ -187,7 +189,7 @@ class MonitorCgroups:
         return []
 
     def _write(self, groups: list[ControlGroup]) -> None:
-        """Raises OSError."""
+        """Write the list of cgroups. Raises OSError."""
         if not groups:
             self._file.unlink(missing_ok=True)
             return
@@ -210,5 +212,5 @@ def _group_of(pid: int) -> str:
 
 
 def _name(resource: ResourceId) -> str:
-    # Letters before it keep it apart from the files of the kernel.
+    # The prefix avoids collisions with the kernel's own files.
     return f"r-{quote(resource, safe='')}"

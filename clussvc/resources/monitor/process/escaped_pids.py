@@ -1,8 +1,8 @@
-"""Orphans of resources that have left the monitor's control groups, written down for the monitor after this one.
+"""Record of orphaned resource processes that have left the monitor's cgroups, kept for the next monitor.
 
-A login session, which su(1) may open, and a container move their processes to groups of their own. As long as this
-monitor lives they are its descendants, and their marks say whose they are. When it is killed, the next one knows them
-by number and time of start, within the same boot of the kernel. Their descendants are found through them.
+A login session, which su(1) may open, and a container move their processes to other cgroups. While this monitor lives
+they are its descendants, and their tags identify their resource. If it is killed, the next monitor recognises them by
+pid and start time within the same boot, and finds their descendants through them.
 """
 
 from __future__ import annotations
@@ -18,20 +18,20 @@ _BOOT_ID: Final = Path("/proc/sys/kernel/random/boot_id")
 
 
 class EscapedPids:
-    """The note in one monitor's folder. Used from one thread at a time."""
+    """The record in one monitor's directory. Use it from one thread at a time."""
 
     def __init__(self, run_dir: Path) -> None:
         self._file = run_dir / "strays"
         self._left = self._read()
-        """Those of dead monitors, with their times of start."""
+        """The processes left by crashed monitors, with their start times."""
         self._recorded = dict(self._left)
 
     def left(self) -> set[int]:
-        """Those of dead monitors that live."""
+        """Return the processes left by crashed monitors that are still alive."""
         return {pid for pid, started in self._left.items() if started_at(pid) == started}
 
     def record(self, pids: Iterable[int]) -> None:
-        """These are out there now."""
+        """Record the processes that are currently outside the cgroups."""
         found = {pid: started for pid in (*pids, *self.left()) if (started := started_at(pid)) is not None}
         if found != self._recorded:
             self._write(found)

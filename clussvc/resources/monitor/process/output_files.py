@@ -1,12 +1,12 @@
-"""What resources print, kept from filling the disk.
+"""Output files of resources, with a size limit that keeps them from filling the disk.
 
-Programs write into files and not into pipes: a pipe would stop them when nobody reads, and end them when the monitor
-dies. So the files are watched (inotify), and one that has grown too long is cut to its end within a tenth of a second.
-All are open for appending only, so that a writer goes on at the new end.
+Programs write to files rather than pipes: a pipe would block them while unread, and kill them when the monitor dies.
+The files are watched with inotify, and one that grows too long is cut to its tail within a tenth of a second. All are
+opened for appending, so writers continue at the new end.
 
-The output of a command is a file without a name, which is forgotten when the command has ended. But it may have left a
-daemon behind that prints on: such a file is held until nobody has it open any more, which the kernel tells by giving or
-refusing a lease on it.
+The output of a command is an unnamed file that is discarded when the command exits. The command may leave a daemon that
+keeps writing, however. Such a file is kept until no process has it open, which is detected by requesting a file lease
+(F_SETLEASE).
 """
 
 from __future__ import annotations
@@ -27,28 +27,28 @@ from typing import IO, Any, Final
 from clussvc.linux.syscalls import make_inotify, watch_changes
 
 BYTES_MAX: Final = 1 << 20
-"""A file that has grown beyond this is cut, and keeps so much of its end:"""
+"""A file larger than this is cut to its last KEPT_BYTES."""
 KEPT_BYTES: Final = 1 << 16
 PAUSE_S: Final = 0.1
-"""Between two looks, however much is written."""
+"""Minimum interval between two checks, however much is written."""
 UNWATCHED_S: Final = 1.0
-"""How often files are looked at that the kernel does not watch."""
+"""Polling interval for files that inotify does not watch."""
 
 
 class OutputFiles:
-    """The outputs of one monitor. May be used from any thread."""
+    """The output files of one monitor. Thread-safe."""
 
     def __init__(self, run_dir: Path) -> None:
         self._directory = run_dir / "log"
         self._own = run_dir / "monitor.log"
         self._lock = threading.Lock()
         self._commands: dict[int, IO[bytes]] = {}
-        """Outputs of commands that run, or were left to a daemon, by descriptor."""
+        """Output files of running commands and of their daemons, by descriptor."""
         self._left: set[int] = set()
         self._watch = -1
 
     def start(self) -> None:
-        """Begin to watch."""
+        """Start the thread that watches the files."""
         self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         with contextlib.suppress(OSError):
             self._watch = make_inotify()
@@ -57,11 +57,11 @@ class OutputFiles:
         threading.Thread(target=self._work, name="outputs", daemon=True).start()
 
     def begin(self) -> tuple[IO[bytes], int]:
-        """A file for the output of a command, and a descriptor for the command, which the caller closes."""
+        """Return a new output file, and a descriptor for the command that the caller must close."""
         output = tempfile.TemporaryFile()  # noqa: SIM115 -- closed by ``end``, or when a daemon has let go of it
-        # Should anybody open the file while a lease is tried, the kernel tells that by this and not by a deadly signal.
+        # If the file is opened while the lease is held, the kernel sends this signal instead of a fatal one.
         fcntl.fcntl(output, fcntl.F_SETSIG, signal.SIGCHLD)
-        # A description of its own, by which the kernel can tell whether somebody else has the file open.
+        # A separate open file description, so that the kernel can tell whether another process has the file open.
         theirs = os.open(f"/proc/self/fd/{output.fileno()}", os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC)
         with self._lock:
             self._commands[output.fileno()] = output
@@ -71,7 +71,7 @@ class OutputFiles:
         return output, theirs
 
     def end(self, output: IO[bytes]) -> None:
-        """The command has ended, and its output was read."""
+        """Release the output file of a finished command after it has been read."""
         with self._lock:
             if _is_held(output):
                 self._left.add(output.fileno())
@@ -80,7 +80,7 @@ class OutputFiles:
                 output.close()
 
     def trim(self) -> None:
-        """Cut what has grown too long, and close what nobody prints to any more."""
+        """Cut the files that have grown too long, and close those that have no writer any more."""
         with self._lock:
             for descriptor in [each for each in self._left if not _is_held(self._commands[each])]:
                 self._left.discard(descriptor)
@@ -98,7 +98,7 @@ class OutputFiles:
         if self._watch >= 0:
             poller.register(self._watch, select.POLLIN)
         while True:
-            # Somebody has to see as well when a daemon lets go of its output.
+            # Poll while a daemon holds an output file, in order to notice when it closes it.
             poller.poll(None if self._watch >= 0 and not self._left else UNWATCHED_S * 1000)
             if self._watch >= 0:
                 with contextlib.suppress(BlockingIOError):
@@ -108,7 +108,7 @@ class OutputFiles:
 
 
 def _is_held(output: IO[Any]) -> bool:
-    """Whether another process has the file open. Where that cannot be known, the answer is no."""
+    """Return whether another process has the file open; False if that cannot be determined."""
     try:
         fcntl.fcntl(output, fcntl.F_SETLEASE, fcntl.F_WRLCK)
     except OSError as error:
@@ -118,18 +118,18 @@ def _is_held(output: IO[Any]) -> bool:
 
 
 def _punch_hole(descriptor: int) -> None:
-    """Free all but the end of what a command prints. Unlike a cut, this loses no last words written meanwhile."""
+    """Deallocate all but the tail of a command's output. Unlike truncation, this loses no concurrent writes."""
     found = os.fstat(descriptor)
     if found.st_size > BYTES_MAX and found.st_blocks * 512 > BYTES_MAX:
         try:
             with mmap.mmap(descriptor, (found.st_size - KEPT_BYTES) // mmap.PAGESIZE * mmap.PAGESIZE) as beginning:
                 beginning.madvise(mmap.MADV_REMOVE)
-        except (OSError, ValueError):  # Its file system has no holes.
+        except (OSError, ValueError):  # The file system does not support holes.
             _truncate(descriptor)
 
 
 def _truncate(descriptor: int) -> None:
-    """Keep the end of a file that has grown too long."""
+    """Cut a file that has grown too long to its tail."""
     with contextlib.suppress(OSError):
         size = os.fstat(descriptor).st_size
         if size > BYTES_MAX:

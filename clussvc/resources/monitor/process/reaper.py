@@ -1,14 +1,13 @@
-"""Reaps adopted orphans at once, and never a process whose exit status somebody waits for.
+"""Zombie reaper: reaps adopted orphans at once, but never a process whose exit status is still needed.
 
-Until a dead process is reaped it answers to ``kill -0`` like a living one, so an agent that waits for the end of its
-daemon would wait for the monitor. But a child that a script has started through ``subprocess`` must be left to that
-script.
+An unreaped process still responds to ``kill -0``, so an agent that waits for its daemon to exit would be waiting for
+the monitor. A child that a script has started with ``subprocess``, however, must be left to that script.
 
-The kernel tells them apart: a thread is the parent of what it forks, while orphans are given to the first thread, which
-is the monitor's main loop and forks nothing. Only the children of a thread that has ended come to it as well. Workers
-do not end while they have any. So what is left are threads that a script has made itself, and that have started
-something: once there was one, a child is an orphan for certain only in a session that neither this process nor the
-child itself leads, since one that was forked here cannot have entered it.
+The kernel distinguishes the two: a thread is the parent of what it forks, while orphans go to the first thread, which
+runs the monitor's main loop and forks nothing. The children of an exited thread also go there. Workers do not exit
+while they have children, so the only problem is a thread that a script has created and that has forked. Once there has
+been such a thread, a child is certainly an orphan only if neither this process nor the child leads its session, because
+a process forked here cannot enter such a session.
 """
 
 from __future__ import annotations
@@ -23,22 +22,22 @@ from typing import Any, Final
 from clussvc.linux.process.tree import children_of_thread
 
 _WNOTHREAD: Final = 0x20000000
-"""Wait for children of the calling thread alone."""
+"""Wait only for children of the calling thread."""
 
 _FORK_EVENTS: Final = frozenset(
     {"subprocess.Popen", "os.fork", "os.forkpty", "os.posix_spawn", "os.system", "_posixsubprocess.fork_exec"}
 )
-"""Audit events that are raised before something is forked."""
+"""Audit events that are raised before a fork."""
 
 
 class OrphanReaper:
-    """Made and used in the first thread of the process."""
+    """Reaps orphans. Create and use it in the first thread of the process."""
 
     def __init__(self, is_ours: Callable[[], bool]) -> None:
-        """``is_ours`` tells whether the calling thread is one that outlives its children."""
+        """``is_ours`` returns whether the calling thread is one that outlives its children."""
         self._is_ours = is_ours
         self._foreign_thread_forked = False
-        """A thread has started something that may end before it."""
+        """A thread that may exit before its children has forked."""
         sys.addaudithook(self._audit_hook)
 
     def _audit_hook(self, event: str, _: tuple[Any, ...]) -> None:
@@ -46,7 +45,7 @@ class OrphanReaper:
             self._foreign_thread_forked = True
 
     def reap(self) -> None:
-        """Call it when a child has ended (SIGCHLD)."""
+        """Reap all exited orphans. Call this on SIGCHLD."""
         assert threading.current_thread() is threading.main_thread()
         with contextlib.suppress(ChildProcessError):
             while ended := os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT | _WNOTHREAD):
@@ -55,7 +54,7 @@ class OrphanReaper:
                 os.waitpid(ended.si_pid, os.WNOHANG)
             else:
                 return
-            # One that is left alone hides those behind it.
+            # A child that must not be reaped hides the others from waitid(P_ALL).
             for pid in children_of_thread(threading.get_native_id()):
                 dead = os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None
                 if dead and self._is_orphan(pid):

@@ -1,11 +1,11 @@
-"""Starts the processes of resources, and knows how they ended.
+"""Process spawner: starts the processes of resources and reports how they exited.
 
-All are forked by one thread that lives as long as the monitor, since the parent-death signal which they get is tied to
-the thread that forked them. It is set by setpriv(1); where that is missing, what a killed monitor leaves is ended only
-when the next one starts.
+One thread that lives as long as the monitor forks all of them, because the parent-death signal is tied to the forking
+thread. setpriv(1) sets that signal. Without setpriv, the processes of a killed monitor run until the next monitor
+starts.
 
-A process that was started here stays unreaped until its resource is terminated: as long as the zombie holds its number,
-the session of that number can only be its own.
+A process started here is not reaped until its resource is terminated. As long as the zombie holds its pid, the session
+with that id can only be its own.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from clussvc.resources.monitor.process.tags import ProcessTags
 
 
 class ManagedProcess:
-    """A process that was started for a resource. ``pidfd`` becomes readable when it ends."""
+    """A process started for a resource. ``pidfd`` becomes readable when it exits."""
 
     def __init__(self, popen: subprocess.Popen[bytes], words: Sequence[str]) -> None:
         self._popen = popen
@@ -40,7 +40,7 @@ class ManagedProcess:
 
     @property
     def ended(self) -> int | None:
-        """None while it runs; its exit status, or minus the signal that ended it. Does not reap it."""
+        """The exit status, the negated signal number, or None while it runs. Does not reap the process."""
         if self._popen.returncode is not None:
             return self._popen.returncode
         try:
@@ -52,7 +52,7 @@ class ManagedProcess:
         return status.si_status if status.si_code == os.CLD_EXITED else -status.si_status
 
     def wait(self, limit_ms: int) -> int | None:
-        """Wait for its end; None when the limit passed first."""
+        """Wait for the process to exit. Returns None on timeout."""
         if self.ended is None:
             poller = select.poll()
             poller.register(self.pidfd, select.POLLIN)
@@ -60,7 +60,7 @@ class ManagedProcess:
         return self.ended
 
     def describe_end(self) -> str:
-        """How it ended, for people."""
+        """Describe how the process exited."""
         status = self.ended
         if status is None:
             return f"process {self.pid} ({self.words[0]}) runs"
@@ -71,7 +71,7 @@ class ManagedProcess:
         return f"process {self.pid} ({self.words[0]}) was ended by signal {-status}"
 
     def reap(self) -> bool:
-        """Take its exit status and give its number back; False while it still runs. The pidfd is closed."""
+        """Reap the process and close its pidfd. Returns False if it is still running."""
         if self._popen.poll() is None:
             return False
         if self.pidfd >= 0:
@@ -82,7 +82,7 @@ class ManagedProcess:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SpawnRequest:
-    """What is to be started. ``allowed`` is asked under the lock of the gate."""
+    """A process to start. ``allowed`` is called under the start gate's lock."""
 
     resource: ResourceId
     argv: Sequence[str]
@@ -97,10 +97,10 @@ _Answer: TypeAlias = queue.SimpleQueue[ManagedProcess | ClusterError]
 
 
 class Spawner:
-    """The thread that forks; see the module's docstring."""
+    """The thread that forks; see the module docstring."""
 
     def __init__(self, gate_lock: threading.Lock, tags: ProcessTags, started: Callable[[], None]) -> None:
-        """``started`` is told after each start."""
+        """``started`` is called after each start."""
         self._gate_lock = gate_lock
         self._tags = tags
         self._started = started
@@ -110,11 +110,11 @@ class Spawner:
         self._thread = threading.Thread(target=self._work, name="spawner", daemon=True)
 
     def start(self) -> None:
-        """Begin to serve requests."""
+        """Start the spawner thread."""
         self._thread.start()
 
     def is_current_thread(self) -> bool:
-        """Whether the calling thread is the one that forks."""
+        """Return whether the caller is the spawner thread."""
         return threading.current_thread() is self._thread
 
     def spawn(self, request: SpawnRequest) -> ManagedProcess:
@@ -166,11 +166,11 @@ class Spawner:
         return ManagedProcess(popen, request.argv)
 
     def _prefix(self, run_as: RunAs) -> tuple[str, ...]:
-        """What makes itself the program, as that user and within those limits."""
+        """Return the command prefix that applies the user and the limits and then executes the program."""
         identity = run_as.setpriv_options()
         if self._setpriv is None:
             if identity:
                 raise ClusterError("program-not-found", "another user needs the program setpriv (package util-linux)")
             return run_as.prlimit_command()
-        # The limits come first, since only root may raise them.
+        # Apply the limits first, since only root may raise them.
         return (*run_as.prlimit_command(), self._setpriv, "--pdeathsig", "KILL", *identity, "--")

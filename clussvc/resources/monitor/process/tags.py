@@ -1,17 +1,16 @@
-"""Which resource a process comes from, though it has left nothing behind by which it could be known.
+"""Process tags, which identify the resource of a process that has no other recognisable trait.
 
-Entry points run in threads of the monitor, and a script may start whatever it likes there: ``os.system("program &")``,
-``subprocess``, ``su``. Such a process is forked from the monitor itself. It may have left its parents, its session and
-its environment behind before anybody looks, and several scripts may do the same at that moment. Moving the thread into
-the resource's control group before each call would settle it, but costs up to 20 ms a call, which the end of a lease
-does not allow for.
+Entry points run in threads of the monitor, where a script may start anything: ``os.system("program &")``,
+``subprocess``, ``su``. Such a process is forked from the monitor itself. It may leave its parent, its session and its
+environment before it is first seen, and several scripts may do so at once. Moving the thread into the resource's cgroup
+before each call would solve that, but costs up to 20 ms per call, which is too slow when a lease expires.
 
-So each call wears a mark that the kernel hands down: the *timer slack* of its thread, which is the default plus the
-number of the resource in nanoseconds. Processes and threads get that of the thread that makes them, and keep it through
-execve(2) and a change of the user. It is read in ``/proc/PID/timerslack_ns``. A process that sets a slack of its own,
-or runs in real time, loses the mark; it is found by its descent, its session or its environment then.
+Each call therefore carries a tag that the kernel passes on: the *timer slack* of its thread, set to the default plus
+the resource's number in nanoseconds. Processes and threads inherit it from the thread that creates them, and keep it
+across execve(2) and a change of user. It is read from ``/proc/PID/timerslack_ns``. A process that sets its own slack or
+uses real-time scheduling loses the tag, and is then found by ancestry, session or environment.
 
-Marks are numbers of one monitor, so they say something of its descendants alone.
+Tags are local to one monitor, so they are meaningful only for its descendants.
 """
 
 from __future__ import annotations
@@ -23,11 +22,11 @@ from clussvc.linux.syscalls import get_timer_slack, set_timer_slack
 from clussvc.model.ids import ResourceId
 
 TAGS_MAX: Final = 20_000
-"""Numbers that are given out; 20 us of slack more delay nothing."""
+"""Maximum number of tags. An additional 20 us of slack delays nothing."""
 
 
 def read_slack(pid: int) -> int:
-    """The timer slack of a process; 0 when it cannot be read."""
+    """Return the timer slack of a process, or 0 if it cannot be read."""
     try:
         with open(f"/proc/{pid}/timerslack_ns", "rb", buffering=0) as slack:
             return int(slack.read(32))
@@ -36,7 +35,7 @@ def read_slack(pid: int) -> int:
 
 
 class ProcessTags:
-    """The marks of one monitor. May be used from any thread."""
+    """The process tags of one monitor. Thread-safe."""
 
     def __init__(self) -> None:
         self._default_slack = get_timer_slack()
@@ -46,13 +45,13 @@ class ProcessTags:
         self._next = 1
 
     def of(self, resource: ResourceId) -> int:
-        """The slack that marks what comes from a resource; 0: there are too many."""
+        """Return the timer slack that tags a resource's processes, or 0 if all tags are in use."""
         with self._lock:
             number = self._numbers.get(resource)
             if number is None:
                 if len(self._owners) >= TAGS_MAX:
                     return 0
-                # A number that was given back is used again as late as possible.
+                # Reuse a released number as late as possible.
                 while self._next in self._owners:
                     self._next = self._next % TAGS_MAX + 1
                 number = self._numbers[resource] = self._next
@@ -61,14 +60,14 @@ class ProcessTags:
             return self._default_slack + number
 
     def forget(self, resource: ResourceId) -> None:
-        """Nothing of the resource is left."""
+        """Release the tag of a resource that has no processes left."""
         with self._lock:
             self._owners.pop(self._numbers.pop(resource, 0), None)
 
     def owner(self, pid: int) -> ResourceId | None:
-        """The resource from which a descendant of this process comes."""
+        """Return the resource to which a descendant of this process belongs."""
         return self._owners.get(read_slack(pid) - self._default_slack)
 
     def tag_thread(self, resource: ResourceId | None) -> None:
-        """What the calling thread starts from now on comes from that resource, or from none."""
+        """Tag everything that the calling thread starts from now on with this resource, or with none."""
         set_timer_slack((self.of(resource) if resource is not None else 0) or self._default_slack)

@@ -1,4 +1,4 @@
-"""A script that holds the interpreter is known by name, though others were at work too."""
+"""Hang detection: a script that holds the GIL is identified, even while other calls are in progress."""
 
 from __future__ import annotations
 
@@ -35,8 +35,7 @@ def is_alive(resource):
 """
 
 
-def test_who_holds_the_interpreter_is_told(tmp_path: Path) -> None:
-    """By the time of the processor that its thread has used."""
+def test_the_gil_holder_is_identified_by_its_cpu_time(tmp_path: Path) -> None:
     driver = Driver(tmp_path / "run", hang_ms=1_000).start()
     try:
         go = tmp_path / "go"
@@ -73,8 +72,8 @@ def is_alive(resource):
 """
 
 
-def test_a_monitor_that_is_only_busy_is_left_alive(tmp_path: Path) -> None:
-    """With 5,000 resources on a full machine it was killed, and its node gave up everything."""
+def test_a_monitor_that_is_only_busy_is_not_killed(tmp_path: Path) -> None:
+    """With 5,000 resources on a loaded machine, killing it would make the node give up all its groups."""
     driver = Driver(tmp_path / "run", hang_ms=1_000).start()
     try:
         monitor, done = driver.host.pid, tmp_path / "done"
@@ -97,5 +96,5 @@ def test_a_monitor_that_is_only_busy_is_left_alive(tmp_path: Path) -> None:
         pytest.param({}, False, id="gone"),
     ],
 )
-def test_what_counts_as_busy(used, busy) -> None:
+def test_busy_is_distinguished_from_hung(used, busy) -> None:
     assert is_busy(1, {1: 7.0}, {thread: each + (7.0 if thread == 1 else 0) for thread, each in used.items()}) is busy

@@ -1,4 +1,4 @@
-"""Whatever a resource starts, and however it hides, is found and ended with it; no control group is left behind."""
+"""Process tracking: whatever a resource starts is found and killed with it, and no cgroup is left behind."""
 
 from __future__ import annotations
 
@@ -61,8 +61,10 @@ def hidden_by_script(folder: Path) -> tuple[str, ...]:
 
 
 @pytest.mark.parametrize("end", [TakeOffline, TerminateResource])
-def test_what_a_script_started_ends_with_it(driver: Driver, tmp_path: Path, end: type) -> None:
-    """Through the interpreter's own means, in the background and without an environment; the neighbour's lives on."""
+def test_processes_started_by_a_script_are_killed_with_it(driver: Driver, tmp_path: Path, end: type) -> None:
+    """They are started with the standard library, in the background and without an environment. Another resource's
+    survive.
+    """
     neighbour = tmp_path / "neighbour"
     neighbour.mkdir()
     names = hidden_by_script(tmp_path), hidden_by_script(neighbour)
@@ -84,7 +86,7 @@ HIDER = HIDE + "\nhide(sys.argv[1])\nos.execvp('sleep', ['sleep', '1000'])\n"
 
 
 def test_a_program_cannot_hide(driver: Driver, tmp_path: Path) -> None:
-    """A daemon that has left everything behind ends with its application."""
+    """A daemon that has left its parent, session and environment is killed with its application."""
     (tmp_path / "hider.py").write_text(HIDER)
     app = spec("app", "Generic Application", CommandLine=f"{sys.executable} {tmp_path}/hider.py {tmp_path}/pid")
     driver.online(app)
@@ -98,7 +100,9 @@ def test_a_program_cannot_hide(driver: Driver, tmp_path: Path) -> None:
 
 @needs_groups
 def test_nothing_outlives_a_killed_monitor(tmp_path: Path) -> None:
-    """The next one finds what the dead one had started in its groups, and removes these; at last none is left."""
+    """The next monitor kills the processes in the dead one's cgroups and removes these. No cgroup is left at
+    the end.
+    """
     driver = Driver(tmp_path / "run").start()
     try:
         script = spec("s", "Generic Script", ScriptFilepath=str(tmp_path / "script.py"))
@@ -125,8 +129,8 @@ def test_nothing_outlives_a_killed_monitor(tmp_path: Path) -> None:
 
 
 @needs_groups
-def test_whoever_leaves_the_groups_is_remembered(tmp_path: Path) -> None:
-    """A login session or a container has groups of its own; the next monitor knows who went there."""
+def test_processes_that_leave_the_cgroups_are_recorded(tmp_path: Path) -> None:
+    """A login session or a container has its own cgroups, and the next monitor must know which processes went there."""
     elsewhere = ControlGroup(own_group().path / f"clussvc-test-{os.getpid()}")
     elsewhere.make()
     driver = Driver(tmp_path / "run").start()
@@ -156,7 +160,7 @@ is_alive = looks_alive
         noted = tmp_path / "run" / "strays"
 
         def is_noted() -> bool:
-            elsewhere.add(second)  # Again: the monitor may have been about to sort it when it left.
+            elsewhere.add(second)  # Move it again: the monitor may have been about to sort it when it left.
             return noted.exists() and f"\n{second} " in noted.read_text()
 
         wait_until(is_noted, "it is written down")
@@ -172,8 +176,8 @@ is_alive = looks_alive
 
 
 @needs_groups
-def test_each_resource_has_a_group_of_its_own(driver: Driver, tmp_path: Path) -> None:
-    """What was forked from the monitor is moved there, and the group goes with the resource."""
+def test_each_resource_has_its_own_cgroup(driver: Driver, tmp_path: Path) -> None:
+    """The monitor's children are moved there, and the cgroup is removed when the resource stops."""
     (base,) = (tmp_path / "run" / "groups").read_text().splitlines()
     names = hidden_by_script(tmp_path)
     script = spec("s", "Generic Script", ScriptFilepath=str(tmp_path / "script.py"))
@@ -195,8 +199,7 @@ def test_each_resource_has_a_group_of_its_own(driver: Driver, tmp_path: Path) ->
 
 
 @needs_groups
-def test_without_groups_the_marks_do(tmp_path: Path) -> None:
-    """Where no file system of type cgroup2 is mounted, what a resource has started is still found."""
+def test_without_cgroups_processes_are_found_by_their_tags(tmp_path: Path) -> None:
     driver = Driver(tmp_path / "run", command=(*WITHOUT_GROUPS, *COMMAND)).start()
     try:
         names = hidden_by_script(tmp_path)
@@ -214,8 +217,8 @@ def test_without_groups_the_marks_do(tmp_path: Path) -> None:
 
 
 @needs_groups
-def test_what_cannot_be_used_is_told() -> None:
-    """An ordinary user may not make groups here."""
+def test_unusable_cgroups_are_reported() -> None:
+    """An unprivileged user may not create cgroups here."""
     program = "from clussvc.linux.process.cgroups import ControlGroup, own_group; own_group()"
     words = ("setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups", sys.executable, "-c", program)
     done = subprocess.run(words, capture_output=True, text=True)
@@ -235,14 +238,14 @@ def serve():
 threading.Thread(target=serve).start()
 ctypes.CDLL(None).pthread_exit(None)
 """
-"""A server whose first thread has ended, as that of every server with threads does first when it is killed."""
+"""A server whose first thread has exited, as happens first in every threaded server that is killed."""
 
 
 @needs_groups
 @pytest.mark.parametrize("monitor_dies", [False, True])
 @pytest.mark.parametrize("groups", [True, False])
 def test_a_process_lives_until_its_last_thread_has_ended(tmp_path: Path, groups: bool, monitor_dies: bool) -> None:
-    """It looks like a zombie and is missing in the list of its group, and still has its port."""
+    """Such a process looks like a zombie and is missing from its cgroup's list, but still holds its port."""
     (tmp_path / "headless.py").write_text(HEADLESS)
     line = f"sh -c 'setsid {sys.executable} {tmp_path}/headless.py {tmp_path}/port 800 & exec sleep 1000'"
     app = spec("app", "Generic Application", CommandLine=line)

@@ -1,4 +1,4 @@
-"""Files that follow a resource, on a real monitor that stands for one node after the other."""
+"""Checkpoints on a real monitor, which plays one node after another."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ SLEEP = spec("app", "Generic Application", CommandLine="sleep 1000")
 
 @pytest.fixture
 def driver(tmp_path: Path) -> Iterator[Driver]:
-    """A monitor that knows the key of its cluster."""
+    """A monitor that has the cluster's key."""
     (tmp_path / "key").write_bytes(b"k" * 32)
     made = Driver(tmp_path / "run", command=(*COMMAND, "--key-file", str(tmp_path / "key"))).start()
     yield made
@@ -43,19 +43,19 @@ def follows(path: Path, **more: object) -> ResourceSpec:
 
 
 def told(driver: Driver) -> str:
-    """What the service is told next."""
+    """Return the next checkpoint content that the monitor reports."""
     report = driver.wait(PropertyChanged)
     assert report.name == "app:1" and isinstance(report.value, str)
     return report.value
 
 
 def as_elsewhere(path: Path, content: str, version: int, *, secret: bool = False) -> ResourceSpec:
-    """Another node has saved that last."""
+    """Return a resource whose checkpoint was last saved by another node."""
     digest = hashlib.sha256(content.encode()).hexdigest()
     return follows(path, content=content, version=version, saved=digest, secret=secret)
 
 
-def test_changes_are_told_and_the_last_one_before_it_is_offline(driver: Driver, tmp_path: Path) -> None:
+def test_changes_are_reported_including_the_last_one_before_offline(driver: Driver, tmp_path: Path) -> None:
     conf = tmp_path / "shop.conf"
     conf.write_text("1")
     assert ResourceState.ONLINE is driver.online(SLEEP).state
@@ -74,8 +74,8 @@ def test_changes_are_told_and_the_last_one_before_it_is_offline(driver: Driver, 
         assert (tmp_path / "copy").read_text() == text
 
 
-def test_the_next_node_has_them_before_it_begins(driver: Driver, tmp_path: Path) -> None:
-    """Once: what is there afterwards is newer, also when the resource fails and is started anew."""
+def test_a_checkpoint_is_restored_before_the_resource_starts(driver: Driver, tmp_path: Path) -> None:
+    """Each version is restored only once, since later local changes are newer, even across a restart."""
     conf, copy = tmp_path / "shop.conf", tmp_path / "copy"
     conf.write_text("old")
     copy.write_text("new")
@@ -99,7 +99,7 @@ def test_the_next_node_has_them_before_it_begins(driver: Driver, tmp_path: Path)
     wait_until(lambda: (tmp_path / "begun").read_text() == "new", "the program has seen it")
 
 
-def test_keys_are_encrypted_and_only_for_this_cluster(driver: Driver, tmp_path: Path) -> None:
+def test_secret_checkpoints_are_encrypted_with_the_cluster_key(driver: Driver, tmp_path: Path) -> None:
     key = tmp_path / "shop.key"
     key.write_text("secret" * 50)
     assert ResourceState.ONLINE is driver.online(follows(key, secret=True)).state
@@ -119,8 +119,7 @@ def test_keys_are_encrypted_and_only_for_this_cluster(driver: Driver, tmp_path: 
     assert f"{key} was not restored: it was encrypted with another key" in refused.detail
 
 
-def test_what_cannot_be_saved_holds_up_nothing(driver: Driver, tmp_path: Path) -> None:
-    """It is said once."""
+def test_a_missing_path_does_not_block_online_or_offline(driver: Driver, tmp_path: Path) -> None:
     assert ResourceState.ONLINE is driver.online(follows(tmp_path / "nothing")).state
     driver.send(TakeOffline(resource=SLEEP.resource, epoch=1))
     driver.wait(ResourceReported, lambda report: report.state is ResourceState.OFFLINE)
@@ -139,7 +138,7 @@ def test_an_oversized_checkpoint_is_a_warning_and_its_files_survive_a_restore(dr
     small = told(driver)
 
     def restart(content: str, version: int) -> list[Path]:
-        """The group returns from another node. Returns the copies that were kept."""
+        """Simulate the group's return from another node. Returns the backups that were kept."""
         driver.send(TakeOffline(resource=SLEEP.resource, epoch=version))
         driver.wait_state(SLEEP, ResourceState.OFFLINE)
         report = driver.online(as_elsewhere(directory, content, version), epoch=version + 1)
@@ -150,7 +149,7 @@ def test_an_oversized_checkpoint_is_a_warning_and_its_files_survive_a_restore(dr
     told(driver)
     assert restart(small, 1) == [], "what was saved needs no copy"
 
-    # Larger than a message to the service, too.
+    # This is also larger than a message to the service may be.
     large = os.urandom(2 << 20)
     (tmp_path / "new").write_bytes(large)
     (tmp_path / "new").rename(directory / "large")
@@ -178,7 +177,7 @@ def test_the_warning_ends_with_more_room_or_with_the_checkpoint(driver: Driver, 
 
 
 def test_unchanged_files_are_saved_again_when_the_cluster_needs_them(driver: Driver, tmp_path: Path) -> None:
-    """After a switch to encryption and back, and after the path was removed and added in one step."""
+    """That is the case after a switch to encryption and back, and after the path was removed and added in one step."""
     key = tmp_path / "shop.key"
     key.write_text("secret")
     assert ResourceState.ONLINE is driver.online(follows(key)).state
@@ -192,7 +191,7 @@ def test_unchanged_files_are_saved_again_when_the_cluster_needs_them(driver: Dri
 
 
 def test_a_version_that_was_saved_before_a_switch_is_restored(driver: Driver, tmp_path: Path) -> None:
-    """Both have the same version number, as after the path was removed and added."""
+    """Both contents have the same version number, as after the path was removed and added."""
     key = tmp_path / "shop.key"
     key.write_text("plain")
     plain = base64.b64encode(archives.pack(key)).decode()

@@ -1,4 +1,4 @@
-"""What a killed monitor left in the system: undone piece by piece, while the rest goes on."""
+"""Crash cleanup: the leftovers of a killed monitor are undone one by one while other resources run."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class Slow(ResourceType):
 
 @pytest.fixture
 def slow_type(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A type whose ``clean`` waits, with the help of a process, until a file is there."""
+    """Install a type whose ``clean`` runs a process that waits for a file."""
     metadata = tmp_path / "site" / "slow-1.0.dist-info"
     metadata.mkdir(parents=True)
     (tmp_path / "site" / "slow_type.py").write_text(SLOW)
@@ -60,8 +60,8 @@ def slow_type(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("slow_type")
-def test_one_slow_service_delays_nobody_else(tmp_path: Path) -> None:
-    """The answer names it and does not wait for it; others start; a failed attempt is told and followed by another."""
+def test_a_slow_cleanup_does_not_delay_other_resources(tmp_path: Path) -> None:
+    """The reply names the slow resource without waiting for it. A failed attempt is reported and retried."""
     driver = Driver(tmp_path / "run").start()
     try:
         go = tmp_path / "go"
@@ -83,7 +83,7 @@ def test_one_slow_service_delays_nobody_else(tmp_path: Path) -> None:
         driver.send(BringOnline(resource=slow.resource, epoch=2))
         assert "still being undone" in driver.wait(CommandRefused).why
 
-        # Who needs all of it gone is not satisfied by that, and does not disturb what is on its way.
+        # A complete termination waits for the cleanup in progress and does not disturb it.
         driver.send(TerminateEverything(ticket=8, why="all of it"))
         go.touch()
         assert EverythingTerminated(ticket=8) == driver.wait(EverythingTerminated)

@@ -1,4 +1,4 @@
-"""The deadman and the end of everything, with real processes: lost lease, dead service, stopped or broken monitor."""
+"""The deadman and terminate-all with real processes: lost lease, dead service, stopped or broken monitor."""
 
 from __future__ import annotations
 
@@ -46,12 +46,12 @@ is_alive = looks_alive
 
 
 def sleeper(folder: Path, name: str = "app") -> str:
-    """A command line that writes its pid and sleeps."""
+    """Return a command line that writes its pid and sleeps."""
     return f"sh -c 'echo $$ > {folder}/{name}; exec sleep 1000'"
 
 
 def test_nothing_starts_without_a_lease(tmp_path: Path) -> None:
-    """Before the first LeaseExtended, and with one that has ended, BringOnline is refused."""
+    """BringOnline is refused before the first lease and after an expired one."""
     driver = Driver(tmp_path / "run").start(lease=False)
     try:
         app = spec("app", "Generic Application", CommandLine="sleep 1000")
@@ -70,8 +70,10 @@ def test_nothing_starts_without_a_lease(tmp_path: Path) -> None:
         driver.finish()
 
 
-def test_lost_lease_ends_everything(driver: Driver, tmp_path: Path) -> None:
-    """Processes are gone when the deadman reports, states are told, and a new lease permits again."""
+def test_a_lost_lease_terminates_everything(driver: Driver, tmp_path: Path) -> None:
+    """The processes are gone when the deadman reports, the states are reported, and a new lease permits
+    starts again.
+    """
     app = spec("app", "Generic Application", CommandLine=sleeper(tmp_path))
     driver.online(app)
     pid = read_pid(tmp_path / "app")
@@ -89,8 +91,8 @@ def test_lost_lease_ends_everything(driver: Driver, tmp_path: Path) -> None:
     assert ResourceState.ONLINE is driver.online(app, epoch=2).state
 
 
-def test_what_was_commanded_before_the_service_knew_of_the_end_is_refused(driver: Driver, tmp_path: Path) -> None:
-    """A start that was on its way relies on what the deadman has ended meanwhile; a new lease does not make it good."""
+def test_a_start_sent_before_the_service_knew_of_the_expiry_is_refused(driver: Driver, tmp_path: Path) -> None:
+    """Such a start relies on resources that the deadman has terminated, so a new lease does not make it valid."""
     address, app = (
         spec(name, "Generic Application", CommandLine=sleeper(tmp_path, name)) for name in ("address", "app")
     )
@@ -110,8 +112,10 @@ def test_what_was_commanded_before_the_service_knew_of_the_end_is_refused(driver
     assert ResourceState.ONLINE is driver.online(app).state
 
 
-def test_lost_lease_ends_a_hung_online_with_its_monitor(driver: Driver, tmp_path: Path) -> None:
-    """Nobody can vouch for code that hangs: when everything is gone the monitor ends too, and names the culprit."""
+def test_a_lost_lease_with_a_hung_online_makes_the_monitor_exit(driver: Driver, tmp_path: Path) -> None:
+    """Hung code could still start something, so the monitor exits after terminating everything, and the culprit is
+    named.
+    """
     path = tmp_path / "hang.py"
     path.write_text(HANG_HARD.format(folder=tmp_path))
     stuck = spec("stuck", "Generic Script", ScriptFilepath=str(path))
@@ -124,7 +128,7 @@ def test_lost_lease_ends_a_hung_online_with_its_monitor(driver: Driver, tmp_path
     driver.expire_lease()
 
     died = driver.wait(MonitorDied)
-    # A poll of the other one may have been under way; then nobody can say who it was.
+    # If a poll of the other resource was in progress, the culprit is unknown.
     assert stuck.resource in died.running and died.culprit in (stuck.resource, None)
     assert "hung" in died.why
     assert not any(map(alive, pids))
@@ -133,7 +137,7 @@ def test_lost_lease_ends_a_hung_online_with_its_monitor(driver: Driver, tmp_path
 
 
 def test_terminate_everything_answers_its_ticket(driver: Driver, tmp_path: Path) -> None:
-    """Everything is gone when the answer comes, and things can be started again."""
+    """Everything is gone when the reply arrives, and resources can be started again."""
     app = spec("app", "Generic Application", CommandLine=sleeper(tmp_path))
     driver.online(app)
     pid = read_pid(tmp_path / "app")
@@ -146,9 +150,9 @@ def test_terminate_everything_answers_its_ticket(driver: Driver, tmp_path: Path)
 
 
 @pytest.mark.parametrize("alone", [False, True])
-def test_a_new_monitor_ends_by_itself_what_one_before_it_left(driver: Driver, tmp_path: Path, alone: bool) -> None:
-    """Without being asked: the service may stand still or be gone, and nobody's lease is behind what runs."""
-    # A child dies with the monitor; what the child has started does not.
+def test_a_new_monitor_terminates_the_leftovers_of_its_predecessor(driver: Driver, tmp_path: Path, alone: bool) -> None:
+    """It does so unasked, since the service may be stalled or gone and the leftovers run without a lease."""
+    # A child dies with the monitor, but a grandchild does not.
     line = f"sh -c 'sleep 1000 & echo $! > {tmp_path}/app; wait'"
     driver.online(spec("app", "Generic Application", CommandLine=line))
     pid = read_pid(tmp_path / "app")
@@ -163,8 +167,8 @@ def test_a_new_monitor_ends_by_itself_what_one_before_it_left(driver: Driver, tm
     wait_until(lambda: not alive(pid), "the new monitor has not ended what the dead one had left")
 
 
-def test_dead_service_ends_everything(tmp_path: Path) -> None:
-    """The service is killed: its monitor terminates the resources and ends by itself."""
+def test_a_dead_service_terminates_everything(tmp_path: Path) -> None:
+    """When the service is killed, its monitor terminates the resources and exits."""
     run = tmp_path / "run"
     program = f"""
 import sys, time
@@ -186,7 +190,7 @@ time.sleep(1000)
 
 
 def test_stopped_monitor_is_noticed_and_killed(tmp_path: Path) -> None:
-    """A monitor that is stopped by a signal does not answer; it is killed, and what it ran can be swept."""
+    """A monitor stopped by a signal does not answer pings. It is killed, and the next one cleans up."""
     driver = Driver(tmp_path / "run", hang_ms=400).start()
     try:
         app = spec("app", "Generic Application", CommandLine=sleeper(tmp_path))
@@ -204,7 +208,7 @@ def test_stopped_monitor_is_noticed_and_killed(tmp_path: Path) -> None:
 
 
 def test_monitor_that_does_not_read_is_killed(tmp_path: Path) -> None:
-    """Commands are bounded: when too many are unread the monitor counts as stuck, long before a ping is missed."""
+    """With too many unread commands the monitor counts as hung, long before the ping timeout."""
     driver = Driver(tmp_path / "run", hang_ms=600_000).start()
     try:
         monitor = driver.host.pid
@@ -219,7 +223,7 @@ def test_monitor_that_does_not_read_is_killed(tmp_path: Path) -> None:
 
 
 def test_culprit_of_a_crash_is_named(driver: Driver, tmp_path: Path) -> None:
-    """A script that brings the monitor down is told by name."""
+    """A script that crashes the monitor is named in the report."""
     path = tmp_path / "crash.py"
     path.write_text(
         "import os\ndef online(resource):\n    os.abort()\ndef looks_alive(resource):\n    return True\n"
@@ -236,8 +240,8 @@ def test_culprit_of_a_crash_is_named(driver: Driver, tmp_path: Path) -> None:
     driver.start()
 
 
-def test_garbage_from_the_service_ends_the_monitor(tmp_path: Path) -> None:
-    """A monitor that hears nonsense trusts its service no more: it ends everything and leaves."""
+def test_a_protocol_error_makes_the_monitor_exit(tmp_path: Path) -> None:
+    """The monitor no longer trusts its service, so it terminates everything and exits."""
     for garbage in (struct.pack(">I", 1 << 30), struct.pack(">I", 3) + b"\xc1\xc1\xc1", _foreign()):
         ours, theirs = socket.socketpair()
         with ours:
@@ -251,13 +255,13 @@ def test_garbage_from_the_service_ends_the_monitor(tmp_path: Path) -> None:
 
 
 def _foreign() -> bytes:
-    """A frame of a class that a service may not send."""
+    """Return a frame of a class that the service may not send."""
     frame = command_codec().encode(LeaseExtended(until_ms=1))
     return frame.replace(b"LeaseExtended", b"MonitorStarte")
 
 
-def test_monitor_that_cannot_start_is_told(tmp_path: Path) -> None:
-    """A program that does not exist is an error of start; one that ends at once is told as a death."""
+def test_a_monitor_that_cannot_start_is_reported(tmp_path: Path) -> None:
+    """A missing program raises from ``start``. A program that exits at once is reported as MonitorDied."""
     with pytest.raises(ClusterError) as caught:
         Driver(tmp_path / "run", command=("/no/such/monitor",)).host.start()
     assert "monitor-start-failed" == caught.value.code

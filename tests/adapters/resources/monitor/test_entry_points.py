@@ -1,4 +1,4 @@
-"""What the monitor makes of a type's word on whether its service is gone."""
+"""How the monitor verifies a type's reports on whether its service has stopped."""
 
 from __future__ import annotations
 
@@ -20,7 +20,9 @@ from tests.adapters.resources.conftest import spec, wait_until
 
 
 class Service:
-    """A service beside the monitor's processes, and the type that drives it. ``refuses`` are the answers to stops."""
+    """A fake resource type whose service is not a child of the monitor. ``refuses`` lists the error codes of
+    its stops.
+    """
 
     knows_its_service = True
 
@@ -36,7 +38,7 @@ class Service:
         self.runs = False
 
     def check_again(self) -> None:
-        """Its values are right."""
+        """Accept all values."""
 
     def open(self) -> None:
         pass
@@ -67,7 +69,7 @@ class Service:
 
 
 class Handle:
-    """Of the processes, which are none."""
+    """A fake resource handle without processes."""
 
     def __init__(self, **properties: object) -> None:
         self.properties = properties
@@ -91,15 +93,15 @@ def driven(folder: Path, service: Service, **properties: object) -> tuple[EntryP
 
 @pytest.fixture(autouse=True)
 def hurry(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The same rounds in a shorter time."""
+    """Shorten the retry intervals and timeouts."""
     monkeypatch.setattr(entry_points, "RETRY_INTERVAL_MS", 1)
     monkeypatch.setattr(entry_points, "TERMINATE_RETRY_WINDOW_MS", 100)
     monkeypatch.setattr(entry_points, "QUERY_TIMEOUT_MS", 100)
 
 
 @pytest.mark.parametrize("answers", [(), ("cannot-ask",) * 3, ("still-running", "cannot-ask"), ("other",)])
-def test_terminate_goes_on_until_the_service_is_gone(tmp_path: Path, answers: tuple[str, ...]) -> None:
-    """An answer that may change is asked for again; another error says nothing, so the service itself is asked."""
+def test_terminate_is_retried_until_the_service_is_gone(tmp_path: Path, answers: tuple[str, ...]) -> None:
+    """An error that may clear is retried. Any other error is inconclusive, so the service itself is queried."""
     service = Service(*answers, runs=True)
     entry, slot = driven(tmp_path, service)
 
@@ -110,8 +112,8 @@ def test_terminate_goes_on_until_the_service_is_gone(tmp_path: Path, answers: tu
 
 
 @pytest.mark.parametrize("code", ["still-running", "cannot-ask"])
-def test_a_service_that_runs_on_is_left(tmp_path: Path, code: str) -> None:
-    """Neither a plain yes nor an answer that never comes lets the resource count as stopped."""
+def test_a_service_that_keeps_running_is_a_stop_failure(tmp_path: Path, code: str) -> None:
+    """The resource does not count as stopped if the service still runs or cannot be queried."""
     entry, slot = driven(tmp_path, Service(*[code] * 1000, runs=True))
 
     with pytest.raises(ClusterError) as raised:
@@ -119,8 +121,8 @@ def test_a_service_that_runs_on_is_left(tmp_path: Path, code: str) -> None:
     assert code == raised.value.code
 
 
-def test_a_stop_that_succeeds_in_vain_is_noticed(tmp_path: Path) -> None:
-    """Offline and terminate return, and the service runs on all the same."""
+def test_a_stop_that_returns_without_effect_is_detected(tmp_path: Path) -> None:
+    """Offline and terminate return normally, but the service keeps running."""
     service = Service(runs=True)
     service._stop = lambda how: None  # type: ignore[method-assign]
     entry, slot = driven(tmp_path, service)
@@ -135,8 +137,8 @@ def test_a_stop_that_succeeds_in_vain_is_noticed(tmp_path: Path) -> None:
         assert "still-running" == raised.value.code
 
 
-def test_offline_asks_again_and_is_refused_at_once(tmp_path: Path) -> None:
-    """Who cannot say may say it later; who says that it runs is terminated, which is the monitor's next step."""
+def test_offline_retries_cannot_ask_but_not_still_running(tmp_path: Path) -> None:
+    """A failed query may succeed later. A service that still runs is terminated, which is the monitor's next step."""
     service = Service("cannot-ask", "cannot-ask", runs=True)
     entry, slot = driven(tmp_path, service)
     entry.offline(slot)
@@ -149,8 +151,8 @@ def test_offline_asks_again_and_is_refused_at_once(tmp_path: Path) -> None:
     assert ["offline"] == service.calls
 
 
-def test_what_runs_already_is_stopped_first(tmp_path: Path) -> None:
-    """Politely, and then at once; the start follows."""
+def test_an_unmanaged_service_is_stopped_before_the_start(tmp_path: Path) -> None:
+    """The monitor tries offline first, and then terminate."""
     service = Service("other", runs=True)
     entry, slot = driven(tmp_path, service)
 
@@ -160,22 +162,22 @@ def test_what_runs_already_is_stopped_first(tmp_path: Path) -> None:
     assert "runs already" in slot.handle.said[0]  # type: ignore[attr-defined]
 
 
-def test_what_runs_already_and_cannot_be_stopped_is_refused(tmp_path: Path) -> None:
+def test_an_unmanaged_service_that_cannot_be_stopped_fails_the_start(tmp_path: Path) -> None:
     entry, slot = driven(tmp_path, Service(*["still-running"] * 5, runs=True))
     with pytest.raises(ClusterError, match="AdoptRunning=1") as raised:
         entry.online(slot)
     assert "runs-already" == raised.value.code
 
 
-def test_what_runs_already_is_taken_over_on_demand(tmp_path: Path) -> None:
+def test_an_unmanaged_service_is_adopted_on_request(tmp_path: Path) -> None:
     service = Service(runs=True)
     entry, slot = driven(tmp_path, service, AdoptRunning=1)
     entry.online(slot)
     assert ["online"] == service.calls
 
 
-def test_records_are_kept_until_their_service_is_gone(tmp_path, monkeypatch) -> None:
-    """What a dead monitor left is asked for in the same way."""
+def test_undo_records_are_kept_until_their_service_is_gone(tmp_path, monkeypatch) -> None:
+    """The leftovers of a crashed monitor are retried in the same way."""
     monkeypatch.setattr("clussvc.resources.monitor.failsafe.crash_cleanup.RETRY_INTERVAL_S", 60.0)
     service = Service("cannot-ask", "cannot-ask")
     told: list[tuple[str, str]] = []

@@ -1,4 +1,4 @@
-"""What the last monitor of a dead service says to the others, with real processes, sockets and signals."""
+"""The last will that the last monitor of a dead service sends, with real processes, sockets and signals."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ time.sleep(1000)
 
 
 class Dying:
-    """A process that is the service of two monitors, each of which runs an application; and the ear of a peer."""
+    """A service process with two monitors that each run an application, and a peer's listening socket."""
 
     def __init__(self, run: Path) -> None:
         self.run = run
@@ -56,7 +56,7 @@ class Dying:
         self.process.wait()
 
     def nothing_is_said(self) -> bool:
-        """As far as has come until now."""
+        """Return whether no datagram has arrived so far."""
         self.ear.setblocking(False)
         try:
             self.ear.recv(1_000)
@@ -86,7 +86,7 @@ def dying(tmp_path: Path) -> Iterator[Dying]:
 
 
 def test_a_killed_service_has_its_will_sent_when_nothing_runs(dying: Dying) -> None:
-    """By its last monitor, more than once, since datagrams may be lost."""
+    """The last monitor sends it, more than once, since datagrams may be lost."""
     dying.kill()
     assert dying.ear.recv(1_000) == WILL
     assert not any(alive(pid) for pid in dying.applications)
@@ -94,8 +94,8 @@ def test_a_killed_service_has_its_will_sent_when_nothing_runs(dying: Dying) -> N
     assert dying.ear.recv(1_000) == WILL
 
 
-def test_a_monitor_that_stands_still_keeps_the_will_unsent(dying: Dying) -> None:
-    """What it started runs on; when it goes on and has ended that, the will is sent."""
+def test_a_stopped_monitor_delays_the_will(dying: Dying) -> None:
+    """Its resources keep running. The will is sent once it has continued and terminated them."""
     os.kill(dying.monitors[1], signal.SIGSTOP)
     dying.kill()
     wait_until(lambda: not alive(dying.monitors[0]), "the other monitor to end")
@@ -109,7 +109,7 @@ def test_a_monitor_that_stands_still_keeps_the_will_unsent(dying: Dying) -> None
 
 
 def test_a_monitor_that_was_killed_keeps_the_will_unsent(dying: Dying) -> None:
-    """Nobody knows what it left; the others wait for the silence of the node."""
+    """Its leftovers are unknown, so the other nodes must wait for the heartbeat timeout."""
     os.kill(dying.monitors[1], signal.SIGSTOP)
     dying.kill()
     os.kill(dying.monitors[1], signal.SIGKILL)
@@ -119,8 +119,7 @@ def test_a_monitor_that_was_killed_keeps_the_will_unsent(dying: Dying) -> None:
     os.kill(dying.applications[1], signal.SIGKILL)
 
 
-def test_a_service_that_lives_has_no_will_sent(tmp_path: Path) -> None:
-    """Whatever else holds, and also when it closes the connection to its monitor."""
+def test_no_will_is_sent_while_the_service_is_alive(tmp_path: Path) -> None:
     ear = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     with ear:
         ear.bind(("127.0.0.1", 0))
@@ -129,15 +128,15 @@ def test_a_service_that_lives_has_no_will_sent(tmp_path: Path) -> None:
         assert not send_will(tmp_path, ParentService())
 
 
-def test_a_will_is_no_more_readable_than_a_key(tmp_path: Path) -> None:
-    """It may be used by nobody before it is true."""
+def test_the_will_is_readable_only_by_its_owner(tmp_path: Path) -> None:
+    """It must not be used before it is true."""
     write_will(tmp_path, WILL, ())
     write_will(tmp_path, WILL, ())
     assert [(path.name, path.stat().st_mode & 0o777) for path in tmp_path.iterdir()] == [("will.json", 0o600)]
 
 
 class Dead(ParentService):
-    """A service of which that is known."""
+    """A parent service that is known to be dead."""
 
     def is_dead(self) -> bool:
         return True
@@ -147,22 +146,21 @@ class Dead(ParentService):
     "content",
     ["", "[]", '{"datagram": "zz", "targets": []}', '{"datagram": "00"}', '{"datagram": "00", "targets": [1]}'],
 )
-def test_a_will_that_cannot_be_read_is_not_sent(tmp_path: Path, content: str) -> None:
-    """Nor one that is not there."""
+def test_a_missing_or_unreadable_will_is_not_sent(tmp_path: Path, content: str) -> None:
     assert not send_will(tmp_path, Dead())
     (tmp_path / "will.json").write_text(content)
     assert not send_will(tmp_path, Dead())
 
 
-def test_a_monitor_that_may_have_left_something_keeps_the_will_unsent(tmp_path: Path) -> None:
+def test_a_dirty_monitor_keeps_the_will_unsent(tmp_path: Path) -> None:
     write_will(tmp_path, WILL, ())
     assert send_will(tmp_path, Dead())
     mark_dirty(tmp_path, "own")
     assert not send_will(tmp_path, Dead())
 
 
-def test_nothing_is_said_while_a_script_says_that_its_service_runs(tmp_path: Path) -> None:
-    """It is no process that the monitor could have ended."""
+def test_no_will_is_sent_while_a_script_reports_its_service_running(tmp_path: Path) -> None:
+    """The script's service is not a process that the monitor could have killed."""
     run, runs = tmp_path / "run", tmp_path / "runs"
     (tmp_path / "lasting.py").write_text(f"""
 import os

@@ -1,4 +1,4 @@
-"""The lease goes on in memory: the deadman believes what was written in time, and nothing else."""
+"""The lease in shared memory: the deadman accepts only extensions that were written in time."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.adapters.resources.conftest import Driver, wait_until
 
 
 class Watched:
-    """A deadman, its word, and when it fired."""
+    """A deadman, its shared lease, and the times at which it fired."""
 
     def __init__(self) -> None:
         self.fired: list[int] = []
@@ -37,14 +37,14 @@ class Watched:
 def watched() -> Iterator[Watched]:
     made = Watched()
     yield made
-    # Its thread lives as long as this process: the lease is ended, and nothing follows.
+    # Its thread lives as long as this process, so end the lease to leave it idle.
     made.word.write(0, 0)
     made.deadman.extend(boottime_ms())
     wait_until(lambda: not made.deadman.lease_runs(), "the deadman is out of work")
 
 
-def test_what_is_written_is_read() -> None:
-    """Both numbers, through another mapping of the same memory."""
+def test_the_shared_lease_round_trips() -> None:
+    """The values are read through a second mapping of the same memory."""
     descriptor = make_lease_memory()
     writer, reader = SharedLease(descriptor), SharedLease(descriptor)
     os.close(descriptor)
@@ -59,8 +59,8 @@ def test_what_is_written_is_read() -> None:
     assert (reader.budget_ms, reader.read()) == (300, (0, 5))
 
 
-def test_a_lease_goes_on_without_a_word_through_the_connection(watched: Watched) -> None:
-    """Written before the former end, again and again; then it ends."""
+def test_a_lease_is_extended_through_shared_memory_alone(watched: Watched) -> None:
+    """Each extension is written before the previous expiry. The deadman fires when they stop."""
     watched.word.write(1, boottime_ms() + 500)
     watched.deadman.extend(boottime_ms() + 500)
     for _ in range(20):
@@ -75,8 +75,8 @@ def test_a_lease_goes_on_without_a_word_through_the_connection(watched: Watched)
     assert not watched.deadman.lease_runs()
 
 
-def test_a_gap_is_noticed_however_late_the_deadman_looks(watched: Watched) -> None:
-    """The service says that the lease had ended before it went on."""
+def test_a_gap_is_detected_however_late_the_deadman_checks(watched: Watched) -> None:
+    """The gap counter shows that the lease had expired before it was extended."""
     until_ms = boottime_ms() + 50
     watched.word.write(1, until_ms)
     watched.deadman.extend(until_ms)
@@ -87,7 +87,7 @@ def test_a_gap_is_noticed_however_late_the_deadman_looks(watched: Watched) -> No
 
 
 def test_after_a_gap_the_next_lease_counts(watched: Watched) -> None:
-    """The command that follows a gap makes it known, and the word is believed again."""
+    """The command that follows a gap synchronises the gap counter, and shared memory is trusted again."""
     watched.word.write(1, boottime_ms() + 20)
     watched.deadman.extend(boottime_ms() + 20)
     wait_until(lambda: watched.fired, "it fires")
@@ -102,13 +102,13 @@ def test_after_a_gap_the_next_lease_counts(watched: Watched) -> None:
 
 
 def turns_of_main_loop(pid: int) -> int:
-    """How often the main thread of a process has slept."""
+    """Return how often the main thread of a process has slept."""
     status = Path(f"/proc/{pid}/task/{pid}/status").read_text()
     return int(next(line.split()[1] for line in status.splitlines() if line.startswith("voluntary_ctxt_switches")))
 
 
-def test_feeding_does_not_wake_the_monitor(tmp_path: Path) -> None:
-    """Two hundred extensions of the lease, and the main loop sleeps on; without the next ones it ends."""
+def test_lease_extensions_do_not_wake_the_monitor(tmp_path: Path) -> None:
+    """The main loop sleeps through two hundred extensions, and the deadman fires when they stop."""
     driver = Driver(tmp_path / "run").start(lease=False)
     try:
         driver.host.send(LeaseExtended(until_ms=boottime_ms() + 2_000))
@@ -117,7 +117,7 @@ def test_feeding_does_not_wake_the_monitor(tmp_path: Path) -> None:
         for _ in range(200):
             driver.host.send(LeaseExtended(until_ms=boottime_ms() + 2_000))
             time.sleep(0.02)
-        # It has pings to answer and a house to keep, a few times a second.
+        # It still wakes a few times a second for pings and housekeeping.
         assert turns_of_main_loop(driver.host.pid) - before < 100
         assert [] == [report for report in driver.seen if isinstance(report, DeadmanFired)]
         fired: MonitorReport = driver.wait(DeadmanFired)

@@ -1,4 +1,4 @@
-"""A resource at which somebody works: it is looked after, and its failures count for nothing."""
+"""Maintenance mode: a resource is still monitored, but its failures are ignored."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.adapters.resources.conftest import Driver, read_pid, spec
 
 
 def test_failures_count_when_maintenance_is_over(driver: Driver, tmp_path: Path) -> None:
-    """A program that ends meanwhile is told once; when the work is over, it has failed."""
+    """A program that exits during maintenance is logged, and the resource fails when maintenance ends."""
     app = spec("app", "Generic Application", CommandLine=f"sh -c 'echo $$ > {tmp_path}/pid; exec sleep 600'")
     worked_at = replace(app, maintenance=True)
     assert ResourceState.ONLINE is driver.online(worked_at).state

@@ -1,4 +1,4 @@
-"""Whatever prints without end does not fill the disk."""
+"""Endless output does not fill the disk."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ is_alive = looks_alive
 """
 
 
-def test_a_script_and_a_program_that_print_without_end(driver: Driver, tmp_path: Path) -> None:
-    """Each has printed several times what its file may hold, and the files are short again and again."""
+def test_the_output_of_scripts_and_programs_is_truncated(driver: Driver, tmp_path: Path) -> None:
+    """Each prints several times the size limit, and its file shrinks repeatedly."""
     (tmp_path / "noisy.py").write_text(NOISY)
     noisy = spec("s", "Generic Script", ScriptFilepath=f"{tmp_path}/noisy.py")
     assert ResourceState.ONLINE is driver.online(noisy).state
@@ -42,8 +42,8 @@ def test_a_script_and_a_program_that_print_without_end(driver: Driver, tmp_path:
         wait_until(was_cut, f"{log} is cut again and again")
 
 
-def test_a_daemon_of_a_command_prints_on(tmp_path: Path) -> None:
-    """The file without a name is held as long as somebody prints to it, and cut to its end."""
+def test_the_output_of_a_daemon_left_by_a_command_is_truncated(tmp_path: Path) -> None:
+    """The unnamed file is kept as long as the daemon has it open."""
     outputs = OutputFiles(tmp_path)
     (tmp_path / "log").mkdir()
     output, theirs = outputs.begin()

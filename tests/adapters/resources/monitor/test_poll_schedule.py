@@ -1,4 +1,4 @@
-"""Polls come due on APScheduler: both kinds, spread, until they are forgotten, whatever the clock does."""
+"""The poll schedule: both kinds of poll are spread over their interval and do not depend on the wall clock."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ YEAR_S = 365 * 86_400
 
 
 class Polls:
-    """Counts what was due."""
+    """Counts the polls that became due."""
 
     def __init__(self) -> None:
         self.seen: Counter[tuple[ResourceId, PollKind]] = Counter()
@@ -33,8 +33,8 @@ class Polls:
             self.beats.append(len(polls))
 
 
-def test_polls_come_and_stop() -> None:
-    """Each kind at its interval; 0 means never; a forgotten resource is not polled."""
+def test_polls_run_until_the_resource_is_forgotten() -> None:
+    """Each kind has its own interval, and 0 disables it."""
     polls = Polls()
     try:
         one, two = ResourceId("one"), ResourceId("two")
@@ -44,7 +44,7 @@ def test_polls_come_and_stop() -> None:
         assert 0 == polls.seen[two, PollKind.LOOKS_ALIVE]
         polls.schedule.forget(one)
         polls.schedule.forget(one)
-        # One that was on its way when it was forgotten may still arrive.
+        # A poll that was already in progress may still arrive.
         wait_until(lambda: polls.seen[two, PollKind.IS_ALIVE] >= 6, "the other goes on")
         settled = polls.seen[one, PollKind.LOOKS_ALIVE]
         wait_until(lambda: polls.seen[two, PollKind.IS_ALIVE] >= 12, "the other goes on")
@@ -53,8 +53,8 @@ def test_polls_come_and_stop() -> None:
         polls.schedule.stop()
 
 
-def test_being_told_again_delays_nothing() -> None:
-    """A script that sets a property at every look has its resource described anew each time."""
+def test_watching_again_does_not_delay_polls() -> None:
+    """A script that sets a property at every poll causes its resource to be sent again each time."""
     polls = Polls()
     try:
         one = ResourceId("one")
@@ -87,8 +87,8 @@ class Dates:
 
 
 @pytest.mark.parametrize("moved_s", [-3600, 3600, -50 * YEAR_S, 50 * YEAR_S])
-def test_polls_come_on_time_whatever_the_date(monkeypatch: pytest.MonkeyPatch, moved_s: int) -> None:
-    """None stops for an hour when the clock is set back, and none comes for each that a later date has missed."""
+def test_polls_are_unaffected_by_steps_of_the_wall_clock(monkeypatch: pytest.MonkeyPatch, moved_s: int) -> None:
+    """Polls do not pause when the clock is set back, and are not made up for when it jumps ahead."""
     dates = Dates(monkeypatch)
     polls = Polls()
     often, seldom = (ResourceId("often"), PollKind.IS_ALIVE), (ResourceId("seldom"), PollKind.LOOKS_ALIVE)
@@ -110,8 +110,8 @@ def test_polls_come_on_time_whatever_the_date(monkeypatch: pytest.MonkeyPatch, m
         polls.schedule.stop()
 
 
-def test_polls_of_many_come_in_few_beats() -> None:
-    """Five hundred resources of one interval wake the monitor a few times in it, and none of them is left out."""
+def test_polls_of_many_resources_are_batched() -> None:
+    """Five hundred resources with one interval wake the monitor only a few times per interval, and none is left out."""
     polls = Polls()
     try:
         resources = [ResourceId(f"r{number}") for number in range(500)]

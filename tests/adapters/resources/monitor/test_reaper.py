@@ -1,4 +1,4 @@
-"""Orphans are reaped when they end; the exit status of a process that somebody waits for is his."""
+"""The reaper: orphans are reaped when they exit, but no caller loses the exit status of its child."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ esac
 
 
 def test_an_agent_need_not_wait_for_the_monitor(driver: Driver, tmp_path: Path) -> None:
-    """It asks with kill -0 whether its daemon has ended, to which a process that nobody has reaped answers as well."""
+    """The agent polls its daemon with kill -0, which also succeeds for an unreaped process."""
     agent = tmp_path / "agent"
     agent.write_text(AGENT)
     agent.chmod(0o755)
@@ -46,8 +46,8 @@ def offline(resource):
         assert "" == driver.wait_state(resource, ResourceState.OFFLINE).detail
 
 
-def test_nobody_loses_an_exit_status(driver: Driver, tmp_path: Path) -> None:
-    """A script asks for it in another thread than the one that started the process, which has ended before it."""
+def test_a_script_does_not_lose_an_exit_status(driver: Driver, tmp_path: Path) -> None:
+    """The script waits in another thread than the one that started the process, and that thread has exited."""
     script = tmp_path / "script.py"
     script.write_text(f"""{ALIVE}
 import subprocess, threading, time

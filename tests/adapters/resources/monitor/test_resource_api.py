@@ -1,4 +1,4 @@
-"""What resources can say beyond starting and stopping, through a real monitor."""
+"""The resource API beyond starting and stopping, through a real monitor."""
 
 from __future__ import annotations
 
@@ -32,22 +32,22 @@ AS_ROOT = pytest.mark.skipif(os.geteuid() != 0, reason="only root can start prog
 
 
 def script(folder: Path, text: str, **changes: object):
-    """A resource driven by these functions; it is always alive unless they say otherwise."""
+    """Return a script resource with these functions. It is always alive unless they override that."""
     path = folder / f"script{len(list(folder.iterdir()))}.py"
     path.write_text("def is_alive(resource):\n    return True\nlooks_alive = is_alive\n" + textwrap.dedent(text))
     return spec("svc", "Generic Script", ScriptFilepath=str(path), **changes)
 
 
 def said(driver: Driver) -> str:
-    """The next information that the script wrote to the log."""
+    """Return the next informational message that the script logged."""
     return driver.wait(ResourceLogged, lambda each: each.level is LogLevel.INFORMATION).text
 
 
-# --- providers ------------------------------------------------------------------------------------------------------
+# --- Providers --------------------------------------------------------------------------------------------------------
 
 
-def test_what_a_resource_depends_on_is_there_for_it(driver: Driver, tmp_path: Path) -> None:
-    """By type, the nearest first, whatever the case of letters; and a clear error where there is none."""
+def test_a_resource_can_look_up_its_providers(driver: Driver, tmp_path: Path) -> None:
+    """The lookup is by case-insensitive type, nearest first, with a clear error if there is none."""
     near = ProviderSpec(name="IP 1", type="IP Address", private={"Address": "192.0.2.1", "SubnetMask": "24"})
     far = ProviderSpec(name="IP 2", type="IP Address", private={"Address": "192.0.2.2"})
     asking = script(
@@ -74,11 +74,11 @@ def test_what_a_resource_depends_on_is_there_for_it(driver: Driver, tmp_path: Pa
     assert "/adddep:NAME" in report.detail
 
 
-# --- waiting --------------------------------------------------------------------------------------------------------
+# --- Waiting ----------------------------------------------------------------------------------------------------------
 
 
 def test_waiting_outlives_the_pending_timeout(driver: Driver, tmp_path: Path) -> None:
-    """Whoever waits with sense is busy, so a start may take several times the timeout."""
+    """``wait_until`` reports progress, so a start may take several times the pending timeout."""
     patient = script(
         tmp_path,
         """
@@ -101,7 +101,9 @@ def test_waiting_outlives_the_pending_timeout(driver: Driver, tmp_path: Path) ->
     ("question", "last"),
     [("return 0", "the last answer was 0"), ("raise OSError('refused')", "the last error was OSError: refused")],
 )
-def test_waiting_in_vain_says_what_came_last(driver: Driver, tmp_path: Path, question: str, last: str) -> None:
+def test_a_wait_that_times_out_reports_the_last_result(
+    driver: Driver, tmp_path: Path, question: str, last: str
+) -> None:
     waiting = script(
         tmp_path,
         f"""
@@ -116,7 +118,7 @@ def test_waiting_in_vain_says_what_came_last(driver: Driver, tmp_path: Path, que
 
 
 def test_waiting_ends_at_once_when_the_resource_is_stopped(driver: Driver, tmp_path: Path) -> None:
-    """Though the next question would be due in a minute. The same goes for a process that ends."""
+    """The next check would be due only in a minute. The exit of a process also ends the wait."""
     waiting = script(
         tmp_path,
         """
@@ -149,11 +151,11 @@ def test_waiting_ends_at_once_when_the_resource_is_stopped(driver: Driver, tmp_p
     assert "ended" == said(driver)
 
 
-# --- programs as somebody else --------------------------------------------------------------------------------------
+# --- Users and limits -------------------------------------------------------------------------------------------------
 
 
 def run_as(driver: Driver, folder: Path, how: str, command: str) -> str:
-    """What a command prints that was started so."""
+    """Run a command with the options ``how``, and return its output."""
     running = script(
         folder,
         f"""
@@ -174,7 +176,7 @@ def run_as(driver: Driver, folder: Path, how: str, command: str) -> str:
 
 @AS_ROOT
 def test_nothing_of_root_stays_with_a_program_of_another_user(driver: Driver, tmp_path: Path) -> None:
-    """Neither its groups nor its capabilities nor its environment; the signal at the monitor's death does."""
+    """It keeps neither root's groups, nor its capabilities, nor its environment."""
     account = pwd.getpwnam("daemon")
     groups = " ".join(str(gid) for gid in os.getgrouplist("daemon", account.pw_gid))
 
@@ -191,14 +193,14 @@ def test_nothing_of_root_stays_with_a_program_of_another_user(driver: Driver, tm
 
 @AS_ROOT
 def test_a_program_of_another_user_dies_with_the_monitor(driver: Driver, tmp_path: Path) -> None:
-    """The kernel ends it, though it belongs to somebody else."""
+    """The parent-death signal survives the change of user."""
     program = "import ctypes; v = ctypes.c_int(); ctypes.CDLL(None).prctl(2, ctypes.byref(v)); print(v.value)"
 
     assert "9" == run_as(driver, tmp_path, "user='daemon', group='nogroup'", f"exec python3 -c '{program}'")
 
 
-def test_limits_hold_for_the_program_alone(driver: Driver, tmp_path: Path) -> None:
-    """Open files, processes and core dumps; both the soft and the hard limit."""
+def test_limits_apply_only_to_the_program(driver: Driver, tmp_path: Path) -> None:
+    """Both the soft and the hard limit are set."""
     told = run_as(driver, tmp_path, "limits={'nofile': 77, 'core': 0}", "ulimit -n; ulimit -Hn; ulimit -c")
     assert ["77", "77", "0"] == told.splitlines()
     assert "77" != run_as(driver, tmp_path, "", "ulimit -n")
@@ -206,7 +208,7 @@ def test_limits_hold_for_the_program_alone(driver: Driver, tmp_path: Path) -> No
 
 @AS_ROOT
 def test_a_program_sees_a_host_name_of_its_own(driver: Driver, tmp_path: Path) -> None:
-    """And neither the monitor nor the next program does."""
+    """Neither the monitor nor the next program sees that name."""
     own = socket.gethostname()
     assert "FSONE FSONE" == run_as(driver, tmp_path, "host_name='FSONE', user='daemon'", 'echo "$(uname -n) $HOSTNAME"')
     assert own == run_as(driver, tmp_path, "", "uname -n")
@@ -226,16 +228,16 @@ def test_a_wrong_user_or_limit_is_named(driver: Driver, tmp_path: Path, how: str
     assert trouble in driver.online(wrong).detail
 
 
-# --- changes while it runs ------------------------------------------------------------------------------------------
+# --- Reloading properties ---------------------------------------------------------------------------------------------
 
 
 def informed(driver: Driver, text: str) -> None:
-    """Wait until that was written to the log, and nothing that is left to be read says the same."""
+    """Wait until exactly this text is logged."""
     driver.wait(ResourceLogged, lambda each: each.text == text)
 
 
-def test_changed_properties_are_taken_over_without_going_offline(driver: Driver, tmp_path: Path) -> None:
-    """The script is told which; those that it refuses, or fails to take over, keep their old value until the end."""
+def test_changed_properties_are_reloaded_without_going_offline(driver: Driver, tmp_path: Path) -> None:
+    """The script receives their names. Those that it refuses or fails to reload keep their old value until it stops."""
     store = script(
         tmp_path,
         """
@@ -257,7 +259,7 @@ def test_changed_properties_are_taken_over_without_going_offline(driver: Driver,
     driver.send(OpenResource(spec=replace(store, private={**store.private, "Port": 2, "Size": 9})))
     informed(driver, "['Port'] Port=2")
     informed(driver, "this takes effect when it is next brought online: Port")
-    # What was refused is not offered with the next change, which would be refused for its sake.
+    # A refused value is not offered with the next change, which would then be refused too.
     driver.send(OpenResource(spec=replace(store, private={**store.private, "Port": 2, "Size": 8})))
     informed(driver, "['Size'] Port=1")
     informed(driver, "it took over without going offline: Size")
@@ -270,8 +272,8 @@ def test_changed_properties_are_taken_over_without_going_offline(driver: Driver,
     driver.wait_state(store, ResourceState.OFFLINE)
 
 
-def test_what_a_resource_sets_itself_is_no_news(driver: Driver, tmp_path: Path) -> None:
-    """The cluster says it back, and by then the script may have set something newer."""
+def test_properties_set_by_the_resource_itself_cause_no_reload(driver: Driver, tmp_path: Path) -> None:
+    """The cluster echoes each value, and by then the script may have set a newer one."""
     counter = script(
         tmp_path,
         """
@@ -292,8 +294,7 @@ def test_what_a_resource_sets_itself_is_no_news(driver: Driver, tmp_path: Path) 
     informed(driver, "['Count'] Count=5")
 
 
-def test_functions_of_a_script_are_told_apart(driver: Driver, tmp_path: Path) -> None:
-    """Its own reload, with other parameters, is not called."""
+def test_script_functions_with_other_signatures_are_not_entry_points(driver: Driver, tmp_path: Path) -> None:
     store = script(
         tmp_path,
         """
@@ -313,7 +314,7 @@ def test_functions_of_a_script_are_told_apart(driver: Driver, tmp_path: Path) ->
 
 
 def test_a_reload_that_hangs_is_a_failure(driver: Driver, tmp_path: Path) -> None:
-    """Nobody could ask the resource whether it is alive meanwhile."""
+    """The resource could not be polled while the reload hangs."""
     store = script(
         tmp_path,
         """
@@ -328,11 +329,11 @@ def test_a_reload_that_hangs_is_a_failure(driver: Driver, tmp_path: Path) -> Non
     assert "reload did not return within its limit" in driver.wait_state(store, ResourceState.FAILED).detail
 
 
-# --- before it goes offline -----------------------------------------------------------------------------------------
+# --- Going offline ----------------------------------------------------------------------------------------------------
 
 
-def test_a_timeout_that_was_changed_while_it_ran_counts_for_its_stop(driver: Driver, tmp_path: Path) -> None:
-    """Administrators raise it before they stop something slow."""
+def test_a_pending_timeout_changed_while_online_applies_to_the_stop(driver: Driver, tmp_path: Path) -> None:
+    """Administrators raise the timeout before they stop something slow."""
     store = script(tmp_path, "def offline(resource):\n    resource.log_information(str(resource.pending_timeout_ms))")
     assert ResourceState.ONLINE is driver.online(store).state
 
@@ -344,7 +345,9 @@ def test_a_timeout_that_was_changed_while_it_ran_counts_for_its_stop(driver: Dri
 
 
 def test_a_service_can_prepare_while_it_still_serves(driver: Driver, tmp_path: Path) -> None:
-    """However long that takes, offline has its own time, and a failure changes nothing. Terminate does without."""
+    """Offline gets its own timeout however long that takes, and a failure is only logged. Terminate skips the
+    preparation.
+    """
     store = script(
         tmp_path,
         """
@@ -373,11 +376,11 @@ def test_a_service_can_prepare_while_it_still_serves(driver: Driver, tmp_path: P
     assert not [each for each in driver.seen[already:] if isinstance(each, ResourceLogged)]
 
 
-# --- why ------------------------------------------------------------------------------------------------------------
+# --- Reasons ----------------------------------------------------------------------------------------------------------
 
 
 def test_every_entry_point_knows_why_it_is_called(driver: Driver, tmp_path: Path) -> None:
-    """Also when the monitor ends everything by itself."""
+    """This includes a terminate-all by the monitor."""
     asking = script(
         tmp_path,
         "".join(
@@ -421,8 +424,8 @@ class Leader(ResourceType):
 
 
 @pytest.mark.parametrize("refusal", ["", "another node leads by now"])
-def test_a_leader_of_copies_waits_for_the_log(tmp_path, monkeypatch, refusal):
-    """It tells the service, and its online ends with the second answer, or fails by what the log refuses."""
+def test_a_primary_waits_for_the_replicated_log(tmp_path, monkeypatch, refusal):
+    """Its online call finishes after the second reply, or fails with the log's refusal."""
     metadata = tmp_path / "site" / "leader-1.0.dist-info"
     metadata.mkdir(parents=True)
     (tmp_path / "site" / "leader_type.py").write_text(LEADER)

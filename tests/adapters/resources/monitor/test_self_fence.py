@@ -1,4 +1,4 @@
-"""The monitor's own fence: what must be over a release budget after the lease, or else the machine is."""
+"""Self-fencing by the monitor when resources have not stopped one release budget after the lease."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ is_alive = looks_alive
 
 
 def fenced_by(mark: Path, budget_ms: int) -> tuple[str, ...]:
-    """A monitor that ends its machine by making a file."""
+    """Return the command of a monitor whose self-fencing creates a file."""
     return (*COMMAND, "--self-fence", f"touch {mark}", "--release-budget", str(budget_ms))
 
 
@@ -38,7 +38,7 @@ def script(folder: Path, seconds: float) -> str:
     return str(path)
 
 
-def test_what_does_not_end_in_time_ends_the_machine(tmp_path: Path) -> None:
+def test_a_slow_termination_fences_the_machine(tmp_path: Path) -> None:
     """The lease is lost, and the termination takes longer than the release budget."""
     mark = tmp_path / "fenced"
     driver = Driver(tmp_path / "run", command=fenced_by(mark, 200)).start()
@@ -53,7 +53,7 @@ def test_what_does_not_end_in_time_ends_the_machine(tmp_path: Path) -> None:
         driver.finish()
 
 
-def test_what_ends_in_time_ends_nothing_else(tmp_path: Path) -> None:
+def test_a_timely_termination_does_not_fence(tmp_path: Path) -> None:
     mark = tmp_path / "fenced"
     driver = Driver(tmp_path / "run", command=fenced_by(mark, 30_000)).start()
     try:
@@ -66,8 +66,8 @@ def test_what_ends_in_time_ends_nothing_else(tmp_path: Path) -> None:
     assert not mark.exists()
 
 
-def test_a_dead_service_is_no_way_out(tmp_path: Path) -> None:
-    """The service is killed; its monitor alone sees that what it runs does not end."""
+def test_the_monitor_fences_even_when_the_service_is_dead(tmp_path: Path) -> None:
+    """The service is killed, so only its monitor can see that a resource does not stop."""
     run, mark = tmp_path / "run", tmp_path / "fenced"
     program = f"""
 import sys, time
@@ -91,13 +91,13 @@ time.sleep(1000)
         assert service.stdout.readline() == b"up\n"
         service.kill()
         service.wait()
-    # The lease goes on for three seconds at most, and the termination takes longer than that and the budget.
+    # The lease lasts three more seconds at most, and the termination takes longer than that plus the budget.
     wait_until(mark.exists, "the machine to be ended")
     wait_until(lambda: not marked(run), "the monitor to end")
 
 
 class Watched:
-    """A last resort that notes its use."""
+    """A self-fence timer that records its use."""
 
     def __init__(self, budget_ms: int) -> None:
         self.used: list[str] = []
@@ -106,8 +106,8 @@ class Watched:
         self.resort.start(then=self.over.set)
 
 
-def test_an_end_that_left_something_is_not_over() -> None:
-    """Another attempt may yet succeed before the moment has come."""
+def test_a_termination_with_survivors_keeps_the_timer_armed() -> None:
+    """Only a later attempt that succeeds before the deadline would prevent the fencing."""
     watched = Watched(100)
     number = watched.resort.arm(boottime_ms(), "a test")
     watched.resort.finish(number, clean=False)
@@ -115,7 +115,7 @@ def test_an_end_that_left_something_is_not_over() -> None:
     assert watched.used == ["a test, and not everything was terminated 100 ms after the lease"]
 
 
-def test_a_clean_end_settles_those_that_began_before() -> None:
+def test_a_clean_termination_disarms_earlier_deadlines() -> None:
     watched = Watched(300)
     watched.resort.arm(boottime_ms(), "first")
     second = watched.resort.arm(boottime_ms(), "second")

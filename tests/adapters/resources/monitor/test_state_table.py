@@ -1,4 +1,4 @@
-"""The monitor's books, with its main loop turned by hand."""
+"""The monitor's state table, with the main loop stepped by hand."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.adapters.resources.conftest import spec, wait_until
 
 @pytest.fixture
 def monitor(tmp_path: Path) -> Iterator[ResourceMonitor]:
-    """A monitor that nobody listens to and that has not begun its loop."""
+    """A monitor without a service, whose main loop has not started."""
     ours, theirs = socket.socketpair()
     with ours, theirs:
         made = ResourceMonitor(theirs, tmp_path, TypeCatalogue())
@@ -27,7 +27,7 @@ def monitor(tmp_path: Path) -> Iterator[ResourceMonitor]:
 
 
 def turn_until_idle(monitor: ResourceMonitor) -> None:
-    """Turn the main loop until no call is under way."""
+    """Step the main loop until no call is in progress."""
 
     def idle() -> bool:
         monitor._loop.run_callbacks()
@@ -36,8 +36,8 @@ def turn_until_idle(monitor: ResourceMonitor) -> None:
     wait_until(idle, "the monitor comes to rest")
 
 
-def test_nothing_is_done_for_a_resource_that_was_closed(monitor: ResourceMonitor) -> None:
-    """Its slot is dropped, and the loop comes to rest instead of closing it for ever."""
+def test_a_closed_resource_is_dropped(monitor: ResourceMonitor) -> None:
+    """The loop becomes idle instead of closing the resource forever."""
     app = spec("app", "Generic Application", CommandLine="true")
     monitor._handle_command(OpenResource(spec=app))
     turn_until_idle(monitor)
@@ -51,7 +51,7 @@ def test_nothing_is_done_for_a_resource_that_was_closed(monitor: ResourceMonitor
 def test_a_close_that_takes_too_long_is_not_repeated(
     monitor: ResourceMonitor, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It was told as an overrun; when it returns the resource is gone."""
+    """The call is reported as timed out, and the resource is dropped when it returns."""
     monkeypatch.setattr(calls_under_way, "POLL_TIMEOUT_MS_MAX", 20)
     calls = tmp_path / "calls.txt"
     script = tmp_path / "slow.py"

@@ -1,4 +1,4 @@
-"""Calls take turns: a few begin at the same time, and one that hangs delays the others for a moment only."""
+"""The call throttle: few calls start at once, and a hung one delays the others only briefly."""
 
 from __future__ import annotations
 
@@ -17,11 +17,10 @@ from tests.waiting import ahead_of_other_tests
 
 
 class Waiting:
-    """Stands for a call, of which turns only want to know which one it is."""
+    """A placeholder for a call; the throttle needs only its identity."""
 
 
-def test_turns_come_in_order_and_few_at_once() -> None:
-    """The next one begins when one is over."""
+def test_calls_start_in_order_and_few_at_once() -> None:
     turns: Throttle[Waiting] = Throttle(at_once=2, young_ms=100)
     first, second, third = calls = [Waiting() for _ in range(3)]
     for call in calls:
@@ -33,8 +32,8 @@ def test_turns_come_in_order_and_few_at_once() -> None:
     assert turns.next_check_ms is None
 
 
-def test_a_call_that_takes_long_is_not_counted_any_more() -> None:
-    """Its place is free when it is no longer young, and not a second time when it returns."""
+def test_a_long_call_no_longer_counts_against_the_limit() -> None:
+    """It frees its place when it is no longer young, and not a second time when it returns."""
     turns: Throttle[Waiting] = Throttle(at_once=1, young_ms=100)
     slow, second, third = calls = [Waiting() for _ in range(3)]
     for call in calls:
@@ -50,8 +49,7 @@ def test_a_call_that_takes_long_is_not_counted_any_more() -> None:
     assert third is turns.next(112)
 
 
-def test_a_call_that_waits_can_be_withdrawn() -> None:
-    """One that had its turn cannot."""
+def test_only_a_queued_call_can_be_withdrawn() -> None:
     turns: Throttle[Waiting] = Throttle(at_once=1, young_ms=100)
     first, second = Waiting(), Waiting()
     turns.enqueue(first)
@@ -65,8 +63,8 @@ def test_a_call_that_waits_can_be_withdrawn() -> None:
     assert turns.next(1) is None
 
 
-def test_done_is_an_event() -> None:
-    """Seen by those who come later and by those who wait."""
+def test_a_latch_behaves_like_an_event() -> None:
+    """Both waiting threads and later callers see it."""
     done = Latch()
     assert not done.is_set()
     assert not done.wait(0.01)
@@ -80,8 +78,8 @@ def test_done_is_an_event() -> None:
     assert done.wait(0)
 
 
-def test_many_at_once_do_not_make_a_thread_each(driver: Driver, tmp_path: Path) -> None:
-    """Three hundred come online; never more workers than turns, however long the queue is."""
+def test_many_starts_do_not_create_a_thread_each(driver: Driver, tmp_path: Path) -> None:
+    """Three hundred resources come online with a bounded number of workers."""
     path = script(tmp_path, "def online(resource):\n    sum(range(20_000))\n")
     many = [spec(f"r{number}", "Generic Script", ScriptFilepath=path) for number in range(300)]
     with ahead_of_other_tests(driver.host.pid):
@@ -95,13 +93,13 @@ def test_many_at_once_do_not_make_a_thread_each(driver: Driver, tmp_path: Path) 
             online.add(report.resource)
             most = max(most, len(os.listdir(f"/proc/{driver.host.pid}/task")))
 
-    # Besides: main, deadman, scheduler, spawner and one for housekeeping. Workers whose call was no longer young, on a
-    # machine that is busy, have let others begin.
+    # The other threads are main, deadman, scheduler, spawner and housekeeping. On a busy machine, workers whose call is
+    # no longer young let further ones start.
     assert most <= 4 * (STARTS_AT_ONCE + POLLS_AT_ONCE) + 5 < len(many)
 
 
-def test_more_hang_than_have_turns_and_the_next_is_served(driver: Driver, tmp_path: Path) -> None:
-    """Each with its own worker: nobody waits for what hangs."""
+def test_more_hung_calls_than_the_limit_do_not_block_the_next(driver: Driver, tmp_path: Path) -> None:
+    """Each hung call keeps its own worker."""
     stuck = tmp_path / "stuck.py"
     stuck.write_text(
         Path(script(tmp_path, "")).read_text() + "import time\ndef online(resource):\n    time.sleep(60)\n"
@@ -114,8 +112,8 @@ def test_more_hang_than_have_turns_and_the_next_is_served(driver: Driver, tmp_pa
     assert ResourceState.ONLINE is driver.online(spec("r", "Generic Script", ScriptFilepath=script(tmp_path, ""))).state
 
 
-def test_what_waits_for_its_turn_is_called_off_at_once(driver: Driver, tmp_path: Path) -> None:
-    """Taken offline again before it began, a resource is offline without its online ever having run."""
+def test_a_queued_start_is_cancelled_at_once(driver: Driver, tmp_path: Path) -> None:
+    """A resource that is taken offline before its start has begun goes offline without its online having run."""
     ran, may = tmp_path / "ran", tmp_path / "may"
     path = script(
         tmp_path,
@@ -134,7 +132,7 @@ def test_what_waits_for_its_turn_is_called_off_at_once(driver: Driver, tmp_path:
         assert report.epoch == 2
         offline.add(report.resource)
 
-    # Those that had begun were aborted while they waited.
+    # The calls that had begun were aborted while they waited.
     may.touch()
     assert not ran.exists()
     assert [] == [seen for seen in driver.seen if isinstance(seen, CommandRefused)]
@@ -143,7 +141,7 @@ def test_what_waits_for_its_turn_is_called_off_at_once(driver: Driver, tmp_path:
     wait_until(ran.exists, "it runs when it is wanted")
 
 
-def test_an_abort_within_an_import_keeps_nobody_from_importing(driver: Driver, tmp_path: Path) -> None:
+def test_an_abort_during_an_import_does_not_block_other_imports(driver: Driver, tmp_path: Path) -> None:
     text = f"import _imp\ndef online(resource):\n _imp.acquire_lock()\n open('{tmp_path}/in', 'w').close()\n"
     first = spec("first", "Generic Script", ScriptFilepath=script(tmp_path, text + " resource.wait_until(bool)\n"))
     driver.send(OpenResource(spec=first))

@@ -1,4 +1,4 @@
-"""Wherever an abort strikes a call, the call returns, and what it shares with the rest of the monitor works on."""
+"""Aborted calls: wherever an abort arrives, the call returns and the monitor's shared state keeps working."""
 
 import itertools
 import queue
@@ -23,12 +23,12 @@ WAIT_S = 20
 
 
 def strikes(action):
-    """Run it again and again, aborted one step later each time, and pause after each; at last it runs to its end."""
+    """Run ``action`` repeatedly, aborting it one step later each time and yielding after each, until it completes."""
     for last in itertools.count():
         steps = itertools.count()
 
         def strike(frame, event, _, steps=steps, last=last):
-            # Where the interpreter looks for exceptions from other threads.
+            # These are the points at which the interpreter checks for asynchronous exceptions.
             if event in ("call", "c_return") and frame.f_code.co_filename != __file__ and next(steps) == last:
                 raise CallAborted
 
@@ -45,7 +45,7 @@ def strikes(action):
 
 
 def ends(work):
-    """Whether it does in another thread."""
+    """Return whether ``work`` finishes when run in another thread."""
     thread = threading.Thread(target=work, daemon=True)
     thread.start()
     thread.join(WAIT_S)
@@ -53,8 +53,8 @@ def ends(work):
 
 
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")
-def test_a_call_that_starts_a_thread_returns(tmp_path):
-    """As one does for an address with every question to the network."""
+def test_an_aborted_call_that_starts_threads_returns(tmp_path):
+    """The address types start a thread for every network query."""
     pool = CallPool(lambda *_: None, ActiveCalls(tmp_path / "calls"))
 
     def work(now):
@@ -71,7 +71,7 @@ def test_a_call_that_starts_a_thread_returns(tmp_path):
         assert call.finished.wait(WAIT_S)
 
 
-def test_an_abort_does_not_wait_for_a_steady_step_and_strikes_after_it():
+def test_an_abort_during_a_protected_step_is_deferred_without_blocking():
     taken = []
 
     def step():
@@ -84,7 +84,7 @@ def test_an_abort_does_not_wait_for_a_steady_step_and_strikes_after_it():
     assert ["step"] == taken
 
 
-def test_the_main_loop_is_woken_afterwards():
+def test_the_main_loop_can_be_woken_after_an_aborted_post():
     loop = MainLoop()
     for step in strikes(lambda: loop.post(int)):
         loop.post(int)
@@ -92,7 +92,7 @@ def test_the_main_loop_is_woken_afterwards():
         loop.run_once(0)
 
 
-def test_the_main_loop_does_not_wait_for_who_was_ending_a_watch():
+def test_the_main_loop_survives_an_aborted_removal_of_a_watch():
     loop = MainLoop()
     watches = FdWatcher(loop, lambda *_: True)
     running = [True]
@@ -109,7 +109,7 @@ def test_the_main_loop_does_not_wait_for_who_was_ending_a_watch():
     loop.post(running.clear)
 
 
-def test_the_spawner_serves_on():
+def test_the_spawner_survives_an_aborted_request():
     spawner = Spawner(threading.Lock(), ProcessTags(), lambda: None)
     spawner.start()
     request = SpawnRequest(
@@ -127,8 +127,8 @@ def test_the_spawner_serves_on():
         assert ends(ask), step
 
 
-def test_files_are_still_saved(tmp_path):
-    """The last look of a resource that goes offline waits for the regular one, and is aborted as its turn comes."""
+def test_checkpoints_are_still_saved_after_an_aborted_final_scan(tmp_path):
+    """The final scan waits for the regular one, and may be aborted just as it gets the lock."""
     checkpoints = CheckpointManager(tmp_path, lambda *_: None, list)
     slot = SimpleNamespace(spec=SimpleNamespace(resource="r", checkpoints=("one",)))
     saved = []

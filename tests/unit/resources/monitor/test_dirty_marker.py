@@ -1,4 +1,4 @@
-"""What a new service believes of an earlier one on the same machine."""
+"""Dirty markers: what a new service learns about the previous one on the same machine."""
 
 from __future__ import annotations
 
@@ -11,12 +11,10 @@ from clussvc.resources.monitor.failsafe.dirty_marker import dirty_monitors, mark
 
 
 def test_a_first_start_finds_nothing(tmp_path: Path) -> None:
-    """There is not even a folder."""
     assert dirty_monitors(tmp_path / "run") == ()
 
 
-def test_monitors_that_did_not_end_in_order_are_named(tmp_path: Path) -> None:
-    """Those that did are not."""
+def test_only_monitors_that_did_not_stop_cleanly_are_dirty(tmp_path: Path) -> None:
     for name in ("", "own", "other"):
         mark_dirty(tmp_path, name)
     mark_clean(tmp_path, "other")
@@ -25,8 +23,7 @@ def test_monitors_that_did_not_end_in_order_are_named(tmp_path: Path) -> None:
     assert dirty_monitors(tmp_path) == ("", "own")
 
 
-def test_a_reboot_leaves_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The kernel has another boot then."""
+def test_markers_from_before_a_reboot_are_ignored(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     mark_dirty(tmp_path, "own")
     another = tmp_path / "boot_id"
     another.write_text("another boot\n")
@@ -35,8 +32,7 @@ def test_a_reboot_leaves_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     assert dirty_monitors(tmp_path) == ()
 
 
-def test_what_cannot_be_read_counts(tmp_path: Path) -> None:
-    """In doubt there is something."""
+def test_an_unreadable_marker_counts_as_dirty(tmp_path: Path) -> None:
     mark_dirty(tmp_path, "own")
     (tmp_path / "own" / "occupied").write_bytes(b"\xff\xfe")
 

@@ -1,4 +1,4 @@
-"""The gate, the call pool and the record book: small parts that everything rests on."""
+"""The monitor's primitives: the start gate, the call pool and the undo log."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from clussvc.resources.monitor.failsafe.undo_log import UndoLog, UndoRecord
 RES = ResourceId("a/strange name")
 
 
-def test_permits_end_with_their_term() -> None:
-    """A permit from before a closing is void for good; during it there are none, also when closings overlap."""
+def test_closing_the_gate_voids_permits() -> None:
+    """An earlier permit is void permanently, and none is issued while the gate is closed, even if closings overlap."""
     gate = StartGate()
     before = gate.permit()
     with gate.closed():
@@ -43,7 +43,7 @@ class Pool:
 
 
 def test_outcomes_are_values_or_exceptions(tmp_path: Path) -> None:
-    """What the work returns or raises is its outcome, and the thread lives on for the next call."""
+    """The worker thread survives an exception and serves the next call."""
     pool = Pool(tmp_path)
     for _ in range(3):
         good, bad = pool.run(lambda: 5), pool.run(lambda: 1 // 0)
@@ -53,7 +53,7 @@ def test_outcomes_are_values_or_exceptions(tmp_path: Path) -> None:
 
 
 def test_aborted_call_takes_no_further_step(tmp_path: Path) -> None:
-    """An endless loop ends, and its outcome says that it was aborted; the board names it until then."""
+    """An endless loop ends with an aborted outcome, and is listed as active until then."""
     pool = Pool(tmp_path)
     running = threading.Event()
 
@@ -73,8 +73,7 @@ def test_aborted_call_takes_no_further_step(tmp_path: Path) -> None:
     assert {} == read_active_calls(pool.board)
 
 
-def test_hung_call_delays_nobody(tmp_path: Path) -> None:
-    """Calls submitted behind a hung one run."""
+def test_a_hung_call_does_not_delay_others(tmp_path: Path) -> None:
     pool = Pool(tmp_path)
     release = threading.Event()
     hung = pool.run(release.wait)
@@ -84,8 +83,7 @@ def test_hung_call_delays_nobody(tmp_path: Path) -> None:
     assert hung.finished.wait(20)
 
 
-def test_abort_races_with_the_end(tmp_path: Path) -> None:
-    """Whenever the abort strikes, the outcome is told and the pool goes on."""
+def test_an_abort_that_races_with_completion_still_reports_an_outcome(tmp_path: Path) -> None:
     pool = Pool(tmp_path)
     for number in range(300):
         call = pool.run(lambda: sum(range(50)))
@@ -97,8 +95,7 @@ def test_abort_races_with_the_end(tmp_path: Path) -> None:
     assert pool.run(lambda: 7).finished.wait(20)
 
 
-def test_records_survive_and_damage_is_passed_over(tmp_path: Path) -> None:
-    """A new book reads what an old one wrote; a file that is not a record is ignored."""
+def test_undo_records_persist_and_damaged_files_are_ignored(tmp_path: Path) -> None:
     record = UndoRecord(resource=RES, type="IP Address", made={"address": "10.0.0.9", "prefix": 24})
     UndoLog(tmp_path).write(record)
     (tmp_path / "state" / "broken.json").write_text("{")

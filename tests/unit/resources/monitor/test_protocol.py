@@ -1,4 +1,4 @@
-"""Frames between service and monitor: everything that is sent is understood, everything else is refused."""
+"""The monitor protocol: every valid message is decoded, and everything else is refused."""
 
 from __future__ import annotations
 
@@ -51,14 +51,13 @@ REPORTS: list[MonitorReport | Pong] = [
 
 
 def bodies(stream: bytes, cut: int) -> list[bytes]:
-    """What a reader makes of a stream that arrives in pieces."""
+    """Return the frame bodies of a stream that arrives in pieces of ``cut`` bytes."""
     reader = FrameReader()
     return [body for at in range(0, len(stream), cut) for body in reader.feed(stream[at : at + cut])]
 
 
 @given(st.integers(1, 300))
-def test_what_is_sent_arrives(cut: int) -> None:
-    """In order and equal, however the stream is cut."""
+def test_messages_round_trip_however_the_stream_is_split(cut: int) -> None:
     down, up = command_codec(), report_codec()
     assert COMMANDS == [down.decode(body) for body in bodies(b"".join(map(down.encode, COMMANDS)), cut)]
     assert REPORTS == [up.decode(body) for body in bodies(b"".join(map(up.encode, REPORTS)), cut)]
@@ -66,21 +65,19 @@ def test_what_is_sent_arrives(cut: int) -> None:
 
 @given(st.binary(max_size=200))
 def test_garbage_is_refused(body: bytes) -> None:
-    """Random bytes never raise anything but the error of the protocol."""
+    """Random bytes raise only the protocol error."""
     with pytest.raises(ClusterError) as caught:
         command_codec().decode(body)
     assert ("monitor-protocol", True) == (caught.value.code, caught.value.remote)
 
 
-def test_a_report_is_no_command() -> None:
-    """Each side may say only its own words."""
+def test_a_report_is_refused_as_a_command() -> None:
     frame = report_codec().encode(MonitorDied(why="x"))
     with pytest.raises(ClusterError, match="unknown message 'MonitorDied'"):
         command_codec().decode(frame[4:])
 
 
-def test_length_is_bounded_both_ways() -> None:
-    """Too long a message is refused before it is sent, and before it is read."""
+def test_oversized_frames_are_refused_by_sender_and_receiver() -> None:
     with pytest.raises(ClusterError) as caught:
         report_codec().encode(MonitorDied(why="x" * FRAME_BYTES_MAX))
     assert "message-too-large" == caught.value.code

@@ -1,4 +1,4 @@
-"""Ending a monitor's process: nobody waits for it, and its successor does not meet it."""
+"""The monitor supervisor: stops do not block, and a new monitor never overlaps with its predecessor."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ WAIT_S = 20.0
 
 
 class SlowHost:
-    """A process that ends when the test lets it; ``said`` is what happened to it, in order."""
+    """A fake monitor process that exits when the test allows it. ``said`` lists what happened to it, in order."""
 
     def __init__(self) -> None:
         self.said: list[str] = []
@@ -64,8 +64,7 @@ def hosts(host: SlowHost, deaths: list[MonitorDied]) -> Iterator[MonitorSupervis
     made.close()
 
 
-def test_ending_a_monitor_waits_for_nobody(hosts: MonitorSupervisor, host: SlowHost) -> None:
-    """The process still runs when the call has returned; commands that come late do no harm."""
+def test_stop_does_not_block_and_late_commands_are_harmless(hosts: MonitorSupervisor, host: SlowHost) -> None:
     hosts.start("r")
     hosts.stop("r")
     assert hosts.pid("r") == 7
@@ -77,8 +76,8 @@ def test_ending_a_monitor_waits_for_nobody(hosts: MonitorSupervisor, host: SlowH
     assert [word for word in host.said if word != "LeaseExtended"] == ["start", "ended"]
 
 
-def test_a_start_waits_for_the_end_of_the_one_before(hosts: MonitorSupervisor, host: SlowHost) -> None:
-    """They would share a folder, and each would kill what the other started."""
+def test_a_start_waits_for_the_previous_process_to_exit(hosts: MonitorSupervisor, host: SlowHost) -> None:
+    """The two would share a directory, and each would kill what the other had started."""
     hosts.start("r")
     hosts.stop("r")
     hosts.start("r")
@@ -90,8 +89,8 @@ def test_a_start_waits_for_the_end_of_the_one_before(hosts: MonitorSupervisor, h
     assert host.said == ["start", "ended", "start"]
 
 
-def test_a_start_of_one_that_runs_begins_once_more(hosts: MonitorSupervisor, host: SlowHost) -> None:
-    """Whoever asks for a start expects a monitor that knows nothing yet."""
+def test_starting_a_running_monitor_restarts_it(hosts: MonitorSupervisor, host: SlowHost) -> None:
+    """The caller of ``start`` expects a monitor without any state."""
     host.may_end.set()
     hosts.start("r")
     hosts.start("r")
@@ -101,8 +100,7 @@ def test_a_start_of_one_that_runs_begins_once_more(hosts: MonitorSupervisor, hos
     assert host.said == ["start", "ended", "start"]
 
 
-def test_a_start_that_was_taken_back_does_not_happen(hosts: MonitorSupervisor, host: SlowHost) -> None:
-    """Wanted, not wanted, wanted, not wanted."""
+def test_a_cancelled_start_does_not_happen(hosts: MonitorSupervisor, host: SlowHost) -> None:
     hosts.start("r")
     hosts.stop("r")
     hosts.start("r")
@@ -116,17 +114,17 @@ def test_a_start_that_was_taken_back_does_not_happen(hosts: MonitorSupervisor, h
 def test_a_monitor_that_cannot_be_started_counts_as_dead(
     hosts: MonitorSupervisor, host: SlowHost, deaths: list[MonitorDied]
 ) -> None:
-    """So that it is tried again."""
+    """Reporting it as dead makes the core try again."""
     host.refuses = True
     hosts.start("r")
 
     assert deaths == [MonitorDied(why="no memory")]
 
 
-def test_a_machine_without_control_groups_is_told_of_once(
+def test_missing_cgroups_are_logged_once(
     hosts: MonitorSupervisor, host: SlowHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """With the reason, when the first monitor starts."""
+    """The warning comes with its reason when the first monitor starts."""
 
     def refuse() -> None:
         raise ClusterError("no-cgroups", "control groups cannot be used: it is mounted read-only")
@@ -136,6 +134,6 @@ def test_a_machine_without_control_groups_is_told_of_once(
     with capture_logs() as lines:
         hosts.start("")
         hosts.start("other")
-    structlog.reset_defaults()  # It stays configured otherwise, and later tests find lines of the log on their screens.
+    structlog.reset_defaults()  # Otherwise it stays configured, and later tests find log lines in their output.
     told = [line for line in lines if line["event"] == "monitors.without-groups"]
     assert ["control groups cannot be used: it is mounted read-only"] == [line["because"] for line in told]

@@ -1,9 +1,9 @@
-"""No acknowledged commit is lost, whoever dies at whichever moment: all states of a small world are looked at.
+"""Model check of the synchronous set: no acknowledged commit is lost, whichever node fails at whichever moment.
 
-Three nodes, a leader among them, and a few commits. The leader writes, copies take over, commits are acknowledged, the
-keeper does one step after the other, and a step may be cut in two by the death of the leader: what it asked of the log
-may still come to pass, or not. Whoever is agreed then leads. After every event, each agreed node must have every commit
-that was acknowledged.
+The model has three nodes, one primary and a few commits. The primary writes, replicas copy, commits are acknowledged,
+and the manager takes one step at a time. The primary may die in the middle of a step, and its proposal may or may not
+be committed later. Any agreed node may then be promoted. After every event, each agreed node must have every
+acknowledged commit.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ DEATHS = 2
 
 @dataclass(frozen=True, slots=True)
 class World:
-    """Logs are tuples of commits, each a number that is given once."""
+    """One state of the model. A database log is a tuple of commits, each a unique number."""
 
     logs: tuple[tuple[str, tuple[int, ...]], ...] = tuple((node, ()) for node in sorted(NODES))
     written: int = 0
@@ -31,13 +31,13 @@ class World:
     agreed: frozenset[str] = frozenset("A")
     term: int = 1
     asked: frozenset[str] | None = None
-    """By the present leader, without a known outcome."""
+    """The current primary's proposal without a known outcome."""
     late: tuple[tuple[int, frozenset[str]], ...] = ()
-    """What was asked of the log and may still arrive there, with the term in which it was."""
+    """Proposals that may still reach the replicated log, each with its term."""
     required: tuple[frozenset[str], ...] = (frozenset(),)
-    """Two while a change comes into force: a commit may be judged by either."""
+    """The required set; two of them while a change takes effect, when a commit may be judged by either."""
     mark: int = 0
-    """How much the leader had written when the change came into force."""
+    """How much the primary had written when the change took effect."""
     up: frozenset[str] = NODES
     deaths: int = 0
 
@@ -49,7 +49,7 @@ class World:
 
 
 def events(world, step):
-    """Every world that may follow."""
+    """Yield every possible next state."""
     leader = world.leader
     for node in world.up if world.deaths < DEATHS else ():
         crashed = replace(world, up=world.up - {node}, deaths=world.deaths + 1)
@@ -65,7 +65,7 @@ def events(world, step):
         yield replace(world, late=rest, agreed=nodes, asked=answered)
     if leader is None:
         for node in world.agreed & world.up:
-            # The first thing that it does: nobody may be waited for less than the log allows to lead.
+            # A new primary first requires every other node that may be promoted.
             yield replace(
                 world,
                 leader=node,
@@ -82,7 +82,7 @@ def events(world, step):
         log = world.log(node)
         if log != own:
             same = log == own[: len(log)]
-            # What a former leader has beyond the present one is cut off.
+            # A former primary's diverging commits are rewound.
             yield world.having(node, own[: len(log) + 1] if same else own[: common(log, own)])
     for at, commit in enumerate(own):
         if commit not in world.acknowledged and any(
@@ -98,7 +98,7 @@ def common(one, other):
 
 
 def keeper(world, step):
-    """One step of the leader, as far as it comes."""
+    """Yield the states after one step of the primary's manager."""
     if len(world.required) == 2:
         yield replace(world, required=world.required[1:], mark=len(world.log(world.leader)))
         return
@@ -115,12 +115,12 @@ def keeper(world, step):
         case SetRequired(replicas=copies):
             yield replace(world, required=(world.required[0], copies))
         case SetPromotable(nodes=nodes) if nodes != world.asked and len(world.late) < 2:
-            # What is asked again has the same identifier, and takes effect once.
+            # A repeated proposal has the same id and takes effect once.
             yield replace(world, asked=nodes, late=(*world.late, (world.term, nodes)))
 
 
 def lost_commits(step):
-    """A way to an agreed node that lacks an acknowledged commit; None if there is none."""
+    """Return a path to a state in which an agreed node lacks an acknowledged commit, or None."""
     first = World()
     came_from = {first: None}
     waiting = deque((first,))
@@ -140,29 +140,29 @@ def lost_commits(step):
     return None
 
 
-def test_no_agreed_node_lacks_a_commit():
+def test_every_agreed_node_has_every_acknowledged_commit():
     assert lost_commits(next_step) is None
 
 
 def agreed_at_once(leader, agreed, asked, seen):
-    """A new copy may lead before anybody waits for it."""
+    """Faulty rule: a new replica may be promoted before commits wait for it."""
     newcomers = seen.streaming - agreed
     return SetPromotable(nodes=agreed | newcomers) if newcomers else next_step(leader, agreed, asked, seen)
 
 
 def incomplete(leader, agreed, asked, seen):
-    """It is taken for complete as soon as it is required."""
+    """Faulty rule: a replica counts as caught up as soon as it is required."""
     return next_step(leader, agreed, asked, replace(seen, complete=seen.streaming))
 
 
 def required_no_more_at_once(leader, agreed, asked, seen):
-    """Nobody waits for a lost copy, which may still lead."""
+    """Faulty rule: commits stop waiting for a lost replica that may still be promoted."""
     lost = seen.required & seen.lost
     return SetRequired(replicas=seen.required - lost) if lost else next_step(leader, agreed, asked, seen)
 
 
 def unanswered_is_refused(leader, agreed, asked, seen):
-    """What the log has not answered counts as not done."""
+    """Faulty rule: a proposal without an outcome counts as refused."""
     return next_step(leader, agreed, None, seen)
 
 
@@ -170,17 +170,17 @@ MISTAKES = (agreed_at_once, incomplete, required_no_more_at_once, unanswered_is_
 
 
 @pytest.mark.parametrize("mistake", MISTAKES, ids=lambda mistake: mistake.__name__)
-def test_mistakes_are_caught(mistake):
+def test_the_model_check_catches_faulty_rules(mistake):
     way = lost_commits(mistake)
     assert way is not None and len(way) > 2
 
 
 @pytest.mark.parametrize("changed", [frozenset(), frozenset("C")])
-def test_settings_that_somebody_changed_are_put_right_first(changed):
+def test_externally_changed_settings_are_corrected_first(changed):
     seen = ReplicationView(required=changed, streaming=frozenset("BC"), caught_up=frozenset("BC"))
     assert next_step("A", frozenset("AB"), None, seen) == SetRequired(replicas=changed | {"B"})
 
 
-def test_it_comes_to_rest():
+def test_no_step_is_needed_when_all_replicas_are_in_sync():
     seen = ReplicationView(required=frozenset("BC"), streaming=frozenset("BC"), caught_up=frozenset("BC"))
     assert next_step("A", frozenset("ABC"), None, seen) is None
