@@ -116,7 +116,7 @@ from clussvc.service.workers.console import ConsoleManager
 from clussvc.service.workers.data_dir_watch import DataDirWatch
 from clussvc.service.workers.fence_recorder import FenceRecorder
 from clussvc.service.workers.fencing import FencingManager, with_suspects
-from clussvc.service.workers.health_probe import HealthProbe
+from clussvc.service.workers.health_probe import HealthProber
 from clussvc.service.workers.notifications import Notifier
 from clussvc.service.workers.witness import WitnessManager, prepare_with_timeout
 from clussvc.setup.bootstrap import Bootstrap, next_boot, raise_boot, read_initial_snapshot
@@ -253,8 +253,8 @@ class ClusterService(Runtime):
             self._monitors.resume(handover.ties)
             log.info("service.resumed", incarnation=handover.estate.incarnation)
 
-    def _make_health_probe(self, inbox: Inbox) -> HealthProbe:
-        return HealthProbe(
+    def _make_health_probe(self, inbox: Inbox) -> HealthProber:
+        return HealthProber(
             self._node_config.run,
             unreached=lambda: self._streams.unreachable(),
             is_member=lambda: self._view.phase is NodePhase.MEMBER,
@@ -413,8 +413,8 @@ class ClusterService(Runtime):
 
     def _data_dir_gone(self) -> None:
         self.die(
-            f"the data folder {self._node_config.data} was deleted or replaced while the service ran, so this node can promise"
-            " nothing to the others any more"
+            f"the data directory {self._node_config.data} was deleted or replaced while the service was running, so "
+            "this node's writes are no longer durable"
         )
 
     def _log_failed(self, error: Exception) -> None:

@@ -23,19 +23,24 @@ COMMAND_TIMEOUT_S: Final = 30.0
 """Timeout of a command. Most need a tenth of a second."""
 
 
-def _run(words: Sequence[str], stdin: bytes = b"") -> tuple[int, str]:
+def _run(argv: Sequence[str], stdin: bytes = b"") -> tuple[int, str]:
     environment = {**os.environ, "LC_ALL": "C", "LVM_SUPPRESS_FD_WARNINGS": "1"}
     try:
         done = subprocess.run(
-            words, input=stdin, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False, timeout=COMMAND_TIMEOUT_S,
+            argv,
+            input=stdin,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            check=False,
+            timeout=COMMAND_TIMEOUT_S,
             env=environment,
-        )  # fmt: skip
+        )
     except FileNotFoundError as error:
-        package = "cryptsetup-bin" if words[0] == "cryptsetup" else "lvm2"
-        raise ClusterError("program-not-found", f"there is no {words[0]} on this node: install {package}") from error
+        package = "cryptsetup-bin" if argv[0] == "cryptsetup" else "lvm2"
+        raise ClusterError("program-not-found", f"there is no {argv[0]} on this node: install {package}") from error
     except subprocess.TimeoutExpired as error:
         raise ClusterError(
-            "command-stuck", f"{words[0]} did not end within {COMMAND_TIMEOUT_S:g} s", retryable=True
+            "command-stuck", f"{argv[0]} did not end within {COMMAND_TIMEOUT_S:g} s", retryable=True
         ) from error
     return done.returncode, done.stdout.decode(errors="replace").strip()
 

@@ -1,18 +1,19 @@
-"""The words for how much a service logs."""
+"""Log levels and trace components of the service log."""
 
 from __future__ import annotations
 
 from typing import Final
 
 LOG_LEVELS: Final = {"0": "critical", "1": "error", "2": "warning", "3": "info", "4": "debug", "5": "debug"}
-"""By the numbers of ``cluster log /level``."""
+"""Level names by the numbers of ``cluster log /level``."""
 COMPONENTS: Final = {
-    "heartbeats": "HeartbeatsHeard Vouch",
-    "networks": "InterfacesSeen AbilitiesSeen SetPeers PeerMoved PingNetworks",
+    "heartbeats": "HeartbeatsReceived SendHeartbeats",
+    "networks": "InterfacesChanged HealthProbed SetPeers PeerMoved PingNetworks",
     "log": "Propose Committed ProposalFailed LeadershipChanged ConfigInstalled AddLogMember RemoveLogMember",
-    "quorum": "Held Lost GiveWay ContestQuorum GiveQuorumBack AskWitness WitnessAnswered ChangeLog",
-    "resources": "CommandMonitor MonitorSaid ResourcesReported StartMonitor StopMonitor",
-    "fencing": "FenceNode FenceEnded FenceSelf",
+    "quorum": "DiskLeaseRenewed DiskLost YieldDisk SeekQuorumDisk ReleaseQuorumDisk QueryWitness WitnessAnswered"
+    " SwitchLog",
+    "resources": "CommandMonitor MonitorReported ResourcesReported StartMonitor StopMonitor",
+    "fencing": "FenceNode FenceFinished FenceSelf",
     "commands": "CommandArrived Reply",
 }
-"""What can be traced, with the events and actions of the core that belong to each."""
+"""The components of ``cluster log /trace``, each with the class names of its core events and actions."""

@@ -91,8 +91,8 @@ class AddressAnnouncer:
         )
         if config.level < 1:
             return (
-                f"{message}; nodes of this release are told, but another network is used, and those of the release before"
-                " find it, only after 'cluster /upgrade'"
+                f"{message}; nodes of this release are notified, but older nodes and additional networks use the new "
+                "addresses only after 'cluster /upgrade'"
             )
         return message if self._is_member() else ""
 

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.core.events import HealthProbed
-from clussvc.membership.node_health import HealthProbe as Abilities
+from clussvc.membership.node_health import HealthProbe
 from clussvc.model.ids import NodeId
 
 POLL_INTERVAL_S: Final = 0.25
@@ -53,7 +53,7 @@ def try_to_write(directory: Path, size: int) -> str:
     return ""
 
 
-class HealthProbe:
+class HealthProber:
     """The health probe of one node. ``start`` and ``stop`` may be called once each."""
 
     def __init__(
@@ -78,10 +78,10 @@ class HealthProbe:
         self._writer = threading.Thread(target=self._write, name="probe", daemon=True)
         self._poller = threading.Thread(target=self._poll, name="abilities", daemon=True)
 
-    def first_check(self) -> Abilities:
+    def first_check(self) -> HealthProbe:
         """Check the disk once, before the node asks to be admitted. Blocks on the disk."""
         self._unwritable = try_to_write(self._directory, JOINING_BYTES)
-        return Abilities(unwritable=self._unwritable)
+        return HealthProbe(unwritable=self._unwritable)
 
     def start(self) -> None:
         """Start both threads."""
@@ -104,7 +104,7 @@ class HealthProbe:
             self._stopping.wait(WRITE_INTERVAL_S if member and not self._unwritable else WRITE_RETRY_S)
 
     def _poll(self) -> None:
-        reported: Abilities | None = None
+        reported: HealthProbe | None = None
         while not self._stopping.wait(POLL_INTERVAL_S):
             began_s = self._began_s
             stuck = began_s is not None and time.monotonic() - began_s > STUCK_S
@@ -114,7 +114,7 @@ class HealthProbe:
                 else self._unwritable
             )
             unreached = {NodeId(node): problem for node, problem in self._unreached().items()}
-            seen = Abilities(unwritable=why, stuck=stuck, unreachable=unreached)
+            seen = HealthProbe(unwritable=why, stuck=stuck, unreachable=unreached)
             if seen != reported:
                 reported = seen
                 self._notify(HealthProbed(probe=seen))

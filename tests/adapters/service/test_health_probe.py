@@ -12,8 +12,7 @@ import pytest
 
 from clussvc.membership.node_health import HealthProbe
 from clussvc.service.workers import health_probe
-from clussvc.service.workers.health_probe import JOINING_BYTES, MEMBER_BYTES, try_to_write
-from clussvc.service.workers.health_probe import HealthProbe as AbilityWatcher
+from clussvc.service.workers.health_probe import JOINING_BYTES, MEMBER_BYTES, HealthProber, try_to_write
 from cluster_cli.lab.lab import eventually
 
 REPOSITORY = Path(__file__).resolve().parents[3]
@@ -65,7 +64,7 @@ def test_a_hung_write_and_its_recovery_are_detected(tmp_path: Path, monkeypatch:
     answers = threading.Event()
     monkeypatch.setattr(health_probe.os, "fdatasync", lambda descriptor: answers.wait(60))
     told: list[HealthProbe] = []
-    watcher = AbilityWatcher(
+    watcher = HealthProber(
         tmp_path / "run",
         unreached=lambda: {2: "no answer"},
         is_member=lambda: False,

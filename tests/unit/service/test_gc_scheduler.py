@@ -10,20 +10,21 @@ CODE = """
 import gc
 from dataclasses import replace
 from benchmarks.core import bring_online, created
-from clussvc.service.gc_scheduler import GRACE_MS, PAUSE_MS, GcScheduler
+from clussvc.service.gc_scheduler import BUSY_INTERVAL_MS, IDLE_INTERVAL_MS, GcScheduler
 full = 0
 def note(phase, info):
     global full
     full += phase == "start" and info["generation"] == 2
 gc.callbacks.append(note)
 bring_online(created(200, 2_000), 200, 2_000)
-by_python, spare_time = full, GcScheduler()
-spare_time.begin(0)
+by_python, scheduler = full, GcScheduler()
+scheduler.begin(0)
 full = 0
 bring_online(created(200, 2_000), 200, 2_000)
 print(by_python > 0, full)
-print([spare_time.use(at, idle=idle) for at, idle in (
-    (PAUSE_MS - 1, True), (PAUSE_MS, False), (PAUSE_MS, True), (GRACE_MS, False), (PAUSE_MS + GRACE_MS, False))])
+print([scheduler.collect_if_due(at, idle=idle) for at, idle in (
+    (IDLE_INTERVAL_MS - 1, True), (IDLE_INTERVAL_MS, False), (IDLE_INTERVAL_MS, True),
+    (BUSY_INTERVAL_MS, False), (IDLE_INTERVAL_MS + BUSY_INTERVAL_MS, False))])
 print(full)
 """
 

@@ -57,7 +57,7 @@ def test_a_replica_stalls_only_while_writes_are_outstanding():
     assert not look(followers, 10_000 + STALLED_TIMEOUT_MS, written=200, B=200, C=100).lost & BOTH
     seen = look(followers, 10_001 + STALLED_TIMEOUT_MS, written=200, B=200, C=100)
     assert {"C"} == seen.lost & BOTH and {"B"} == seen.streaming
-    assert {"B", "C"} == look(followers, 20_000, written=300, B=300, C=150).following, "it confirms again"
+    assert {"B", "C"} == look(followers, 20_000, written=300, B=300, C=150).streaming, "it confirms again"
 
 
 def test_a_replica_has_caught_up_once_it_reaches_the_mark():

@@ -152,7 +152,7 @@ def agreed_at_once(leader, agreed, asked, seen):
 
 def incomplete(leader, agreed, asked, seen):
     """Faulty rule: a replica counts as caught up as soon as it is required."""
-    return next_step(leader, agreed, asked, replace(seen, complete=seen.streaming))
+    return next_step(leader, agreed, asked, replace(seen, caught_up=seen.streaming))
 
 
 def required_no_more_at_once(leader, agreed, asked, seen):
