@@ -1,7 +1,7 @@
-"""Objects of the configuration as rows, and back.
+"""Conversion between configuration objects and database rows.
 
-Each :class:`Section` stands for one mapping of the configuration and its table. The store compares and writes sections
-without knowing what is in them; what is particular to a kind of object is here and nowhere else.
+Each :class:`Section` describes one mapping of the configuration and its table. The store compares and writes sections
+generically. Everything specific to a kind of object is in this module.
 """
 
 from __future__ import annotations
@@ -36,22 +36,22 @@ from clussvc.model.witness import Witness
 
 Row = dict[str, Any]
 Lists = Mapping[str, tuple[Any, ...]]
-"""The lists of one object: by the name of their table, its members in order."""
+"""The lists of one object: the ordered members by table name."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ListTable:
-    """A list that belongs to the objects of a section."""
+    """The table of a list that belongs to the objects of a section."""
 
     table: Table
     owner: str
-    """The column that names the object."""
+    """The column that identifies the owning object."""
     member: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Section:
-    """One mapping of the configuration."""
+    """One mapping of the configuration and its table."""
 
     table: Table
     kind: type[Any]
@@ -60,21 +60,21 @@ class Section:
     """The column that holds the key of the mapping."""
     objects: Callable[[Config], Mapping[Any, Any]]
     row: Callable[[Any], Row]
-    """All columns but the key, the position and the lists."""
+    """Returns all columns except the key, the position and the lists."""
     from_row: Callable[[Any, Row, Lists], Any]
-    """The object from its key, its row and its lists."""
+    """Builds the object from its key, row and lists."""
     lists: tuple[ListTable, ...] = ()
     members: Callable[[Any], Lists] = lambda _: {}
-    """The members of each list of an object."""
+    """Returns the members of each list of an object."""
 
     @property
     def has_later_fields(self) -> bool:
-        """Whether its objects may say something that older releases have no columns for."""
+        """Whether the objects have fields for which older releases have no columns."""
         return find_tag(self.kind) in LATER_FIELDS
 
 
 def _plain_fields(table: Table, cls: type[Any]) -> tuple[str, ...]:
-    """The fields that are columns of the same name; the key is not among them."""
+    """Return the fields that have a column of the same name, except the key."""
     return tuple(field.name for field in fields(cls) if field.name in table.c and field.name != "id")
 
 
@@ -232,14 +232,15 @@ SECTIONS: Final = (
 
 
 def later_row(obj: object) -> Row:
-    """What an object says in fields that older releases have no columns for, as JSON has it. What is in a table of its
-    own is not among them."""
+    """Return an object's later fields as JSON values, except those that have their own table."""
     row: Row = codec.to_plain({name: value for name, value in later_values(obj).items() if name != "checkpoints"})
     return row
 
 
 def with_later(obj: Any, row: Row) -> Any:
-    """The object with what later_row said of it. Raises ClusterError(``malformed-value``) for anything else."""
+    """Return the object with the fields from :func:`later_row` set. Raises ClusterError(``malformed-value``) for bad
+    data.
+    """
     if not row:
         return obj
     kinds = get_type_hints(type(obj))
@@ -247,14 +248,14 @@ def with_later(obj: Any, row: Row) -> Any:
 
 
 def cluster_row(config: Config) -> Row:
-    """What stands in the configuration beside its mappings."""
+    """Return the row for the configuration's fields other than its mappings."""
     quorum = {f"quorum_{name}": getattr(config.quorum, name) for name in _QUORUM}
     witness = {f"witness_{name}": getattr(config.witness, name) for name in _WITNESS}
     return {**_attributes(config, _CLUSTER), **_attributes(config.timing, _TIMING), **quorum, **witness}
 
 
 def make_config(row: Row, sections: Mapping[str, Mapping[Any, Any]]) -> Config:
-    """The configuration from the row of the cluster and its mappings, by the names of their tables."""
+    """Build the configuration from the cluster row and the mappings, which are keyed by table name."""
     return Config(
         timing=Timing(**_columns(row, _TIMING)),
         quorum=Quorum(**{name: row[f"quorum_{name}"] for name in _QUORUM}),
@@ -272,12 +273,12 @@ def make_config(row: Row, sections: Mapping[str, Mapping[Any, Any]]) -> Config:
 
 
 def event_row(entry: HistoryEntry) -> Row:
-    """An event as a row."""
+    """Return the row of an event."""
     return {"cursor": entry.cursor, "at_ms": entry.at_ms, **_attributes(entry.record, _RECORD)}
 
 
 def detail_row(entry: HistoryEntry) -> Row | None:
-    """Who wanted it and what it changed; None if nothing is known of that."""
+    """Return the row with an event's author and changed values, or None if it has neither."""
     record = entry.record
     if record.author == NOBODY and not record.changes:
         return None
@@ -290,7 +291,7 @@ def detail_row(entry: HistoryEntry) -> Row | None:
 
 
 def make_event(row: Row) -> HistoryEntry:
-    """The event of a row, with its details if it has any."""
+    """Build an event from its row, with its details if it has any."""
     record = Record(**_columns(row, _RECORD))
     if row["changes"] is not None:
         changes = codec.from_plain(tuple[ValueChange, ...], row["changes"])

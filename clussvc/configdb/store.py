@@ -1,16 +1,16 @@
-"""The configuration database of one node, in SQLite.
+"""The SQLite configuration database of one node.
 
-It is not the source of truth: the log is. Therefore a commit is not flushed to the disk (``synchronous=NORMAL`` with a
-write-ahead log: after a loss of power the database is whole but may lack its newest commits, and the log tells them
-again), and a damaged file may simply be moved away.
+The replicated log, not this database, is the source of truth. Commits are therefore not flushed to disk
+(``synchronous=NORMAL`` in WAL mode). After a power loss the database is consistent but may lack its newest commits,
+which are replayed from the log. A damaged file can simply be moved away.
 
-Configurations never change in place, so ``save`` finds what to write by comparing objects by identity first and by
-value second: its cost is a look at every object and a row for each one that changed. Every object has a digest, and the
-digest over these, in the order of the objects, is stored with the log index. ``load`` refuses what does not agree with
-it, so a node never starts from a configuration that the cluster did not have.
+Configurations are immutable, so ``save`` finds changes by comparing objects by identity first and by value second. It
+visits every object and writes one row for each changed one. Every object has a digest, and a digest over all of them in
+order is stored with the log index. ``load`` refuses data that does not match it, so a node never starts from a
+configuration that the cluster did not have.
 
-One transaction for each save. Saving and reading events use a connection and a lock each; any method may be called
-from any thread, and readers never wait for a save.
+Each save is one transaction. Saving and reading events each have their own connection and lock. Any method may be
+called from any thread, and readers never wait for a save.
 """
 
 from __future__ import annotations
@@ -66,9 +66,9 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.records import EVERYTHING, HistoryEntry, Selection
 
 EVENTS_MAX: Final = 100_000
-"""How many events are kept; the oldest are deleted, a hundredth of this number at a time."""
+"""The number of events kept. The oldest are deleted in steps of one hundredth of this number."""
 HISTORY_LIMIT_MAX: Final = 1_000
-"""How many events one call of ``history`` returns at most."""
+"""The maximum number of events that one call of ``history`` returns."""
 BUSY_MS: Final = 5_000
 """How long to wait for another process that uses the file, such as a backup."""
 _CURSOR_MAX: Final = 2**63 - 1
@@ -79,7 +79,7 @@ _DAMAGED: Final = frozenset({sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB})
 
 @dataclass(slots=True)
 class _SectionCache:
-    """What the store remembers of one section between saves, to write only what changed."""
+    """The stored state of one section, cached between saves so that only changes are written."""
 
     objects: Mapping[Any, Any] = field(default_factory=dict)
     positions: dict[Any, int] = field(default_factory=dict)
@@ -88,7 +88,7 @@ class _SectionCache:
 
 @dataclass(slots=True)
 class _Changes:
-    """What a save has to do to one section, and what is kept when it succeeded."""
+    """The changes that a save makes to one section, and the cache to keep if it succeeds."""
 
     section: Section
     after: _SectionCache
@@ -96,22 +96,22 @@ class _Changes:
     changed: list[Any]
     new: list[Any]
     moved: list[Any]
-    """Unchanged objects that stand elsewhere in the order."""
+    """Unchanged objects whose position has changed."""
     relisted: list[Any]
-    """Changed objects whose lists have other members than before."""
+    """Changed objects whose lists have changed."""
     later: list[Any]
-    """New and changed objects that say something else in later fields than before."""
+    """New and changed objects whose later fields have changed."""
 
 
 class SqliteConfigStore:
-    """A ConfigStore on one SQLite file, which is made when it does not exist."""
+    """A ConfigStore in one SQLite file, which is created if it does not exist."""
 
     def __init__(self, path: Path, *, events_max: int = EVENTS_MAX) -> None:
-        """Open the file and bring its tables up to date.
+        """Open the file and migrate its tables.
 
-        Raises ClusterError: ``database-damaged`` when the file is no database of this product or cannot be read,
-        ``database-too-new`` when a newer release has written it, ``database-unusable`` when the system does not let us
-        (permissions, a full disk, a directory in its place).
+        Raises ClusterError: ``database-damaged`` if the file is unreadable or not a clussvc database,
+        ``database-too-new`` if a newer release wrote it, or ``database-unusable`` for a system error (permissions, a
+        full disk, a directory in its place).
         """
         assert events_max >= 100, events_max
         self._path = path
@@ -119,7 +119,7 @@ class SqliteConfigStore:
         self._write_lock = threading.Lock()
         self._read_lock = threading.Lock()
         self._cache: dict[str, _SectionCache] | None = None
-        """None: unknown, the next save writes everything."""
+        """None if the stored state is unknown. The next save then writes everything."""
         self._head: _Head | None = None
         self._engine = _engine(path)
         self._writer: Connection | None = None
@@ -139,12 +139,13 @@ class SqliteConfigStore:
             self.close()
             raise
 
-    # --- the port -----------------------------------------------------------------------------------------------------
+    # --- The ConfigStore interface ------------------------------------------------------------------------------------
 
     def load(self) -> tuple[int, Config] | None:
-        """The newest stored configuration with its log index; None for an empty store.
+        """Return the stored log index and configuration, or None if the store is empty.
 
-        Raises ClusterError(``database-damaged``) when the file fails SQLite's check or the stored digest.
+        Raises ClusterError(``database-damaged``) if the file fails SQLite's integrity check or does not match its
+        digest.
         """
         with self._write_lock, self._translated_errors("read"):
             connection = self._open(self._writer)
@@ -157,9 +158,9 @@ class SqliteConfigStore:
                     return None
                 config, kept, row = self._read_config(connection)
                 head = _head_of(config, row)
-            # A migration that changes what a configuration holds empties the digest; the next save writes a new one.
+            # A migration that changes the configuration's content clears the digest. The next save writes a new one.
             if mark["digest"] not in ("", _digest(head, kept)):
-                raise self._damaged("the stored configuration does not agree with its digest")
+                raise self._damaged("the stored configuration does not match its digest")
             self._cache, self._head, self._index = kept, head, mark["log_index"]
             return self._index, config
 
@@ -179,7 +180,7 @@ class SqliteConfigStore:
             head = _head_of(config, cluster_row(config), before)
             fresh = [event_row(entry) for entry in entries if entry.cursor > self._last_cursor]
             details = list(filter(None, (detail_row(entry) for entry in entries if entry.cursor > self._last_cursor)))
-            self._cache = None  # Unknown again, should the transaction fail.
+            self._cache = None  # The stored state is unknown if the transaction fails.
             with connection.begin():
                 if before is None:
                     _clear(connection)
@@ -200,7 +201,7 @@ class SqliteConfigStore:
             self._last_cursor = max([self._last_cursor, *(each["cursor"] for each in fresh)])
 
     def history(self, *, after: int, limit: int, only: Selection = EVERYTHING) -> list[HistoryEntry]:
-        """Events with a cursor greater than ``after``, oldest first, at most ``limit`` (1..1000; others are clamped).
+        """Return up to ``limit`` events (clamped to 1..1000) with a cursor greater than ``after``, oldest first.
 
         Raises ClusterError(``database-damaged``, ``database-unusable``).
         """
@@ -220,11 +221,11 @@ class SqliteConfigStore:
         return found[::-1] if only.newest else found
 
     def last_cursor(self) -> int:
-        """The cursor of the newest event; 0 when there is none."""
+        """Return the cursor of the newest event, or 0 if there is none."""
         return self._last_cursor
 
     def close(self) -> None:
-        """Release the file, after what is under way; calling it twice is harmless."""
+        """Close the file after any call in progress. Calling it twice is harmless."""
         with self._write_lock, self._read_lock:
             for connection in (self._reader, self._writer):
                 if connection is not None:
@@ -232,10 +233,10 @@ class SqliteConfigStore:
             self._reader = self._writer = None
             self._engine.dispose()
 
-    # --- opening ------------------------------------------------------------------------------------------------------
+    # --- Opening ------------------------------------------------------------------------------------------------------
 
     def _prepare(self, connection: Connection) -> None:
-        """Make the tables, bring them up to date, or refuse the file."""
+        """Create or migrate the tables, or refuse the file."""
         revision = _revision(connection)
         if revision is not None and not _is_ours(connection):
             raise self._damaged("it belongs to another product")
@@ -246,21 +247,21 @@ class SqliteConfigStore:
                 raise self._damaged("it is not a configuration database")
             _make_tables(connection)
             return
-        # Migrations need a library that takes a while to load, and stays in memory; other databases do without.
+        # Alembic is slow to import and stays in memory, so it is loaded only when a migration is needed.
         from clussvc.configdb.migrations import runner
 
         if not runner.knows(revision):
             raise ClusterError(
                 "database-too-new",
-                f"the configuration database {self._path} was written by a newer release (its tables are of revision"
-                f" {revision}, this release knows {tables.SCHEMA_REVISION}): install that release again, or"
-                f" {_REMEDY.format(path=self._path)}",
+                f"the configuration database {self._path} was written by a newer release (schema revision {revision}; "
+                f"this release supports {tables.SCHEMA_REVISION}): install that release again, or "
+                f"{_REMEDY.format(path=self._path)}",
             )
         with connection.begin():
             runner.upgrade(connection)
 
     def _read_marks(self, connection: Connection) -> tuple[int, int, int]:
-        """Index, newest cursor and number of events."""
+        """Return the log index, the newest cursor and the number of events."""
         with connection.begin():
             index = connection.execute(select(tables.applied.c.log_index)).scalar()
             newest = connection.execute(select(func.max(tables.events.c.cursor))).scalar()
@@ -279,10 +280,10 @@ class SqliteConfigStore:
         of_cluster = later.get(tables.cluster.name, {}).get("", {})
         return with_later(config, of_cluster), kept, row
 
-    # --- writing ------------------------------------------------------------------------------------------------------
+    # --- Writing ------------------------------------------------------------------------------------------------------
 
     def _drop_old_events(self, connection: Connection, added: int) -> int:
-        """Keep the newest; done in steps, so that most saves need not look. Returns how many went."""
+        """Delete the oldest events in steps, so that most saves skip this. Returns the number deleted."""
         if self._event_count + added <= self._events_max:
             return 0
         keep = self._events_max - self._events_max // 100
@@ -298,11 +299,11 @@ class SqliteConfigStore:
         connection.execute(delete(tables.event_details).where(tables.event_details.c.cursor < oldest_kept))
         return dropped
 
-    # --- trouble ------------------------------------------------------------------------------------------------------
+    # --- Errors -------------------------------------------------------------------------------------------------------
 
     def _open(self, connection: Connection | None) -> Connection:
         if connection is None:
-            raise ClusterError("database-closed", f"the configuration database {self._path} is closed already")
+            raise ClusterError("database-closed", f"the configuration database {self._path} is already closed")
         return connection
 
     def _damaged(self, why: str) -> ClusterError:
@@ -313,15 +314,15 @@ class SqliteConfigStore:
 
     @contextmanager
     def _translated_errors(self, what: str, *, reading: bool = True) -> Iterator[None]:
-        """Turn what the libraries raise into errors that name the file and the way out."""
+        """Convert library exceptions into ClusterErrors that name the file and the remedy."""
         try:
             yield
         except (SQLAlchemyError, sqlite3.Error) as error:
             origin = getattr(error, "orig", None) or error
             code = getattr(origin, "sqlite_errorcode", None)
             if code is None and not reading:
-                raise  # A value that no table can hold: our own mistake, not the file's.
-            # Tables that are not there, or hold what they should not, are damage as well.
+                raise  # A value that no table can store is our own bug, not damage to the file.
+            # Missing tables and unexpected content also count as damage.
             if code is None or code & 0xFF in _DAMAGED or code == sqlite3.SQLITE_ERROR:
                 raise self._damaged(str(origin)) from error
             raise self._unusable(what, str(origin), retryable=True) from error
@@ -330,39 +331,39 @@ class SqliteConfigStore:
         except (ValueError, TypeError, AttributeError, LookupError, RecursionError) as error:
             if not reading:
                 raise
-            raise self._damaged(f"a row cannot be understood: {error}") from error
+            raise self._damaged(f"a row is invalid: {error}") from error
 
     def _unusable(self, what: str, why: str, *, retryable: bool = False) -> ClusterError:
         return ClusterError(
             "database-unusable",
-            f"the configuration database {self._path} cannot be {what}: {why}; make sure that it is a file in a folder"
-            " that the service may write to and that the disk is not full",
+            f"the configuration database {self._path} cannot be {what}: {why}; make sure that it is a file in a "
+            "directory that the service may write to and that the disk is not full",
             retryable=retryable,
         )
 
 
 _REMEDY: Final = (
-    "stop the service, move {path} away (with {path}-wal and {path}-shm, if there are any) and start again: the"
-    " configuration is rebuilt from the cluster's log"
+    "stop the service, move {path} away (with {path}-wal and {path}-shm, if they exist) and start it again; the "
+    "configuration is rebuilt from the replicated log"
 )
 
 
-# --- connections -----------------------------------------------------------------------------------------------------
+# --- Connections ------------------------------------------------------------------------------------------------------
 
 
 def _is_database_or_empty(path: Path) -> bool:
-    """Make the file if it is not there, and look at its beginning: SQLite would write over a very short file.
+    """Create the file if needed and check its header, because SQLite would overwrite a very short file.
 
-    It is made readable for its owner only, and SQLite gives its companions the same permissions.
+    The file is readable only by its owner. SQLite gives the -wal and -shm files the same permissions.
     """
     with open(os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600), "rb") as file:
         return file.read(len(_MAGIC)) in (b"", _MAGIC)
 
 
 def _engine(path: Path) -> Engine:
-    # The path goes around the URL: any character of it is meant literally.
+    # The path bypasses the URL so that every character in it is taken literally.
     def connect() -> sqlite3.Connection:
-        # isolation_level None leaves BEGIN to us, so that changes of tables belong to transactions as well.
+        # With isolation_level None we issue BEGIN ourselves, so that schema changes are transactional too.
         return sqlite3.connect(path, timeout=BUSY_MS / 1000, isolation_level=None, check_same_thread=False)
 
     engine = create_engine("sqlite://", creator=connect, poolclass=NullPool)
@@ -378,7 +379,7 @@ def _set_up(connection: Any, _record: object) -> None:
 
 
 def _conditions(only: Selection) -> Iterator[ColumnElement[bool]]:
-    """What :meth:`Selection.takes` says, for the database."""
+    """Yield the SQL conditions equivalent to :meth:`Selection.matches`."""
     events, details = tables.events.c, tables.event_details.c
 
     def is_one_of(wanted: str, *columns: Column[Any]) -> ColumnElement[bool]:
@@ -413,7 +414,7 @@ def _begin(connection: Connection) -> None:
 
 
 def _make_tables(connection: Connection) -> None:
-    """As all migrations together would."""
+    """Create the same schema as running all migrations would."""
     with connection.begin():
         tables.metadata.create_all(connection)
         connection.exec_driver_sql("CREATE TABLE alembic_version (version_num VARCHAR(32) NOT NULL PRIMARY KEY)")
@@ -422,7 +423,7 @@ def _make_tables(connection: Connection) -> None:
 
 
 def _revision(connection: Connection) -> str | None:
-    """The migration that the tables are at; None when there is no such mark."""
+    """Return the schema revision of the database, or None if it has none."""
     with connection.begin():
         marked = "SELECT count(*) FROM sqlite_master WHERE type = 'table' AND name = 'alembic_version'"
         if not connection.exec_driver_sql(marked).scalar():
@@ -441,22 +442,24 @@ def _is_empty(connection: Connection) -> bool:
         return not connection.exec_driver_sql("SELECT count(*) FROM sqlite_master").scalar()
 
 
-# --- sections --------------------------------------------------------------------------------------------------------
+# --- Sections ---------------------------------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True, slots=True)
 class _Head:
-    """What stands in a configuration beside its sections."""
+    """The part of a configuration that is not in any section."""
 
     row: Row
     later: Row
-    """What the cluster says in later fields."""
+    """The cluster's later fields."""
     made_from: Mapping[str, Any]
     digest: bytes
 
 
 def _head_of(config: Config, row: Row, before: _Head | None = None) -> _Head:
-    """``before``, if it still holds: the declarations of all types are in it, and cost more than the rest of a save."""
+    """Build the head, or reuse ``before`` if it is unchanged: encoding all type declarations costs more than the rest
+    of a save.
+    """
     values = later_values(config)
     values.pop("checkpoints", None)
     same = before is not None and before.row == row and before.made_from.keys() == values.keys()
@@ -467,18 +470,18 @@ def _head_of(config: Config, row: Row, before: _Head | None = None) -> _Head:
 
 
 def _digest(head: _Head, kept: Mapping[str, _SectionCache]) -> str:
-    """The digest over everything that is stored of a configuration, in order."""
+    """Return the digest of the whole stored configuration, including its order."""
     whole = hashlib.sha256(head.digest)
     for name, each in kept.items():
         if not each.objects and name == tables.checkpoints.name:
-            continue  # Older releases know nothing of them.
+            continue  # Older releases do not know checkpoints.
         whole.update(f"{name} {len(each.objects)} ".encode())
         whole.update(b"".join(map(each.digests.__getitem__, each.objects)))
     return whole.hexdigest()
 
 
 def _compare(section: Section, config: Config, all_kept: Mapping[str, _SectionCache] | None) -> _Changes:
-    """What differs between what is stored and what is to be."""
+    """Compare the stored state of a section with the new configuration."""
     kept = _SectionCache() if all_kept is None else all_kept[section.table.name]
     objects = section.objects(config)
     if objects is kept.objects:
@@ -517,9 +520,9 @@ def _compare(section: Section, config: Config, all_kept: Mapping[str, _SectionCa
 
 
 def _assign_positions(objects: Mapping[Any, Any], before: Mapping[Any, int]) -> tuple[dict[Any, int], list[Any]]:
-    """Rising positions in the order of the objects, and the known objects whose position differs.
+    """Return ascending positions for the objects, and the existing objects whose position changes.
 
-    Nearly always objects go from anywhere and come at the end: then all others keep their positions.
+    Usually objects are only removed or appended, and all others keep their positions.
     """
     positions: dict[Any, int] = {}
     last, free = -1, max(before.values(), default=-1) + 1
@@ -565,7 +568,7 @@ def _write(connection: Connection, changes: _Changes) -> None:
 
 
 def _plain(row: Mapping[Any, Any]) -> Row:
-    """SQLAlchemy's names of columns are texts of a class of its own."""
+    """Convert a row to a dict with plain keys. SQLAlchemy's column names are a str subclass."""
     return {str(name): value for name, value in row.items()}
 
 
@@ -574,7 +577,7 @@ def _full_row(section: Section, after: _SectionCache, key: Any) -> Row:
 
 
 def _write_later(connection: Connection, section: str, found: Mapping[Any, Row], gone: Sequence[Any] = ()) -> None:
-    """What these objects say in later fields, in place of what they said before; nearly all of them nothing."""
+    """Replace the later fields of these objects. Most objects have none."""
     table = tables.later_fields
     where = (table.c.section == section) & (table.c.key == bindparam("wanted"))
     if stale := [{"wanted": str(key)} for key in (*found, *gone)]:
@@ -584,7 +587,7 @@ def _write_later(connection: Connection, section: str, found: Mapping[Any, Row],
 
 
 def _read(connection: Connection, section: Section, later: Mapping[str, Row]) -> _SectionCache:
-    """One mapping of the configuration from its tables. ``later``: what its objects say in later fields, by key."""
+    """Read one mapping of the configuration from its tables. ``later`` has the objects' later fields by key."""
     lists: dict[str, dict[Any, list[Any]]] = {}
     for each in section.lists:
         columns = each.table.c
@@ -607,7 +610,7 @@ def _read(connection: Connection, section: Section, later: Mapping[str, Row]) ->
 
 
 def _clear(connection: Connection) -> None:
-    """Forget the stored configuration, not the events; lists go with their owners."""
+    """Delete the stored configuration but keep the events. Lists are deleted with their owners."""
     connection.execute(delete(tables.cluster))
     connection.execute(delete(tables.later_fields))
     for section in SECTIONS:

@@ -1,1 +1,1 @@
-"""The replicated log of a running node: which engine carries it, how it changes, and the configuration it yields."""
+"""Consensus: the replicated log of a running node, with its Raft and quorum disk engines and its state machine."""

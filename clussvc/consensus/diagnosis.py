@@ -1,4 +1,4 @@
-"""What a node that takes no part can say of its cluster's log: how far it can be read, and what is damaged."""
+"""Offline diagnosis of the replicated log: how far it can be read, and what is damaged."""
 
 from __future__ import annotations
 
@@ -17,7 +17,9 @@ from clussvc.quorum.disk.layout import decode_superblock
 
 
 def diagnose_disk(open_disk: Callable[[], QuorumDevice], quorum: Quorum, cluster_id: str, config: Config | None) -> str:
-    """In sentences; nothing is written and no reservation is touched, so an owner at work is not disturbed."""
+    """Describe the log on the quorum disk. This writes nothing and touches no reservation, so it cannot disturb the
+    owner.
+    """
     try:
         device = open_disk()
         try:
@@ -33,11 +35,11 @@ def diagnose_disk(open_disk: Callable[[], QuorumDevice], quorum: Quorum, cluster
 
 def _describe(found: DiskContents, config: Config | None) -> str:
     if found.owner is None:
-        return "The quorum disk is empty: nobody has ever owned it."
+        return "The quorum disk is empty: no node has ever owned it."
     owner = config.node_name(NodeId(found.owner)) if config is not None else f"node {found.owner}"
     if not found.damage:
-        return f"The log on the quorum disk is good and ends at entry {found.index}; {owner} owned it last."
-    safe = f", and entry {found.durable_index} was safe" if found.durable_index > found.index else ""
+        return f"The log on the quorum disk is intact and ends at entry {found.index}; {owner} owned it last."
+    safe = f", although entry {found.durable_index} had been committed" if found.durable_index > found.index else ""
     return (
         f"The log on the quorum disk is damaged: {found.damage}. It can be read up to entry {found.index}{safe};"
         f" {owner} owned it last."
@@ -45,13 +47,12 @@ def _describe(found: DiskContents, config: Config | None) -> str:
 
 
 def diagnose_journal(directory: Path, cluster_id: str, node_id: int) -> str:
-    """The same of this node's part of the log among the nodes. The file itself is opened as at any start: a write that
-    was torn by a crash is cut off."""
+    """Describe this node's Raft log. The journal is opened as at a normal start, so a torn write is truncated."""
     try:
         found = read_stored_log(directory, cluster_id=cluster_id, node_id=node_id)
     except ClusterError as error:
-        return f"This node's part of the log cannot be used: {error.message}"
+        return f"This node's Raft log cannot be used: {error.message}"
     return (
-        f"This node's part of the log is good and ends at change {found.applied + len(found.commands)} (entry"
-        f" {found.index} of term {found.term}); whether the last ones were acknowledged only a majority can tell."
+        f"This node's Raft log is intact and ends at change {found.applied + len(found.commands)} (entry "
+        f"{found.index} of term {found.term}); only a majority can tell whether the last entries were committed."
     )

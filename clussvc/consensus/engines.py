@@ -1,4 +1,4 @@
-"""The replicated log behind one face, whichever quorum the cluster has."""
+"""Log engines: one interface to the replicated log for every quorum model."""
 
 from __future__ import annotations
 
@@ -15,140 +15,138 @@ from clussvc.ports import Done, Outcome, OutcomeKind
 from clussvc.quorum.virtual_voter import WitnessDecision
 
 LeaderChanged = Callable[[int | None, bool, frozenset[int]], None]
-"""Who leads, whether this node does, and who takes part in the log's own voting."""
+"""Called with the leader, whether this node is the leader, and the voting members of the log."""
 
 
 class LogEngine(Protocol):
-    """What the assembly needs of a log."""
+    """The interface through which the service uses a replicated log."""
 
     kind: FrameKind
-    """Of its frames between nodes."""
+    """The kind of the frames that the engine sends between nodes."""
 
     def start(self) -> None:
-        """Begin to take part."""
+        """Start taking part in the log."""
 
     def stop(self) -> None:
-        """End its threads and release its files."""
+        """Stop the threads and close the files."""
 
     def receive(self, sender: int, frame: bytes) -> None:
-        """Take a frame from an authenticated node."""
+        """Handle a frame from an authenticated node."""
 
     def peer_connected(self, node: int) -> None:
-        """A node can be reached."""
+        """Handle a new transport connection to a node."""
 
     def peer_disconnected(self, node: int) -> None:
-        """A node cannot be reached any more."""
+        """Handle the loss of the transport connection to a node."""
 
     def use_timing(self, timing: Timing) -> None:
-        """Act by it from now on."""
+        """Use this timing from now on."""
 
     def use_quorum(self, quorum: Quorum) -> None:
-        """See actions.UseQuorum."""
+        """Use changed settings of the same quorum."""
 
     def forget_leader(self, node: int) -> None:
-        """See actions.ForgetLeader."""
+        """Handle the certain exit of a node's process, so that an election need not wait for a timeout."""
 
     def use_decision(self, decision: WitnessDecision) -> None:
-        """See actions.UseDecision."""
+        """Apply the witness's decision."""
 
     def remind(self, node: int, applied: int) -> None:
-        """A node has said before that it had applied so many entries, and now says less."""
+        """Tell a node that it previously reported ``applied`` entries, because it now reports fewer."""
 
     def may_know(self, node: int) -> bool:
-        """Whether the log may tell of a node of which nothing has been read yet."""
+        """Return whether the log may list a node that is not in the applied configuration yet."""
 
     def propose(self, command: bytes, timeout_s: float, done: Done) -> None:
-        """Have a command appended; ``done`` runs on a thread of the log."""
+        """Propose a command. ``done`` runs on a thread of the log."""
 
     def change_members(self, action: AddLogMember | RemoveLogMember, done: Done) -> None:
-        """Perform the action."""
+        """Add or remove a voting member of the log."""
 
     def contest(self, *, wanted: bool, client_networks: int) -> None:
-        """See actions.ContestQuorum."""
+        """Start or stop competing for ownership of the quorum disk."""
 
     def give_back(self) -> None:
-        """See actions.GiveQuorumBack."""
+        """Give up ownership of the quorum disk."""
 
     @property
     def applied_index(self) -> int:
-        """Entries applied."""
+        """The number of applied entries."""
 
     @property
     def trouble(self) -> str:
-        """What keeps the log from its work, in a sentence; empty if nothing does."""
+        """A sentence on why the log is not working; empty if it is."""
 
 
 class NoEngine:
-    """No log: the node shows what it has stored and takes part in nothing."""
+    """An engine without a log. The node shows its stored state and does not take part in the cluster."""
 
     kind = FrameKind.RAFT
 
     def __init__(self, applied_index: int, switch: str, diagnosis: str = "") -> None:
         self.applied_index = applied_index
-        self.trouble = f"the service was started with {switch}, so it takes no part in the cluster"
+        self.trouble = f"the service was started with {switch}, so it does not take part in the cluster"
         if diagnosis:
             self.trouble += f". {diagnosis} This node has stored entry {applied_index}"
 
     def start(self) -> None:
-        """See Engine."""
+        """Do nothing."""
 
     stop = give_back = start
 
     def receive(self, sender: int, frame: bytes) -> None:
-        """See Engine."""
+        """Do nothing."""
 
     def peer_connected(self, node: int) -> None:
-        """See Engine."""
+        """Do nothing."""
 
     peer_disconnected = forget_leader = peer_connected
 
     def may_know(self, node: int) -> bool:
-        """See Engine."""
         return False
 
     def use_timing(self, timing: Timing) -> None:
-        """See Engine."""
+        """Do nothing."""
 
     def use_quorum(self, quorum: Quorum) -> None:
-        """See Engine."""
+        """Do nothing."""
 
     def use_decision(self, decision: WitnessDecision) -> None:
-        """See Engine."""
+        """Do nothing."""
 
     def remind(self, node: int, applied: int) -> None:
-        """See Engine."""
+        """Do nothing."""
 
     def propose(self, command: bytes, timeout_s: float, done: Done) -> None:
-        """See Engine."""
         done(Outcome(kind=OutcomeKind.REFUSED, detail=self.trouble))
 
     def change_members(self, action: AddLogMember | RemoveLogMember, done: Done) -> None:
-        """See Engine."""
         done(Outcome(kind=OutcomeKind.REFUSED, detail=self.trouble))
 
     def contest(self, *, wanted: bool, client_networks: int) -> None:
-        """See Engine."""
+        """Do nothing."""
 
 
 class LostLogEngine(NoEngine):
-    """This node has lost its part of the log, and with it what it has promised: it votes for nothing and says nothing
-    until the cluster begins another one."""
+    """The engine of a node that has lost its Raft log and votes. It stays passive until the cluster starts a
+    new log.
+    """
 
     def __init__(self, applied_index: int, why: str) -> None:
         super().__init__(applied_index, "resetquorumlog")
         self.trouble = (
-            f"this node has lost its part of the log ({why}), and waits until another one begins: give the command"
-            " 'cluster /quorum /renewlog' on another node"
+            f"this node has lost its Raft log ({why}) and is waiting for a new one: run 'cluster /quorum /renewlog' "
+            "on another node"
         )
 
 
 class RaftEngine:
-    """The log among the nodes."""
+    """The Raft log, replicated among the nodes."""
 
     kind = FrameKind.RAFT
 
     def __init__(self, raft: RaftThread, leader_changed: LeaderChanged, forgotten: Callable[[], str]) -> None:
-        """``forgotten``: why the promises of this node are void; empty if they are not."""
+        """``forgotten`` returns why this node counts as reverted, or an empty string."""
         self._raft = raft
         self._revert_reason = forgotten
         self._leader_changed = leader_changed
@@ -158,19 +156,16 @@ class RaftEngine:
         self.forget_leader, self.use_decision, self.remind = raft.forget_leader, raft.use_decision, raft.remind
 
     def may_know(self, node: int) -> bool:
-        """See Engine."""
         statistics = self._raft.statistics()
         return node in self._raft.members or statistics.commit_index < statistics.log_last
 
     def use_timing(self, timing: Timing) -> None:
-        """See Engine."""
         self._raft.set_timing(heartbeat_ms=timing.raft_heartbeat_ms, election_timeout_ms=timing.raft_election_ms)
 
     def use_quorum(self, quorum: Quorum) -> None:
-        """See Engine; a local quorum and a majority node set have the same log."""
+        """Do nothing, because a local quorum and a majority node set use the same log."""
 
     def change_members(self, action: AddLogMember | RemoveLogMember, done: Done) -> None:
-        """See Engine."""
         change = self._raft.add_member if isinstance(action, AddLogMember) else self._raft.remove_member
 
         def changed(outcome: Outcome) -> None:
@@ -180,21 +175,19 @@ class RaftEngine:
         change(int(action.node), changed)
 
     def contest(self, *, wanted: bool, client_networks: int) -> None:
-        """See Engine; a majority is not contested."""
+        """Do nothing, because there is no quorum disk."""
 
     def give_back(self) -> None:
-        """See Engine; there is nothing to give back."""
+        """Do nothing, because there is no quorum disk."""
 
     @property
     def applied_index(self) -> int:
-        """See Engine."""
         return self._raft.applied_index
 
     @property
     def trouble(self) -> str:
-        """See Engine."""
         why = self._revert_reason()
-        return f"this node has no vote until a majority without it has admitted it: {why}" if why else ""
+        return f"this node has no vote until a majority that does not include it has admitted it: {why}" if why else ""
 
 
 class DiskEngine:
@@ -212,39 +205,34 @@ class DiskEngine:
         self.contest, self.give_back = disk.contest, disk.give_back
 
     def may_know(self, node: int) -> bool:
-        """See Engine."""
         return False
 
     def use_timing(self, timing: Timing) -> None:
-        """See Engine."""
         self._timing = timing
         self._disk.set_timing(disk_timing(PROFILES[timing.profile], self._quorum.hold_ms))
 
     def use_quorum(self, quorum: Quorum) -> None:
-        """See Engine."""
         self._quorum = quorum
         self._disk.set_log_size(quorum.max_log_kb)
         self.use_timing(self._timing)
 
     def forget_leader(self, node: int) -> None:
-        """See Engine; the hold of an owner ends by itself, whatever is known of it."""
+        """Do nothing, because a disk lease always has to expire, whatever is known about its owner."""
 
     def use_decision(self, decision: WitnessDecision) -> None:
-        """See Engine; a quorum disk has no witness."""
+        """Do nothing, because a quorum disk has no witness."""
 
     def remind(self, node: int, applied: int) -> None:
-        """See Engine; what was promised is on the quorum disk."""
+        """Do nothing, because all acknowledged entries are on the quorum disk."""
 
     def change_members(self, action: AddLogMember | RemoveLogMember, done: Done) -> None:
-        """See Engine; nobody votes about entries here, so the core never asks."""
+        """Never called, because nodes do not vote on the entries of a quorum disk."""
         raise AssertionError(action)
 
     @property
     def applied_index(self) -> int:
-        """See Engine."""
         return self._disk.applied_index
 
     @property
     def trouble(self) -> str:
-        """See Engine."""
         return self._disk.trouble

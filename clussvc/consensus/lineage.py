@@ -1,7 +1,7 @@
-"""Comparing a configuration with a log by request ids, to detect histories that have diverged.
+"""Divergence detection: compares a configuration with a log by request ids.
 
-Every entry of a log has a unique request id, and the configuration keeps the newest ones in order. They identify the
-history that led to a configuration, also after a restart, without any additional stored state.
+Every log entry has a unique request id, and the configuration keeps the newest ones in order. They identify the history
+that led to a configuration, even after a restart, without any additional stored state.
 """
 
 from __future__ import annotations

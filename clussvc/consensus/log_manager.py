@@ -1,9 +1,8 @@
-"""The logs of a node: the one in which it takes part, and for a moment the one that it has just left.
+"""Log manager: runs a node's current replicated log and, briefly, the previous one.
 
-Each generation of the quorum has a log of its own (docs/decisions/change-of-quorum.md). When the core says ChangeLog,
-the beginning of the new log is made durable and opened by a thread of its own, since that waits for disks; what the
-core wants of the log meanwhile is kept or refused. The log that was left goes on for a moment, so that others read of
-it what they lack.
+Each quorum generation has its own log (docs/decisions/change-of-quorum.md). On a ChangeLog action, a separate thread
+initialises and opens the new log, because that waits for disks. Meanwhile, requests from the core are stored or
+refused. The old log keeps running for a moment, so that other nodes can read the entries they lack.
 """
 
 from __future__ import annotations
@@ -38,9 +37,9 @@ from clussvc.ports import Done, Outcome, OutcomeKind
 from clussvc.quorum.change_notice import CHUNK_BYTES, GenerationNotice, StateAssembler, StateChunk, split_state
 
 LINGER_S = 2.0
-"""How long a log that was left goes on. Its disk is given free in that time, too."""
+"""How long the old log keeps running. Its quorum disk is also released during this time."""
 NOTICE_PAUSE_S = 0.2
-"""A node that is heard in another log is answered no more often."""
+"""The minimum interval between replies to a node that is using another log."""
 MESSAGE_BYTES_MAX = 2 * CHUNK_BYTES
 OPENING = "the log of the new quorum is being opened"
 
@@ -51,18 +50,18 @@ log = structlog.get_logger()
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogFactory:
-    """What the assembly does for the logs."""
+    """Callbacks through which the service creates and removes logs."""
 
     begin: Callable[[SwitchLog], LogEngine]
-    """Make the beginning of the new log durable, and open it. Raises ClusterError or OSError."""
+    """Durably initialise the new log and open it. Raises ClusterError or OSError."""
     discard: Callable[[int], None]
-    """Remove the files of a log that was left."""
+    """Remove the files of an old log generation."""
     snapshot: Callable[[int], bytes | None]
-    """The newest snapshot of the log of this generation, which is replicated among the nodes."""
+    """Return the newest snapshot of the Raft log of that generation."""
 
 
 class LogManager:
-    """See the module. Every method may be called from any thread."""
+    """Routes frames and requests to the log of the right generation. Every method may be called from any thread."""
 
     def __init__(
         self,
@@ -94,15 +93,15 @@ class LogManager:
         self._changing: threading.Thread | None = None
         self._stopping = threading.Event()
 
-    # --- life -------------------------------------------------------------------------------------------------------
+    # --- Lifecycle ----------------------------------------------------------------------------------------------------
 
     def start(self) -> None:
-        """Begin to take part."""
+        """Start taking part in the log."""
         assert self._engine is not None
         self._engine.start()
 
     def stop(self) -> None:
-        """End everything."""
+        """Stop all logs."""
         self._stopping.set()
         with self._lock:
             changing = self._changing
@@ -116,7 +115,7 @@ class LogManager:
                 each.stop()
 
     def change(self, action: SwitchLog) -> None:
-        """Leave the present log for another one; returns at once."""
+        """Switch to a new log. Returns immediately."""
         with self._lock:
             self._changes.append(action)
             if len(self._changes) == 1:
@@ -124,7 +123,7 @@ class LogManager:
 
     def _leave(self, action: SwitchLog) -> None:
         if self._former is not None:
-            # Two changes in a moment: nobody needs what was before both.
+            # After two changes in quick succession, the log before both is no longer needed.
             self._stop_soon(*self._former)
         self._former = (self._quorum.generation, self._engine) if self._engine is not None else None
         self._engine, self._quorum = None, action.quorum
@@ -136,7 +135,7 @@ class LogManager:
         try:
             engine = self._factory.begin(action)
         except Exception as error:  # noqa: BLE001 (whatever it is, a node without a log must not go on)
-            self._die(f"the log of the new quorum cannot be begun: {error}")
+            self._die(f"the log of the new quorum cannot be started: {error}")
             return
         with self._lock:
             engine.start()
@@ -176,21 +175,23 @@ class LogManager:
         try:
             engine.stop()
         except TimeoutError as error:
-            # A device that hangs keeps its thread; nobody waits for it.
+            # A hanging device keeps its thread, but nothing waits for it.
             log.warning("log.end", because=str(error))
         self._factory.discard(generation)
 
-    # --- between nodes ----------------------------------------------------------------------------------------------
+    # --- Messages between nodes ---------------------------------------------------------------------------------------
 
     def send_frame(self, generation: int, kind: FrameKind, node: int, frame: bytes) -> None:
-        """A frame of a log leaves this node; the first logs have their frames under their own kinds."""
+        """Send a frame of a log. Generation 0 uses the engine's own frame kind; later ones are prefixed with their
+        number.
+        """
         if generation:
             self._send(node, FrameKind.LATER_LOG, _GENERATION.pack(generation) + frame)
         else:
             self._send(node, kind, frame)
 
     def receive(self, sender: int, kind: FrameKind, payload: bytes) -> None:
-        """Something has come from an authenticated node."""
+        """Handle a message from an authenticated node."""
         if kind in (FrameKind.RAFT, FrameKind.DISK_LOG):
             self._frame(sender, 0, payload, kind)
         elif kind is FrameKind.LATER_LOG and len(payload) > _GENERATION.size:
@@ -213,7 +214,7 @@ class LogManager:
             self._handle_other_generation(sender, generation)
 
     def _handle_other_generation(self, node: int, generation: int) -> None:
-        """A node takes part in another log."""
+        """Handle a node that is using the log of another generation."""
         now_s = time.monotonic()
         with self._lock:
             if now_s < self._answered_s.get(node, 0.0):
@@ -248,7 +249,9 @@ class LogManager:
         self._notify(QuorumChangeReceived(index=index, config=codec.decode_config(image), initial_snapshot=beginning))
 
     def send_change_notice(self, action: SendQuorumChange) -> None:
-        """Perform the action; returns at once, since writing a large configuration down takes longer than a lease."""
+        """Send the new quorum to a node. Returns immediately, because encoding a large configuration takes longer than
+        a lease.
+        """
         with self._lock:
             idle = not self._unsent_notices
             self._unsent_notices[action.node] = action
@@ -261,7 +264,7 @@ class LogManager:
         while True:
             self._send_change_notice(action)
             with self._lock:
-                # What was wanted for that node meanwhile is dropped; it is wanted again while the node lacks it.
+                # Requests for that node made in the meantime are dropped. They are repeated while the node is behind.
                 del self._unsent_notices[action.node]
                 if not self._unsent_notices or self._stopping.is_set():
                     return
@@ -274,7 +277,7 @@ class LogManager:
         if replicated:
             data = self._factory.snapshot(quorum.generation) or b""
             if not data:
-                # It is being made at this moment, and the other node will ask again.
+                # The snapshot is still being created, and the other node will ask again.
                 return
         else:
             data = codec.encode_config(action.config)
@@ -282,7 +285,7 @@ class LogManager:
             self._send_message(action.node, piece)
 
     def peer_connected(self, node: int) -> None:
-        """A node can be reached."""
+        """Handle a new transport connection to a node."""
         with self._lock:
             self._connected.add(node)
             self._answered_s.pop(node, None)
@@ -292,7 +295,7 @@ class LogManager:
             self._send_generation(node)
 
     def peer_disconnected(self, node: int) -> None:
-        """A node cannot be reached any more."""
+        """Handle the loss of the transport connection to a node."""
         with self._lock:
             self._connected.discard(node)
             self._reader.forget(NodeId(node))
@@ -303,10 +306,9 @@ class LogManager:
         both = [self._engine, self._former[1] if self._former is not None else None]
         return [engine for engine in both if engine is not None]
 
-    # --- what the core wants ----------------------------------------------------------------------------------------
+    # --- Requests from the core ---------------------------------------------------------------------------------------
 
     def propose(self, command: bytes, timeout_s: float, done: Done) -> None:
-        """See Engine."""
         with self._lock:
             engine = self._engine
         if engine is None:
@@ -315,57 +317,53 @@ class LogManager:
             engine.propose(command, timeout_s, done)
 
     def use_timing(self, timing: Timing) -> None:
-        """See Engine."""
         with self._lock:
             self._timing = timing
             if self._engine is not None:
                 self._engine.use_timing(timing)
 
     def use_quorum(self, quorum: Quorum) -> None:
-        """See actions.UseQuorum."""
         with self._lock:
             self._quorum = quorum
             if self._engine is not None:
                 self._engine.use_quorum(quorum)
 
     def contest(self, action: SeekQuorumDisk) -> None:
-        """Perform the action."""
+        """Start or stop competing for ownership of the quorum disk."""
         with self._lock:
             self._contest = action
             if self._engine is not None:
                 self._engine.contest(wanted=action.wanted, client_networks=action.client_networks)
 
     def give_back(self) -> None:
-        """See actions.GiveQuorumBack."""
+        """Give up ownership of the quorum disk."""
         with self._lock:
             if self._engine is not None:
                 self._engine.give_back()
 
     def forget_leader(self, node: int) -> None:
-        """See actions.ForgetLeader."""
         with self._lock:
             if self._engine is not None:
                 self._engine.forget_leader(node)
 
     def use_decision(self, action: UseWitnessDecision) -> None:
-        """Perform the action; a log that begins later begins without a witness."""
+        """Apply the witness's decision to the current log. A later log starts without a witness."""
         with self._lock:
             if self._engine is not None:
                 self._engine.use_decision(action.decision)
 
     def remind(self, node: int, applied: int) -> None:
-        """See Engine."""
         with self._lock:
             if self._engine is not None:
                 self._engine.remind(node, applied)
 
     def may_know(self, node: int) -> bool:
-        """Whether the log may tell of a node of which nothing has been read yet."""
+        """Return whether the log may list a node that is not in the applied configuration yet."""
         with self._lock:
             return self._engine is None or self._engine.may_know(node)
 
     def change_members(self, action: AddLogMember | RemoveLogMember, done: Done) -> None:
-        """Perform the action."""
+        """Add or remove a voting member of the log."""
         with self._lock:
             engine = self._engine
         if engine is None:
@@ -375,17 +373,17 @@ class LogManager:
 
     @property
     def quorum(self) -> Quorum:
-        """In whose log this node takes part."""
+        """The quorum whose log this node is using."""
         return self._quorum
 
     @property
     def applied_index(self) -> int:
-        """Entries applied; 0 while the log is being opened."""
+        """The number of applied entries; 0 while the log is being opened."""
         engine = self._engine
         return engine.applied_index if engine is not None else 0
 
     @property
     def trouble(self) -> str:
-        """What keeps the log from its work, in a sentence; empty if nothing does."""
+        """A sentence on why the log is not working; empty if it is."""
         engine = self._engine
         return engine.trouble if engine is not None else OPENING

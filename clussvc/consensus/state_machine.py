@@ -1,6 +1,6 @@
-"""The state machine behind the log: decodes an entry, applies it, and tells the core what it meant.
+"""The replicated state machine: decodes each log entry, applies it, and passes the result to the core.
 
-Runs on the log's thread. The configuration is immutable, so the core and the administration receive the value itself.
+It runs on the log's thread. The configuration is immutable, so the core and the admin API receive it without a copy.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ _INDEX = struct.Struct("<Q")
 
 
 class ReplicatedState:
-    """Implements the replicator's StateMachine port."""
+    """Implements the StateMachine interface of the Raft log and the quorum disk log."""
 
     def __init__(
         self,
@@ -31,50 +31,50 @@ class ReplicatedState:
         generation: int = 0,
         life: tuple[int, int] = (0, 0),
     ) -> None:
-        """``config``: what a log that keeps no state of its own begins with; ``generation``: of the quorum whose log
-        this is; ``life``: this node and its boot."""
+        """Create the state machine for the log of quorum ``generation``.
+
+        ``config`` is the initial state for a log that stores none itself. ``life`` is this node's number and boot
+        counter.
+        """
         self._node_and_boot = life
         self._notify = tell
         self._config = config
         self._generation = generation
         self.malformed = 0
-        """Entries that could not be decoded; they change nothing, equally on all nodes."""
+        """The number of entries that could not be decoded. Every node skips them in the same way."""
 
     @property
     def highest_node(self) -> int:
-        """The highest number that any node has or had."""
+        """The highest node number ever assigned."""
         return self._config.next_node_id - 1 if self._config is not None else 0
 
     @property
     def retired(self) -> bool:
-        """See StateMachine: the configuration names a quorum of a later generation."""
+        """Whether the configuration names a quorum of a later generation."""
         return self._config is not None and self._config.quorum.generation > self._generation
 
     @property
     def readmitted(self) -> bool:
-        """See StateMachine: the node was admitted under its present boot, and nobody can have asked for that before."""
+        """Whether the node was admitted with its current boot counter, which cannot have been requested earlier."""
         node, boot = self._node_and_boot
         known = self._config.nodes.get(NodeId(node)) if self._config is not None else None
         return known is not None and known.boot == boot
 
     @property
     def mark(self) -> str:
-        """See StateMachine."""
         return lineage.mark_of(self._config)
 
     def has_applied(self, command: bytes) -> bool:
-        """See StateMachine."""
         return lineage.has_applied(self._config, command)
 
     def precedes(self, image: bytes) -> bool:
-        """See StateMachine."""
         return lineage.precedes(self._config, image)
 
     def apply(self, index: int, command: bytes) -> bytes:
-        """Apply one entry. A malformed one, which no proposer of this version writes, changes nothing.
+        """Apply one entry. A malformed entry, which this release never writes, changes nothing.
 
-        Raises ClusterError(``unknown-form``) for the form of a newer release: whoever skipped it would go on with
-        another state than the others, so the log of this node ends instead.
+        Raises ClusterError(``unknown-form``) for the format of a newer release. Skipping such an entry would make this
+        node diverge, so its log stops instead.
         """
         if self.retired:
             return _INDEX.pack(index)
@@ -100,15 +100,14 @@ class ReplicatedState:
         return _INDEX.pack(index)
 
     def snapshot(self) -> bytes:
-        """An image of the configuration."""
+        """Return the encoded configuration."""
         return codec.encode_config(self._config) if self._config is not None else b""
 
     def snapshot_for_reset(self) -> bytes:
-        """See StateMachine."""
         return codec.encode_config(await_positions(self._config)) if self._config is not None else b""
 
     def restore(self, index: int, image: bytes) -> None:
-        """Take the configuration from an image."""
+        """Replace the configuration with an encoded one."""
         self._config = codec.decode_config(image) if image else None
         if self._config is not None:
             self._notify(ConfigInstalled(index=index, config=self._config))

@@ -1,4 +1,4 @@
-"""What the history says of a change beside that it happened: who wanted it, why, and the values before and after."""
+"""Audit trail: adds the author, the reason and the old and new values to the events of a change."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.security.secrets import MASK, masked_value
 
 TEXT_LENGTH_MAX: Final = 4_000
-"""Longer texts are cut in the history; a property may have 64 KiB."""
+"""Longer texts are truncated in the history. A property may have up to 64 KiB."""
 _NON_PROPERTY_FIELDS: Final = (
     "private",
     "depends_on",
@@ -28,16 +28,16 @@ _NON_PROPERTY_FIELDS: Final = (
     "group",
     "node",
 )
-"""Fields of objects from which :func:`values_of` makes more than common properties."""
+"""The fields from which :func:`values_of` derives values other than common properties."""
 SHOWN_MAX: Final = 60
-"""So much of a value stands in the sentence."""
+"""The maximum length of a value in an event message."""
 
 
 def with_audit_details(before: Config, after: Config, records: Sequence[Record], author: Author) -> Sequence[Record]:
-    """The records of one update with its author, and in the first of them all values that it has changed."""
+    """Return the records of one update with its author, and with all changed values in the first record."""
     changes = tuple(value_changes(before, after))
     if changes and not records:
-        # Nothing was worth telling, but who goes back must find it.
+        # The update produced no event, but a restore must be able to find the change.
         one = changes[0]
         records = event_records(f"{one.kind}.changed", f"{one.object} was changed.", kind=one.kind, thing=one.object)
     if not records:
@@ -49,7 +49,7 @@ def with_audit_details(before: Config, after: Config, records: Sequence[Record],
 
 
 def number_changes(records: list[Record], last: int) -> int:
-    """Number those that have changed values, after the last one; the number of the last one now."""
+    """Number the records that changed values, continuing after ``last``. Returns the last number assigned."""
     for position, record in enumerate(records):
         if record.changes:
             last += 1
@@ -58,7 +58,7 @@ def number_changes(records: list[Record], last: int) -> int:
 
 
 def value_changes(before: Config, after: Config) -> Iterator[ValueChange]:
-    """Every value of every object that differs. What has not changed is the same object, so this costs little."""
+    """Yield every changed value of every object. This is cheap because unchanged objects are identical."""
     for kind, old, new in _sections(before, after):
         for key in changed_keys(old, new):
             former, present = old.get(key), new.get(key)
@@ -74,7 +74,7 @@ def _sections(
     yield "group", before.groups, after.groups
     yield "resource", *_resources(before, after)
     yield "fence", before.fence_devices, after.fence_devices
-    # Of most networks nothing is stored, and they have values all the same.
+    # Most networks are not stored, but they still have values.
     if before.networks is not after.networks:
         yield "network", _networks(before), _networks(after)
     yield "resourcetype", before.types, after.types
@@ -85,11 +85,11 @@ def _networks(config: Config) -> Mapping[Any, ConfigObject]:
 
 
 def _resources(before: Config, after: Config) -> tuple[Mapping[Any, ConfigObject], Mapping[Any, ConfigObject]]:
-    """Those that may differ; what follows them is kept apart from them."""
+    """Return the resource mappings to compare, allowing for checkpoints, which are stored separately."""
     if before.checkpoints is after.checkpoints:
         return before.resources, after.resources
     checkpointed = {each.resource for config in (before, after) for each in config.checkpoints.values()}
-    # A copy is another object, so that its values are compared.
+    # A copy is not identical to the original, which forces a comparison of its values.
     return before.resources, {key: replace(one) if key in checkpointed else one for key, one in after.resources.items()}
 
 
@@ -101,7 +101,7 @@ def _of_object(
     assert named is not None, "one of them is there"
     same_files = former_config.checkpoints is present_config.checkpoints
     if former is not None and present is not None and same_files and _only_common(former, present):
-        # As with most of the hundreds of changes in one entry.
+        # Fast path for most of the hundreds of changes in a large entry.
         for known in PROPERTIES[kind]:
             then, now = getattr(former, known.attribute), getattr(present, known.attribute)
             if then != now:
@@ -115,7 +115,7 @@ def _of_object(
 
 
 def _only_common(former: ConfigObject, present: ConfigObject) -> bool:
-    """Whether nothing but common properties can differ."""
+    """Return whether only common properties can differ."""
     return not isinstance(present, RegisteredType) and all(
         getattr(former, name, None) == getattr(present, name, None) for name in _NON_PROPERTY_FIELDS
     )
@@ -150,7 +150,7 @@ def _truncated(value: PropertyValue | None) -> PropertyValue | None:
 
 
 def _with_values(record: Record, changes: Sequence[ValueChange]) -> str:
-    """Where a sentence lists the properties that were set, it tells their values as well."""
+    """Return the record's message, with the values added if it lists properties that were set."""
     if not record.name.endswith(".properties"):
         return record.message
     described = [describe_change(each) for each in changes if each.object == record.object and each.kind == record.kind]
@@ -159,7 +159,7 @@ def _with_values(record: Record, changes: Sequence[ValueChange]) -> str:
 
 
 def describe_change(change: ValueChange) -> str:
-    """The change as it stands in the message of its event."""
+    """Describe a change as it appears in the event message."""
     name = change.name.removeprefix(PRIVATE)
     if change.new is None:
         return f"{name} removed (it was {_shown(change.old)})"

@@ -1,11 +1,11 @@
-"""Which form of the log brought which words, so that a proposal is written in the oldest form that can say it.
+"""Format versions of the replicated log: which version introduced each update, field and value.
 
-The form is raised by *every* change of a field's meaning and by every new field or class, because a node that skipped a
-precondition that it does not know would apply an entry differently from the others. A level of the cluster allows forms
-up to one (:mod:`clussvc.model.levels`).
+A proposal is written in the oldest format that can express it. *Every* new update or field, and every change in the
+meaning of a field, needs a new version: a node that skipped an unknown precondition would apply the entry differently
+from the others. Each functional level allows formats up to a given version (:mod:`clussvc.model.levels`).
 
-What the configuration itself has gained later is left out of its bytes and digests while it says nothing new. So nodes
-of releases that do not know it come to the same digest, and open what was stored.
+Fields that were added to the configuration after release 0.1.0 are omitted from its encoding and digests while they
+have their default value. Older releases therefore compute the same digest and can open the stored data.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ from clussvc.model.tags import find_tag, is_tag, tag_of
 
 FIRST_FORMAT: Final = 1
 AUTHOR_FORMAT: Final = 13
-"""The form that brought the author of a proposal."""
+"""The format version that introduced the author of a proposal."""
 ATOMIC_BATCH_FORMAT: Final = 13
-"""The form that brought batches which are made as a whole."""
+"""The format version that introduced atomic batches."""
 
 NEW_FIELDS: Final[Mapping[tuple[str, str], int]] = {
     ("SetGroupProperties", "expected_common"): 2,
@@ -49,7 +49,7 @@ NEW_FIELDS: Final[Mapping[tuple[str, str], int]] = {
     ("ReportStandings", "term"): 14,
     ("SetHold", "left_ms"): 14,
 }
-"""The form that brought each later field of an update, which is left out while it is empty."""
+"""The format version that introduced each later field of an update. Such a field is omitted while it is empty."""
 
 _NEW_UPDATES: Final[Mapping[str, int]] = {
     "CreateFenceDevice": 3,
@@ -94,13 +94,13 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
     "ReportReloadFailure": 14,
     "ResourcesProven": 14,
 }
-"""The form that brought each later update."""
+"""The format version that introduced each later update, by tag."""
 
 _NEW_VALUES: Final[Mapping[tuple[str, str, object], int]] = {
     ("Rename", "kind", "network"): 6,
     ("MoveGroup", "cause", MoveCause.NETWORK_FAILURE): 6,
 }
-"""The form that brought each later word of a field that is older."""
+"""The format version that introduced each later value of an existing field."""
 
 LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
     "Config": (
@@ -130,17 +130,19 @@ LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
     ),
     "FenceDevice": ("secret_properties",),
 }
-"""What each class of the configuration has gained since fab5760, by the tag of the class. Such a field has a default
-that means "as before", and keeps it below the level that brought it."""
+"""The fields that each configuration class has gained since release 0.1.0, by tag.
+
+The default of such a field means "as before", and the field keeps it below the level that introduced it.
+"""
 assert all(map(is_tag, LATER_FIELDS)), "each class in LATER_FIELDS needs @tagged (clussvc.model.tags)"
 
 
 def format_of(update: Update) -> int:
-    """The oldest form that can say everything of an update."""
+    """Return the oldest format version that can express the update."""
     if isinstance(update, Batch):
         return max([ATOMIC_BATCH_FORMAT if update.whole else FIRST_FORMAT, *map(format_of, update.updates)])
     if isinstance(update, SetLevel):
-        # Only who knows the new level may go on.
+        # Only nodes that support the new level may continue past this entry.
         return FORMAT_OF_LEVEL[update.level] if 0 <= update.level < len(FORMAT_OF_LEVEL) else FORMAT_OF_LEVEL[-1]
     tag = tag_of(type(update))
     used = [version for (of, name), version in NEW_FIELDS.items() if of == tag and getattr(update, name)]
@@ -151,26 +153,26 @@ def format_of(update: Update) -> int:
 
 
 def format_of_proposal(proposal: Proposal) -> int:
-    """The oldest form that can say everything of a proposal."""
+    """Return the oldest format version that can express the proposal."""
     version = format_of(proposal.update)
     return version if proposal.author == NOBODY else max(version, AUTHOR_FORMAT)
 
 
 def author_at_level(config: Config | None, author: Author) -> Author:
-    """The author as far as every node of the cluster can read of one."""
+    """Return the author, or NOBODY if the cluster's functional level cannot store authors."""
     level = 0 if config is None else config.level
     return author if FORMAT_OF_LEVEL[min(level, len(FORMAT_OF_LEVEL) - 1)] >= AUTHOR_FORMAT else NOBODY
 
 
 def allowed_at_level(config: Config | None, update: Update) -> bool:
-    """Whether every node of the cluster can read this update. Founding and raising the level bring their own level."""
+    """Return whether the functional level allows the update. CreateCluster and SetLevel set their own level."""
     if config is None or isinstance(update, SetLevel):
         return True
     return format_of(update) <= FORMAT_OF_LEVEL[min(config.level, len(FORMAT_OF_LEVEL) - 1)]
 
 
 def later_values(obj: object) -> dict[str, Any]:
-    """What an object of the configuration says in fields that fab5760 did not have."""
+    """Return the fields of a configuration object that were added after release 0.1.0 and differ from their default."""
     return {
         field.name: getattr(obj, field.name)
         for field in _later_fields(type(obj))  # type: ignore[arg-type]  # classes can be hashed

@@ -1,18 +1,17 @@
-"""The instances of parallel groups: kept in step with their pattern, by number and by property.
+"""Instances of parallel groups (clones): keeps their number and properties consistent with the parent group.
 
-A parallel group is a pattern that nobody owns. Each of its instances is a group of its own, with owner, epoch,
-failovers and resources, so that everything that is promised of a group (rule R1) holds of an instance by the same code
-(docs/decisions/parallel-groups.md). What follows from the pattern is worked out here after every update that may have
-changed it:
+A parallel group has no owner. Each of its instances is an ordinary group with its own owner, epoch, fail count and
+resources, so the same code enforces rule R1 for both (docs/decisions/parallel-groups.md). After every update that may
+affect a parallel group, this module restores these invariants:
 
-* there are as many instances as possible owners, at most MaxInstances; none while the pattern has no resources or is
-  still owned from the time when it was no pattern;
-* an instance has the properties, the resources and the dependencies of the pattern; the owner, the wish to be online
-  and the states are its own;
-* an instance too many is first taken from its owner, and disappears when that has let go. Its epochs are never used
-  again: the pattern remembers the highest one, where new instances go on.
+* There is one instance for each possible owner, up to MaxInstances. There are none while the parent has no resources,
+  or is still owned from when it was a failover group.
+* An instance inherits the parent's properties, resources and dependencies. Its owner, desired state and resource states
+  are its own.
+* A surplus instance is removed after its owner has released it. Its epochs are never reused: the parent stores the
+  highest one, and new instances continue from there.
 
-Names and identifiers of instances are those of the pattern with ``#`` and the number, and are kept free for them.
+The name and id of an instance are the parent's, followed by ``#`` and the number. These names are reserved.
 """
 
 from __future__ import annotations
@@ -44,7 +43,7 @@ _GROUP_FIELDS = (
     "preferred_owners",
     "private",
 )
-"""What an instance has from its pattern, beside the name."""
+"""The fields that an instance inherits from its parent, apart from the name."""
 
 _RESOURCE_FIELDS = (
     "type",
@@ -66,10 +65,10 @@ _NUMBERED = re.compile(rf"(.+){INSTANCE_SIGN}([1-9][0-9]?)", re.DOTALL)
 
 
 def with_instances(config: Config, before: Config | None = None) -> tuple[Config, tuple[Record, ...]]:
-    """The configuration with the instances that its parallel groups should have, and what was added or removed.
+    """Return the configuration with all instances reconciled, and the events for added and removed instances.
 
-    ``before`` is the configuration from which this one was made, whose instances were in step; what has not changed
-    since then is not looked at again.
+    ``before`` is the previous, already reconciled configuration. Parallel groups that have not changed since are
+    skipped.
     """
     index = index_of(config.groups)
     records: tuple[Record, ...] = ()
@@ -80,7 +79,7 @@ def with_instances(config: Config, before: Config | None = None) -> tuple[Config
 
 
 def possible_nodes(config: Config, parent: GroupId) -> list[NodeId]:
-    """The members that may run every resource of the group, whether they are up or not."""
+    """Return the members that may run every resource of the group, whether they are up or down."""
     resources = list(config.resources_of(parent))
     limits = [each.possible_owners for each in resources if each.possible_owners is not None]
     return [
@@ -92,7 +91,7 @@ def possible_nodes(config: Config, parent: GroupId) -> list[NodeId]:
 
 
 def resource_instances(config: Config, resource: Resource) -> list[Resource]:
-    """The resource in each instance of its parallel group, by number; empty for one of another group."""
+    """Return the resource's counterpart in each instance of its parallel group, by number. Empty for other groups."""
     found = []
     for instance in config.instances_of(resource.group):
         copy = config.resources.get(ResourceId(f"{resource.id}{INSTANCE_SIGN}{instance.instance}"))
@@ -102,7 +101,7 @@ def resource_instances(config: Config, resource: Resource) -> list[Resource]:
 
 
 def replicas_of(config: Config, primary: Resource) -> list[Resource]:
-    """The copies of what a resource leads; empty when its type leads nothing."""
+    """Return the replicas that a primary resource manages. Empty if it is not a primary resource."""
     info = find_type(config, primary.type)
     if info is None or not info.leads:
         return []
@@ -111,7 +110,7 @@ def replicas_of(config: Config, primary: Resource) -> list[Resource]:
 
 
 def primary_resources_of(config: Config, parent: Resource) -> Iterator[tuple[Resource, str]]:
-    """What is there to lead the copies of a resource, each with the property that says so."""
+    """Yield the primary resources that manage the replicas of a resource, each with the property that names it."""
     leads = {known.name: known.declaration.leads for known in config.types.values() if known.declaration.leads}
     for each in config.resources.values() if leads else ():
         if each.type in leads:
@@ -121,14 +120,14 @@ def primary_resources_of(config: Config, parent: Resource) -> Iterator[tuple[Res
 
 
 def primary_resource_of(config: Config, copy: Resource) -> Resource | None:
-    """What leads this copy; None: it is none, or nothing does."""
+    """Return the primary resource that manages this replica, or None if there is none or this is not a replica."""
     if copy.instance_of is None:
         return None
     return next((each for each, _ in primary_resources_of(config, config.resources[copy.instance_of])), None)
 
 
 def check_no_instance(config: Config, thing: Group | Resource) -> Report | None:
-    """The refusal to change an instance by itself; None for what is no instance."""
+    """Return the refusal to change an instance directly, or None if the object is not an instance."""
     if thing.instance_of is None:
         return None
     if isinstance(thing, Group):
@@ -137,7 +136,7 @@ def check_no_instance(config: Config, thing: Group | Resource) -> Report | None:
 
 
 def check_not_reserved(config: Config, kind: str, name: str, identifier: str = "") -> Report | None:
-    """Whether a new name, or identifier, is kept free for an instance of something; ``kind`` is group or resource."""
+    """Check that a new name or id is not reserved for an instance. ``kind`` is group or resource."""
     for text, by_name in ((name, True), (identifier, False)):
         numbered = _NUMBERED.fullmatch(text)
         if numbered is None:
@@ -157,7 +156,7 @@ def check_not_reserved(config: Config, kind: str, name: str, identifier: str = "
 
 
 def check_instance_names_free(config: Config, kind: str, name: str, identifier: str) -> Report | None:
-    """Whether instances of something of that name and identifier could have theirs; ``kind`` is group or resource."""
+    """Check that the names and ids that the object's instances would get are free. ``kind`` is group or resource."""
     if len(name) + len(f"{INSTANCE_SIGN}{INSTANCES_MAX}") > NAME_LENGTH_MAX:
         return too_long_for_instances(kind, name)
     for number in range(1, INSTANCES_MAX + 1):
@@ -172,14 +171,15 @@ def check_instance_names_free(config: Config, kind: str, name: str, identifier: 
     return None
 
 
-# --- one pattern ----------------------------------------------------------------------------------------------------
+# --- Reconciling one parallel group -----------------------------------------------------------------------------------
 
 
 def _reconcile(config: Config, parent_id: GroupId, before: Config | None) -> tuple[Config, tuple[Record, ...]]:
     parent = config.groups[parent_id]
     same = before is not None and _parent_unchanged(before, config, parent)
     if parent.parallel and parent.released and (parent.move is not None or parent.halted):
-        # It was owned until now, and what was decided about it then is over; from here on its instances are owned.
+        # The group was owned until now. Its pending move and halted flag no longer apply, because only instances are
+        # owned.
         parent = replace(parent, move=None, halted=False, released_because="it runs in instances")
         config = with_groups(config, [parent])
     resources = list(config.resources_of(parent_id))
@@ -197,7 +197,7 @@ def _reconcile(config: Config, parent_id: GroupId, before: Config | None) -> tup
 
 
 def _parent_unchanged(before: Config, config: Config, parent: Group) -> bool:
-    """Whether everything that instances have from their pattern is what it was."""
+    """Return whether everything that instances inherit is unchanged."""
     if before.nodes is not config.nodes or before.groups.get(parent.id) is not parent:
         return False
     if before.resources is config.resources:
@@ -207,7 +207,7 @@ def _parent_unchanged(before: Config, config: Config, parent: Group) -> bool:
 
 
 def _count(config: Config, parent: Group, resources: list[Resource]) -> int:
-    """How many instances there should be. No more than the limits of a configuration leave room for."""
+    """Return the number of instances there should be, within the limits on groups and resources."""
     if not parent.parallel or not parent.released or not resources:
         return 0
     present = len(config.instances_of(parent.id))
@@ -234,13 +234,13 @@ def _add(config: Config, parent: Group, present: list[Group], count: int) -> tup
     records: tuple[Record, ...] = ()
     for instance in added:
         message = f"Instance {instance.name} of group {parent.name} was added."
-        because = f"{parent.name} is to run on {len(present) + count} nodes"
+        because = f"{parent.name} should run on {len(present) + count} nodes"
         records += event_records("group.instance_added", message, kind="group", thing=instance.name, because=because)
     return with_groups(config, added), records
 
 
 def _remove(config: Config, parent: Group, present: list[Group], count: int) -> tuple[Config, tuple[Record, ...]]:
-    """Take instances away: those that nobody owns at once, others from their owners first."""
+    """Remove instances. Unowned ones are removed immediately; the others must be released by their owners first."""
     possible = set(possible_nodes(config, parent.id))
     chosen = sorted(
         present,
@@ -276,12 +276,14 @@ def _remove(config: Config, parent: Group, present: list[Group], count: int) -> 
 
 
 def _newest_epoch(parent: Group, gone: list[Group]) -> int:
-    """Nothing of the instances runs under any epoch that they had, and none of these is ever given again."""
+    """Return the highest epoch used so far. Nothing runs under the epochs of removed instances, and none is reused."""
     return max(parent.epoch, *(each.epoch for each in gone))
 
 
 def _inherit(config: Config, parent: Group, resources: list[Resource]) -> Config:
-    """Give every instance what the pattern has, and take from it what the pattern has no more."""
+    """Copy the parent's properties and resources to every instance, and remove resources that the parent no
+    longer has.
+    """
     groups: list[Group] = []
     copies: list[Resource] = []
     lost: set[ResourceId] = set()

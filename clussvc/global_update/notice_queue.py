@@ -1,7 +1,7 @@
-"""Warnings, events and failed reloads of this node's resources that are not in the Raft log yet.
+"""Queue of warnings, events and failed reloads from this node's resources that are not in the replicated log yet.
 
 They are proposed one at a time and in order, each under one request id until the log has answered. Below functional
-level 2 the log has no place for them, and they become plain events of the node.
+level 2 the log has no updates for them, so they become plain node events.
 """
 
 from __future__ import annotations
@@ -35,13 +35,13 @@ QUEUE_MAX: Final = 1_000
 """Further notices are dropped; the service log has their text."""
 PROVEN_PER_ENTRY_MAX: Final = 500
 VALUES_LENGTH_MAX: Final = 100_000
-"""Characters of rejected and last good values together that are sure to fit into one log entry."""
+"""The combined length of rejected and last good values that is certain to fit into one log entry."""
 
 NoticeUpdate = SetResourceWarning | ReportResourceEvent | ReportReloadFailure | ResourcesProven
 
 
 class NoticeQueue:
-    """The queue of one node."""
+    """The notice queue of one node."""
 
     def __init__(self, node: NodeId) -> None:
         self._node = node
@@ -49,15 +49,15 @@ class NoticeQueue:
         self._warned: set[ResourceId] = set()
         """Resources whose warnings may not have reached the configuration yet."""
         self.request: RequestId | None = None
-        """The id under which the first one was proposed."""
+        """The request id under which the first notice was proposed."""
 
     @property
     def first(self) -> NoticeUpdate | ReportNodeFault | None:
-        """What to propose now."""
+        """The next update to propose."""
         return self._waiting[0] if self._waiting else None
 
     def add(self, notice: ResourceNotice, config: Config) -> None:
-        """Queue what a monitor has reported."""
+        """Queue a notice from a monitor."""
         resource = config.resources.get(notice.resource)
         if resource is None or len(self._waiting) >= QUEUE_MAX:
             return
@@ -79,7 +79,7 @@ class NoticeQueue:
             return SetResourceWarning(resource=resource, node=node, key=notice.key, text=text)
         if isinstance(notice, EventReported):
             return ReportResourceEvent(resource=resource, node=node, text=text, error=notice.error)
-        # State must never be rolled back: an operator's command to a host would be undone.
+        # State properties must never be rolled back, because that would undo an operator's command to a host.
         good = {name: value for name, value in notice.last_good.items() if not is_state(type_name, name)}
         if not good or len(repr((notice.rejected, good))) > VALUES_LENGTH_MAX:
             text = f"it could not reload {', '.join(notice.rejected)}: {text}"
@@ -94,7 +94,7 @@ class NoticeQueue:
                 self._waiting.append(SetResourceWarning(resource=each, node=self._node, key="", text=""))
 
     def proven(self, changes: Mapping[ResourceId, int]) -> None:
-        """Queue that resources have run with new values, in as few entries as possible."""
+        """Queue a report that resources have run with new values, merging reports into as few entries as possible."""
         last = self._waiting[-1] if len(self._waiting) > 1 else None
         if isinstance(last, ResourcesProven) and len(last.changes) < PROVEN_PER_ENTRY_MAX:
             self._waiting[-1] = ResourcesProven(changes={**last.changes, **changes})
@@ -102,7 +102,7 @@ class NoticeQueue:
             self._waiting.append(ResourcesProven(changes=changes))
 
     def settled(self, request: RequestId) -> None:
-        """The log has accepted or refused a request."""
+        """Handle the acceptance or refusal of a request."""
         if request == self.request:
             self._waiting.popleft()
             self.request = None

@@ -1,7 +1,7 @@
-"""Objects of the configuration as names and values: for the history, and for files that hold the configuration.
+"""Configuration objects as flat names and values, for the event history and for exported configuration files.
 
-Common properties have their own names, private ones stand behind ``Parameters/`` (as the original keeps them), and
-relations to other objects are lists of names. What happens by itself, such as owners and states, is left out.
+Common properties keep their names, private properties get the prefix ``Parameters/`` (as in MSCS), and relations to
+other objects are lists of names. Runtime state, such as owners and resource states, is omitted.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ GROUP: Final = "Group"
 DEPENDENCIES: Final = "Dependencies"
 ALTERNATIVES: Final = "Alternatives"
 POSSIBLE_OWNERS: Final = "PossibleOwners"
-"""Not there: every node."""
+"""Absent if every node is a possible owner."""
 PREFERRED_OWNERS: Final = "PreferredOwners"
 NODE: Final = "Node"
 FILES: Final = "Checkpoints"
@@ -34,9 +34,9 @@ KEYS: Final = "CryptoCheckpoints"
 
 
 def values_of(config: Config, obj: ConfigObject) -> Values:
-    """All that administrators can say of an object."""
+    """Return all values that administrators can set on an object."""
     common = common_values(obj.effective if isinstance(obj, RegisteredType) else obj)
-    # An empty list of marks is left out, so that an older export does not remove marks that were set later.
+    # An empty SecretProperties is omitted, so that applying an older export does not remove marks that were set later.
     values: Values = {known.name: value for known, value in common if value or known.name != SECRET_PROPERTIES}
     values |= {f"{PRIVATE}{name}": value for name, value in obj.private.items()}
     match obj:
@@ -60,22 +60,22 @@ def values_of(config: Config, obj: ConfigObject) -> Values:
 
 
 def alternatives_of(config: Config, resource: Resource) -> str:
-    """As they are typed."""
+    """Return the resource's alternatives as a dependency expression."""
     return format_expression((config.resources[one].name for one in each) for each in resource.alternatives)
 
 
 def secrets_of(config: Config, obj: ConfigObject) -> frozenset[str]:
-    """The names among :func:`values_of` whose values are a secret or contain one."""
+    """Return the names in :func:`values_of` whose values are secret or contain a secret."""
     return frozenset(f"{PRIVATE}{name}" for name in holding_secrets(config, obj))
 
 
 def secret_texts(config: Config) -> set[str]:
-    """The texts that must not appear in any message."""
+    """Return the texts that must not appear in any message."""
     return {text for obj in config_objects(config).values() for text in texts_to_hide(config, obj)}
 
 
 def config_objects(config: Config) -> Mapping[tuple[str, str], ConfigObject]:
-    """Everything that has values, by kind and identifier; instances of parallel groups have those of their pattern."""
+    """Return all objects that have values, by kind and id. Instances are omitted because they inherit their values."""
     found: dict[tuple[str, str], ConfigObject] = {("cluster", ""): config}
     found |= {("node", str(key)): node for key, node in config.nodes.items()}
     found |= {("group", key): group for key, group in config.groups.items() if group.instance_of is None}

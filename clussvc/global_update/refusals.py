@@ -1,4 +1,8 @@
-"""Refusals that only an update can meet, beside the common ones of :mod:`clussvc.model.reports`."""
+"""Refusals that only updates can produce. :mod:`clussvc.model.reports` has the general ones.
+
+Do not reword a message that ``apply`` can return: it is stored in the replicated configuration. Change what users see
+in :mod:`clussvc.model.wording` instead.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +12,7 @@ from clussvc.model.reports import Report
 
 
 def no_cluster() -> Report:
-    """An update came before the cluster was founded."""
+    """An update arrived before the cluster was created."""
     return Report(
         code="no-cluster", status=5052, message="There is no cluster yet; 'cluster NAME /create' founds one. Try then."
     )
@@ -24,7 +28,7 @@ def core_group(name: str) -> Report:
 
 
 def owner_exists(resource: str, node: str) -> Report:
-    """The node is a possible owner already."""
+    """The node is already a possible owner."""
     return Report(
         code="object-exists",
         status=5010,
@@ -33,7 +37,7 @@ def owner_exists(resource: str, node: str) -> Report:
 
 
 def owner_not_listed(resource: str, node: str) -> Report:
-    """The node is no possible owner."""
+    """The node is not a possible owner."""
     return Report(
         code="owner-not-found",
         status=5071,
@@ -43,7 +47,7 @@ def owner_not_listed(resource: str, node: str) -> Report:
 
 
 def last_possible_owner(resource: str, node: str) -> Report:
-    """Nobody would be left to run the resource."""
+    """The resource would have no possible owner left."""
     return Report(
         code="last-owner",
         status=5071,
@@ -52,7 +56,7 @@ def last_possible_owner(resource: str, node: str) -> Report:
 
 
 def different_owners(resource: str, group: str, owner: str, target: str, target_owner: str, *, to: str) -> Report:
-    """A resource was to be put into a group that is elsewhere; ``to``: the node to which its own group can go."""
+    """The target group has a different owner. ``to`` is the node that the resource's own group could move to."""
     option = f"/moveto:{to}" if to else "/moveto"
     return Report(
         code="different-owners",
@@ -63,7 +67,7 @@ def different_owners(resource: str, group: str, owner: str, target: str, target_
 
 
 def replica_out_of_sync(group: str, node: str, why: str) -> Report:
-    """A node was to lead copies without having every commit."""
+    """The replica on the node may lack commits, so it cannot become the primary."""
     return Report(
         code="not-in-step",
         status=5071,
@@ -72,7 +76,7 @@ def replica_out_of_sync(group: str, node: str, why: str) -> Report:
 
 
 def still_voter(node: str) -> Report:
-    """A voter cannot be evicted at once."""
+    """A node must lose its vote before it is evicted."""
     return Report(
         code="node-votes",
         status=5009,
@@ -81,7 +85,7 @@ def still_voter(node: str) -> Report:
 
 
 def node_is_stopping(node: str) -> Report:
-    """The node hands its groups over and takes none."""
+    """The node is stopping and accepts no groups."""
     return Report(
         code="node-stopping",
         status=5073,
@@ -90,7 +94,7 @@ def node_is_stopping(node: str) -> Report:
 
 
 def property_changed(owner: str, name: str, present: str, expected: str) -> Report:
-    """A property does not have the value on which a change was made to depend."""
+    """A compare-and-set failed: a property does not have the expected value."""
     return Report(
         code="property-changed",
         status=5023,
@@ -100,12 +104,12 @@ def property_changed(owner: str, name: str, present: str, expected: str) -> Repo
 
 
 def nested_batch() -> Report:
-    """A batch held another batch."""
+    """A batch contains another batch."""
     return Report(code="bad-argument", status=87, message="A batch cannot hold another batch; send its updates alone.")
 
 
 def batch_too_long(count: int, limit: int) -> Report:
-    """A batch held too many updates."""
+    """A batch contains too many updates."""
     return Report(
         code="bad-argument", status=87, message=f"A batch of {count} updates is too long; send at most {limit} at once."
     )
@@ -122,7 +126,7 @@ def last_internal_network(network: str) -> Report:
 
 
 def network_needed(network: str, why: str) -> Report:
-    """Some nodes need this network to hear each other."""
+    """Some nodes can reach each other only over this network."""
     return Report(
         code="network-needed",
         status=5066,
@@ -132,7 +136,7 @@ def network_needed(network: str, why: str) -> Report:
 
 
 def not_internal(network: str) -> Report:
-    """Only internal networks have an order."""
+    """Only internal networks have a priority."""
     return Report(
         code="network-not-internal",
         status=5060,
@@ -142,7 +146,7 @@ def not_internal(network: str) -> Report:
 
 
 def instance_read_only(kind: str, name: str, parent: str) -> Report:
-    """An instance of a parallel group was to be changed by itself."""
+    """An instance of a parallel group cannot be changed directly."""
     command = "group" if kind == "group" else "res"
     return Report(
         code="instance-fixed",
@@ -153,7 +157,7 @@ def instance_read_only(kind: str, name: str, parent: str) -> Report:
 
 
 def instance_required(kind: str, name: str, instances: Sequence[str]) -> Report:
-    """Something was asked of a parallel group that only one instance can do."""
+    """The operation applies to one instance, not to the whole parallel group."""
     known = ", ".join(instances[:12]) or "there is none now"
     return Report(
         code="instance-wanted",
@@ -174,7 +178,7 @@ def instance_on_node(group: str, node: str, other: str) -> Report:
 
 
 def name_reserved_for_instance(kind: str, name: str, parent: str) -> Report:
-    """A name belongs to the instances of something."""
+    """The name is reserved for an instance."""
     return Report(
         code="object-exists",
         status=5010,
@@ -194,7 +198,7 @@ def too_long_for_instances(kind: str, name: str) -> Report:
 
 
 def group_type_in_use(name: str, wanted: str, why: str) -> Report:
-    """A group can become parallel, or cease to be, only while it is offline."""
+    """The GroupType can change only while the group is offline."""
     return Report(
         code="group-in-use",
         status=5016,
@@ -204,7 +208,7 @@ def group_type_in_use(name: str, wanted: str, why: str) -> Report:
 
 
 def instances_left(name: str, instances: Sequence[str]) -> Report:
-    """The instances of a former parallel group have not ended yet."""
+    """The instances of a former parallel group have not stopped yet."""
     return Report(
         code="group-in-use",
         status=5016,
@@ -214,7 +218,7 @@ def instances_left(name: str, instances: Sequence[str]) -> Report:
 
 
 def core_group_not_parallel(name: str) -> Report:
-    """The built-in group runs on one node."""
+    """The built-in group cannot be parallel."""
     return Report(
         code="core-group",
         status=5026,
@@ -223,7 +227,7 @@ def core_group_not_parallel(name: str) -> Report:
 
 
 def cannot_move_parallel_resource(resource: str, group: str) -> Report:
-    """Resources do not move between groups of different kinds."""
+    """A resource cannot move into or out of a parallel group."""
     return Report(
         code="parallel-group",
         status=5016,
@@ -233,16 +237,16 @@ def cannot_move_parallel_resource(resource: str, group: str) -> Report:
 
 
 def instance_elsewhere(group: str, owner: str, node: str) -> Report:
-    """A group was looked for on a node that does not have it."""
+    """The group is not on the node that the command names."""
     return Report(
         code="not-on-node",
         status=5016,
-        message=f"Group {group!r} is on {owner}, not on {node}, and it runs on one node; leave the node out.",
+        message=f"Group {group!r} is not a parallel group and is on {owner}, not on {node}. Omit the node.",
     )
 
 
 def quorum_in_batch() -> Report:
-    """Another log must begin with a clear cut."""
+    """A change to another log must be the only update of its entry."""
     return Report(
         code="quorum-in-batch",
         status=87,
@@ -251,7 +255,7 @@ def quorum_in_batch() -> Report:
 
 
 def quorum_change_unfinished(nodes: list[str]) -> Report:
-    """Some nodes may still act by the majority that has given way to a quorum disk."""
+    """Some nodes may still use leases from the majority that preceded the quorum disk."""
     return Report(
         code="quorum-changing",
         status=5068,
@@ -262,7 +266,7 @@ def quorum_change_unfinished(nodes: list[str]) -> Report:
 
 
 def quorum_changed() -> Report:
-    """The change was prepared for another generation of the quorum, or another set of voters."""
+    """The change was prepared for another quorum generation or another set of voters."""
     return Report(
         code="stale",
         status=5068,

@@ -1,7 +1,7 @@
-"""What one update leads to, and how the configuration is rebuilt with a few objects exchanged.
+"""The result type of update handlers, and helpers that derive a new configuration.
 
-A handler answers with :class:`Done` or with a refusal, and never changes anything in place. The helpers copy only the
-mapping concerned and keep the order of creation, which is the order in which everything is listed.
+A handler returns :class:`Accepted` or a refusal, and never modifies anything in place. The helpers copy only the
+affected mapping and preserve the order of creation, which all listings use.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ from clussvc.model.reports import (
 from clussvc.model.states import ResourceState
 
 BY_ADMINISTRATOR = "an administrator asked for it"
-"""The reason in the records of plain commands."""
+"""The default reason in the events of commands."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Accepted:
-    """The update took effect (or had nothing to do); ``records`` are what is worth remembering of it."""
+    """The update took effect or had nothing to do. ``records`` are its events."""
 
     config: Config
     records: tuple[Record, ...] = ()
@@ -38,27 +38,27 @@ Result = Accepted | Report
 
 
 def find_node(config: Config, node: NodeId) -> Node | Report:
-    """The node, or the refusal that says that it is none."""
+    """Return the node, or a not-found refusal."""
     return config.nodes.get(node) or node_not_found(str(node), [known.name for known in config.nodes.values()])
 
 
 def find_group(config: Config, group: GroupId) -> Group | Report:
-    """The group, or the refusal that says that it is none."""
+    """Return the group, or a not-found refusal."""
     return config.groups.get(group) or group_not_found(group)
 
 
 def find_resource(config: Config, resource: ResourceId) -> Resource | Report:
-    """The resource, or the refusal that says that it is none."""
+    """Return the resource, or a not-found refusal."""
     return config.resources.get(resource) or resource_not_found(resource)
 
 
 def with_node(config: Config, node: Node) -> Config:
-    """The configuration with this node added or exchanged."""
+    """Return the configuration with this node added or replaced."""
     return replace(config, nodes={**config.nodes, node.id: node})
 
 
 def with_groups(config: Config, groups: Iterable[Group]) -> Config:
-    """The configuration with these groups added or exchanged."""
+    """Return the configuration with these groups added or replaced."""
     changed = {group.id: group for group in groups}
     if not changed:
         return config
@@ -68,7 +68,7 @@ def with_groups(config: Config, groups: Iterable[Group]) -> Config:
 
 
 def with_resources(config: Config, resources: Iterable[Resource]) -> Config:
-    """The configuration with these resources added or exchanged."""
+    """Return the configuration with these resources added or replaced."""
     changed = {resource.id: resource for resource in resources}
     if not changed:
         return config
@@ -78,7 +78,7 @@ def with_resources(config: Config, resources: Iterable[Resource]) -> Config:
 
 
 def all_offline(config: Config, groups: Iterable[GroupId]) -> Config:
-    """The configuration in which nothing of these groups runs, since nobody owns them, or somebody begins anew."""
+    """Return the configuration with all resources of these groups offline, as after a release or a new assignment."""
     return with_resources(
         config,
         [
@@ -101,7 +101,7 @@ def event_records(
     severity: Severity = Severity.INFORMATION,
     node: str = "",
 ) -> tuple[Record, ...]:
-    """One record, as the tuple that :class:`Done` wants."""
+    """Build one event, as the tuple that :class:`Accepted` takes."""
     return (
         Record(
             name=name,

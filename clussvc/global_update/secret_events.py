@@ -26,7 +26,7 @@ Secret = tuple[str, str, str]
 
 
 def redacted(record: Record, redactor: Redactor, marked: frozenset[Secret]) -> Record:
-    """The event as it may be shown."""
+    """Return the event with its secrets masked."""
     message, changes = record.message, []
     for change in record.changes:
         hidden = _hidden(change, marked)
@@ -63,8 +63,11 @@ def _is_whole(change: ValueChange, value: PropertyValue, marked: frozenset[Secre
 
 
 def secrets_of_history(config: Config, newest_first: Iterable[Record]) -> tuple[set[str], set[Secret]]:
-    """The former secrets that these events hold in clear text, and all properties that are or were marked, under every
-    name that their objects have had."""
+    """Return the former secrets that these events contain in clear text, and all properties that are or were marked
+    secret.
+
+    The properties are listed under every name that their objects have had.
+    """
     marks: dict[tuple[str, str], set[str]] = {
         (kind, obj.name): set(names)
         for (kind, _), obj in config_objects(config).items()

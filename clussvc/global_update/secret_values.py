@@ -31,7 +31,9 @@ Holder = Config | Node | Group | Resource | FenceDevice | Network | RegisteredTy
 
 
 def marked_names(config: Config, holder: Holder) -> frozenset[str]:
-    """The properties that the user has marked or the type declares as secret, in folded case; they need not be set."""
+    """Return the case-folded names of the properties that are marked or declared secret, whether or not they
+    are set.
+    """
     if isinstance(holder, Resource) and holder.instance_of is not None:
         holder = config.resources.get(holder.instance_of, holder)
     names = [] if isinstance(holder, Network | RegisteredType) else [*holder.secret_properties]
@@ -41,7 +43,7 @@ def marked_names(config: Config, holder: Holder) -> frozenset[str]:
 
 
 def wholly_secret(config: Config, holder: Holder) -> frozenset[str]:
-    """The private properties of which nothing is shown."""
+    """Return the private properties whose entire value is secret."""
     if not holder.private:
         return frozenset()
     marked = marked_names(config, holder)
@@ -52,19 +54,19 @@ def wholly_secret(config: Config, holder: Holder) -> frozenset[str]:
 
 
 def holding_secrets(config: Config, holder: Holder) -> frozenset[str]:
-    """The private properties that are a secret or have one inside."""
+    """Return the private properties that are secret or contain a secret."""
     whole = wholly_secret(config, holder)
     return whole.union(name for name, value in holder.private.items() if name not in whole and embedded_secrets(value))
 
 
 def shown_private(config: Config, holder: Holder) -> dict[str, PropertyValue]:
-    """The private properties as a listing shows them."""
+    """Return the private properties with their secrets masked, as a listing shows them."""
     whole = wholly_secret(config, holder)
     return {name: MASK if name in whole else masked_value(value) for name, value in holder.private.items()}
 
 
 def texts_to_hide(config: Config, holder: Holder) -> set[str]:
-    """The texts that must not appear in any message because of this object."""
+    """Return the texts of this object that must not appear in any message."""
     whole, found = wholly_secret(config, holder), set[str]()
     for name, value in holder.private.items():
         found.update(texts_of_secret(value) if name in whole else embedded_secrets(value))
@@ -74,7 +76,7 @@ def texts_to_hide(config: Config, holder: Holder) -> set[str]:
 
 
 def shown_quorum_path(config: Config, mask: str = MASK) -> str:
-    """The path of the quorum disk without its secrets."""
+    """Return the path of the quorum disk with its secrets masked."""
     path = config.quorum.device
     for secret in _declared_in_quorum_path(config):
         path = re.sub(rf"(?<==){re.escape(secret)}(?=&|$)", mask, path)
@@ -92,7 +94,9 @@ def _declared_in_quorum_path(config: Config) -> list[str]:
 
 
 def with_placeholder_secrets(config: Config, token: str) -> Config:
-    """The configuration with ``token`` in place of every secret. Nothing computed from it can confirm a guess."""
+    """Return the configuration with every secret replaced by ``token``, so that nothing derived from it can confirm a
+    guess.
+    """
 
     def private(holder: Holder) -> dict[str, PropertyValue]:
         whole = wholly_secret(config, holder)
@@ -121,5 +125,5 @@ def with_placeholder_secrets(config: Config, token: str) -> Config:
 
 
 def _placeholder(value: PropertyValue, token: str) -> PropertyValue:
-    """A value of the same kind, so that it still fits the declaration."""
+    """Return a placeholder of the same kind, so that it still matches the declaration."""
     return zlib.crc32(token.encode()) if isinstance(value, int) else (token,) if isinstance(value, tuple) else token

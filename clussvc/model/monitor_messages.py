@@ -1,12 +1,13 @@
-"""What the service and a resource monitor say to each other.
+"""Messages between the cluster service and a resource monitor.
 
-A resource monitor is a process of its own that executes and detects; it decides nothing (MSCS: "makes no policy
-decision"). Commands go down, reports come up. Every command that makes or ends something carries the *ownership epoch*
-of the group, and the monitor refuses commands of an epoch older than the newest it has seen for that group (rule R1).
+A resource monitor is a separate process that runs resources and detects failures. As in MSCS, it "makes no policy
+decision". The service sends commands and the monitor sends reports. Every command that starts or stops something
+carries the group's *ownership epoch*. The monitor refuses commands with an epoch older than the newest it has seen for
+that group (rule R1).
 
-The monitor has a deadman (rule R4): ``LeaseExtended`` moves a deadline on the boot-time clock of this machine
-(CLOCK_BOOTTIME, in milliseconds, the same for all processes of one machine and running on through suspend). When the
-deadline passes, the monitor terminates everything on its own and reports it when somebody listens again.
+The monitor has a deadman timer (rule R4). ``LeaseExtended`` moves its deadline, which is in milliseconds on
+CLOCK_BOOTTIME. That clock is shared by all processes of a machine and keeps running during suspend. When the deadline
+passes, the monitor terminates all resources by itself and reports this once a service is listening again.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.model.tags import tagged
 
 PropertyValue = int | str | tuple[str, ...]
-"""A property: a DWORD or ULONG (int), a string, or a multi-string."""
+"""A property value: a DWORD or ULONG (int), a string or a multi-string."""
 
 
 @unique
@@ -37,46 +38,46 @@ class LogLevel(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ProviderSpec:
-    """What a resource may know of another one on which it depends."""
+    """The information that a resource receives about one of its dependencies."""
 
     name: str
     type: str
     private: Mapping[str, PropertyValue] = field(default_factory=dict)
-    """What its type declares and is no secret, defaults filled in, as its node understands it."""
+    """The declared, non-secret private properties with defaults filled in, as the node interprets them."""
     stands_for: str = ""
-    """Another type, in whose place it is taken by those who ask for that; empty: none."""
+    """Another type that this provider satisfies when a resource asks for that type; empty if none."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CheckpointSpec:
-    """A file or folder that follows a resource."""
+    """A checkpoint: a file or directory that moves with a resource."""
 
     id: str
     path: str
     secret: bool = False
     content: str = ""
-    """What it is to be when the resource comes online; empty: what it is already."""
+    """The content to restore when the resource comes online. If empty, the local files are kept."""
     version: int = 0
-    """That of the content. A node restores none twice: what it has since then is newer."""
+    """The version of the content. A node never restores a version twice, because its local files are newer by then."""
     saved: str = ""
-    """The SHA-256 of the content that the cluster has; empty: none."""
+    """The SHA-256 of the content that the cluster has stored; empty if there is none."""
     bytes_max: int = CHECKPOINT_BYTES_MAX
-    """How large it may be when compressed, considering the other checkpoints."""
+    """The maximum compressed size, given the space that the other checkpoints use."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LiveMigration:
-    """A planned move of a resource that keeps running through it."""
+    """A live migration: a planned move during which the resource keeps running."""
 
     epoch: int
-    """Under which the next owner has it."""
+    """The epoch of the next owner."""
     address: str = ""
-    """On that node: where the last owner reaches it. Empty on the node that it leaves."""
+    """On the target node, the address at which the source node reaches it. Empty on the source node."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourceSpec:
-    """All that a monitor must know of one resource. Times are in milliseconds."""
+    """Everything that a monitor needs to know about one resource. Times are in milliseconds."""
 
     resource: ResourceId
     name: str
@@ -84,30 +85,30 @@ class ResourceSpec:
     group: GroupId
     group_name: str
     private: Mapping[str, PropertyValue] = field(default_factory=dict)
-    """The private properties, defaults of the type filled in."""
+    """The private properties with the type's defaults filled in."""
     looks_alive_interval_ms: int = 5_000
-    """0: the type reports failures by events alone and LooksAlive is not polled."""
+    """0 means that the type reports failures by events and LooksAlive is not polled."""
     is_alive_interval_ms: int = 60_000
     pending_timeout_ms: int = 180_000
-    """The longest silence in a pending state; a changed checkpoint restarts it."""
+    """The timeout of a pending state (start or stop timeout). Reported progress restarts it."""
     network_name: str = ""
-    """The Network Name that the resource's process is to see as its computer name; empty: none."""
+    """The Network Name that the resource's process sees as its host name; empty if none."""
     node_name: str = ""
     """The node on which the monitor runs."""
     instance: int = 0
-    """The number of the instance of a parallel group that the resource belongs to; 0: its group is none."""
+    """The instance number if the resource belongs to an instance of a parallel group, otherwise 0."""
     base_name: str = ""
-    """The resource's name without the number of the instance; empty: the name."""
+    """The resource name without the instance number. If empty, it equals ``name``."""
     providers: tuple[ProviderSpec, ...] = ()
-    """What the resource depends on, directly or through others, the nearest first."""
+    """The direct and indirect dependencies, nearest first."""
     maintenance: bool = False
-    """While it is online, failures are noted and not reported."""
+    """Maintenance mode: while the resource is online, failures are logged but not reported."""
     checkpoints: tuple[CheckpointSpec, ...] = ()
-    """The files and folders that follow it."""
+    """The files and directories that move with the resource."""
     copies: int = 0
-    """How many instances of it there are, if another resource is there to lead one of them; else 0."""
+    """The number of replicas if a primary resource promotes one of this resource's instances, otherwise 0."""
     leader: Primary | None = None
-    """Which of them leads at present."""
+    """The current primary among those replicas."""
     journey: LiveMigration | None = None
     instances: int = 0
     """The number of instances of its parallel group; 0 if its group runs on one node."""
@@ -115,13 +116,13 @@ class ResourceSpec:
     """For address resources: the addresses of the other nodes, each preceded by the name of its node."""
 
 
-# --- commands: service to monitor ---------------------------------------------------------------------------------
+# --- Commands (service to monitor) ------------------------------------------------------------------------------------
 
 
 @tagged("OpenResource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OpenResource:
-    """Load the resource, or take over changed properties of one that is loaded. Starts nothing that serves."""
+    """Load the resource, or pass changed properties to one that is loaded. Does not bring it online."""
 
     spec: ResourceSpec
 
@@ -129,7 +130,7 @@ class OpenResource:
 @tagged("CloseResource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CloseResource:
-    """Forget the resource; it is terminated first if it runs."""
+    """Unload the resource, terminating it first if it is running."""
 
     resource: ResourceId
 
@@ -137,7 +138,7 @@ class CloseResource:
 @tagged("BringOnline")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BringOnline:
-    """Start the resource under ``epoch``; answered by ONLINE_PENDING reports and ONLINE or FAILED."""
+    """Start the resource under ``epoch``. The monitor reports ONLINE_PENDING, then ONLINE or FAILED."""
 
     resource: ResourceId
     epoch: int
@@ -147,7 +148,7 @@ class BringOnline:
 @tagged("TakeOffline")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TakeOffline:
-    """Stop the resource gracefully; Terminate follows by itself when that fails. Answered by OFFLINE."""
+    """Stop the resource gracefully, and terminate it if that fails. The monitor reports OFFLINE."""
 
     resource: ResourceId
     epoch: int
@@ -157,7 +158,7 @@ class TakeOffline:
 @tagged("TerminateResource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TerminateResource:
-    """Stop the resource at once, aborting whatever is under way. Answered by OFFLINE."""
+    """Stop the resource immediately, aborting any call in progress. The monitor reports OFFLINE."""
 
     resource: ResourceId
     epoch: int
@@ -167,38 +168,43 @@ class TerminateResource:
 @tagged("LeaseExtended")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LeaseExtended:
-    """Feed the deadman: everything may run until ``until_ms`` (CLOCK_BOOTTIME)."""
+    """Extend the deadman timer: resources may run until ``until_ms`` (CLOCK_BOOTTIME)."""
 
     until_ms: int
     budget_ms: int = 0
-    """How long ending everything may take after that, by the present timings; 0: as it was."""
+    """The time allowed for terminating everything after that, under the current timing. 0 keeps the previous value."""
 
 
 @tagged("TerminateEverything")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TerminateEverything:
-    """Terminate every resource, and what an earlier monitor left behind. Answered by EverythingTerminated.
+    """Terminate every resource and clean up after an earlier monitor. The reply is EverythingTerminated.
 
-    ``ticket`` is returned in the answer, so that an old answer is never taken for a new one.
+    The reply carries ``ticket``, so that an old reply is never mistaken for a new one.
     """
 
     ticket: int
     why: str
     piecemeal: bool = False
-    """Answer as soon as all that is missing is the undoing of what a dead monitor has left; RemainsUndone follows."""
+    """Reply as soon as only the cleanup after a crashed monitor remains. CrashCleanupFinished follows later."""
 
 
 @tagged("NetworkHealed")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NetworkHealed:
-    """A node that could not be heard is heard again: hosts on its side of the network may know old whereabouts of what
-    is online here, so it is announced once more. Not answered."""
+    """An unreachable node is reachable again. There is no reply.
+
+    Hosts on its side of the network may have stale addresses cached, so online resources announce themselves again
+    (gratuitous ARP).
+    """
 
 
 @tagged("LoadTypes")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LoadTypes:
-    """The cluster has resources of these types, and no failover is to wait until they are loaded. Not answered."""
+    """Preload the resource types that the cluster uses, so that a failover does not wait for them. There is
+    no reply.
+    """
 
     names: tuple[str, ...]
 
@@ -206,16 +212,16 @@ class LoadTypes:
 @tagged("CopiesAnswered")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SyncSetAnswered:
-    """The log has taken or refused what CopiesTold has said."""
+    """The reply to SyncSetRequested: the replicated log has accepted or refused the request."""
 
     resource: ResourceId
     ticket: int
     refusal: str = ""
     nodes: tuple[str, ...] = ()
-    """Whose copies are in step now, by name."""
+    """The names of the nodes in the synchronous set."""
     term: int = 0
     down: tuple[str, ...] = ()
-    """Those of them that do not run."""
+    """The members of the synchronous set whose node or replica is not running."""
     history: WalHistory | None = None
     """None below functional level 2."""
 
@@ -234,13 +240,13 @@ MonitorCommand = (
 )
 
 
-# --- reports: monitor to service ----------------------------------------------------------------------------------
+# --- Reports (monitor to service) -------------------------------------------------------------------------------------
 
 
 @tagged("MonitorStarted")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MonitorStarted:
-    """A monitor process is ready for commands; it knows no resource yet."""
+    """A monitor process is ready for commands. It has no resources loaded yet."""
 
     pid: int
 
@@ -248,11 +254,11 @@ class MonitorStarted:
 @tagged("ResourceReported")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourceReported:
-    """A resource's state changed, or a pending resource made progress.
+    """The state of a resource changed, or a pending resource made progress.
 
-    ``detail`` is a sentence for people (what failed, with the text of the type). A FAILED report while the resource was
-    online says that it failed by itself; after BringOnline it says that the start failed. A failed resource has not
-    been terminated yet, unless ``terminated`` says so.
+    ``detail`` describes what failed, including the type's own text. FAILED for an online resource means that it failed
+    while running; after BringOnline it means that the start failed. A failed resource has not been terminated unless
+    ``terminated`` is set.
     """
 
     resource: ResourceId
@@ -267,9 +273,9 @@ class ResourceReported:
 @tagged("CommandRefused")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CommandRefused:
-    """A command carried an epoch older than the newest seen, named a resource that is not open, or came too late.
+    """A command had an outdated epoch, named a resource that is not open, or came too late.
 
-    ``ending``: the monitor has ended everything on its own, or is about to, and DeadmanFired follows.
+    ``ending`` means that the monitor has terminated everything by itself or is about to. DeadmanFired follows.
     """
 
     resource: ResourceId
@@ -281,18 +287,20 @@ class CommandRefused:
 @tagged("EverythingTerminated")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EverythingTerminated:
-    """The answer to TerminateEverything; ``left`` names resources that could not be stopped (normally empty)."""
+    """The reply to TerminateEverything. ``left`` lists the resources that could not be stopped, normally none."""
 
     ticket: int
     left: tuple[ResourceId, ...] = ()
     undoing: tuple[ResourceId, ...] = ()
-    """What a dead monitor has left of these is still being undone; only after ``piecemeal``."""
+    """The resources whose cleanup after a monitor crash is still running. Only set if ``piecemeal`` was requested."""
 
 
 @tagged("RemainsUndone")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CrashCleanupFinished:
-    """What a dead monitor had left of this resource is gone. With a ``trouble`` it is not, and is tried again."""
+    """The cleanup of a resource after a monitor crash has finished. If ``trouble`` is set, it failed and will be
+    retried.
+    """
 
     resource: ResourceId
     trouble: str = ""
@@ -301,10 +309,10 @@ class CrashCleanupFinished:
 @tagged("DeadmanFired")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeadmanFired:
-    """The lease ran out without being extended; the monitor has terminated everything on its own.
+    """The lease expired, and the monitor has terminated all resources by itself.
 
-    It starts nothing until it is told to terminate everything once more: what was commanded before may rely on what
-    runs no longer, and only by that word does the monitor know that its service has heard of it.
+    The monitor starts nothing until it receives another TerminateEverything. Earlier commands may depend on resources
+    that no longer run, and that command is the only proof that the service has received this report.
     """
 
     lease_ended_ms: int
@@ -314,8 +322,10 @@ class DeadmanFired:
 @tagged("PropertyChanged")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PropertyChanged:
-    """A script added, set or (``value`` None) removed a private property. Or a file that follows the resource has
-    changed: then ``name`` is the identifier of the checkpoint, and ``value`` its content."""
+    """A script added, set or removed (``value`` is None) a private property.
+
+    Also reports a changed checkpoint: then ``name`` is the checkpoint id and ``value`` is its content.
+    """
 
     resource: ResourceId
     name: str
@@ -325,22 +335,24 @@ class PropertyChanged:
 @tagged("CopiesTold")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SyncSetRequested:
-    """What leads copies wants the log to know which nodes are in step with it. Answered by CopiesAnswered."""
+    """A primary resource asks to record its synchronous set in the replicated log. The reply is SyncSetAnswered."""
 
     resource: ResourceId
     epoch: int
     ticket: int
     term: int = 0
     nodes: tuple[str, ...] | None = None
-    """None: it begins to lead, and asks which they are."""
+    """None starts a new term and queries the current set."""
     timeline: int = 0
-    """The timeline that it reserves for its promotion."""
+    """The timeline that the primary reserves for its promotion."""
 
 
 @tagged("StandingsTold")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReplicaStatusReported:
-    """A copy says how it stands, or what leads copies says it of them. Not answered, and so said again and again."""
+    """The status of replicas, sent by a replica or by the primary resource. There is no reply, so it is sent
+    repeatedly.
+    """
 
     resource: ResourceId
     standings: tuple[ReplicaStatus, ...]
@@ -352,7 +364,7 @@ class ReplicaStatusReported:
 @tagged("ResourceLogged")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourceLogged:
-    """Text for the cluster log, written by a resource type or script."""
+    """Text for the service log, written by a resource type or script."""
 
     resource: ResourceId
     level: LogLevel
@@ -360,9 +372,9 @@ class ResourceLogged:
 
 
 NOTICE_LENGTH_MAX = 600
-"""Characters of a warning, an event or the reason for a failed reload."""
+"""The maximum length of a warning, an event or the reason for a failed reload."""
 WARNINGS_MAX = 16
-"""Warnings that one resource may have at the same time."""
+"""The maximum number of simultaneous warnings of one resource."""
 
 
 @tagged("WarningChanged")
@@ -402,15 +414,15 @@ ResourceNotice = WarningChanged | EventReported | ReloadFailed
 @tagged("MonitorDied")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MonitorDied:
-    """The monitor process ended without being asked to; all its resources count as failed.
+    """The monitor process exited unexpectedly. All its resources count as failed.
 
-    ``culprit`` names the resource whose entry point was running, where that is known.
+    ``culprit`` is the resource whose entry point was running, if known.
     """
 
     why: str
     culprit: ResourceId | None = None
     held: bool = False
-    """The culprit is certain: its entry point held the interpreter, so that nothing else could run."""
+    """The culprit is certain, because its entry point held the interpreter lock and nothing else could run."""
     running: tuple[ResourceId, ...] = ()
     """All resources whose entry points were running."""
 

@@ -1,8 +1,8 @@
-"""One thread that asks the quorum disk, so that nobody else waits for it.
+"""Worker thread for quorum disk I/O, so that no other thread blocks on the device.
 
-It opens the device when the first request comes, and again after it was lost; each time it looks at the superblock
-first, so that no other disk is taken for the cluster's. A registrant is to be one again after that, if nobody has taken
-over meanwhile (:meth:`clussvc.ports.QuorumDevice.resume`), so that a session that breaks does not cost the disk.
+It opens the device on the first request and reopens it after it was lost. Each time it first checks the superblock, so
+that it never uses the wrong disk. It then restores the reservation key unless another node has taken over
+(:meth:`clussvc.ports.QuorumDevice.resume`), so a broken session does not lose the disk.
 """
 
 from __future__ import annotations
@@ -36,12 +36,15 @@ from clussvc.quorum.disk.messages import (
 )
 
 STOP_TIMEOUT_S = 10.0
-_SAME_DISK = "See that every node finds the same disk under that name, or set 'quorum_device' in this node's file"
-_FORCE_QUORUM = "go on with another quorum by force: 'clussvc run /forcequorum:NODE,...'"
+_SAME_DISK = (
+    "Make sure that every node finds the same disk under that name, or set 'quorum_device' in this node's "
+    "configuration file"
+)
+_FORCE_QUORUM = "force quorum with 'clussvc run /forcequorum:NODE,...'"
 
 
 class DeviceWorker:
-    """Performs one request at a time. ``answer`` is called on its thread."""
+    """Performs one disk request at a time. ``answer`` is called on the worker thread."""
 
     def __init__(
         self,
@@ -52,33 +55,37 @@ class DeviceWorker:
         *,
         repair: bool = False,
     ) -> None:
-        """``repair``: a damaged superblock is written anew, if the slots show that the disk is the cluster's."""
+        """With ``repair``, a damaged superblock is rewritten if the slots show that the disk belongs to this
+        cluster.
+        """
         self._quorum = quorum
         self._cluster_id = cluster_id
         self._open_device = open_device
         self._answer = answer
         self._device: QuorumDevice | None = None
         self._key = 0
-        """Under which this node is a registrant, as far as it knows; 0: it is none."""
+        """The reservation key that this node believes to be registered; 0 if none."""
         self._repair = repair
         self._repair_due = False
         self._requests: queue.SimpleQueue[DiskRequest | None] = queue.SimpleQueue()
-        """At most one, and None for the end. (Its waiting is done in C; a condition takes several times as long.)"""
+        """Holds at most one request, or None to stop. SimpleQueue waits in C and is several times faster than a
+        Condition.
+        """
         self._in_progress = False
         self._thread = threading.Thread(target=self._run, name="quorum-disk", daemon=True)
 
     def start(self) -> None:
-        """Begin to wait for requests."""
+        """Start the thread."""
         self._thread.start()
 
     def stop(self) -> None:
-        """End the thread. A device that hangs keeps it; the process can end without it."""
+        """Stop the thread. If the device hangs, the thread stays, but it does not keep the process from exiting."""
         self._requests.put(None)
         if self._thread.ident is not None:
             self._thread.join(STOP_TIMEOUT_S)
 
     def submit(self, request: DiskRequest) -> None:
-        """Perform this; the one before must have been answered. May be called from within ``answer``."""
+        """Queue a request. The previous one must have been answered. May be called from within ``answer``."""
         assert not self._in_progress, "a request is under way"
         self._in_progress = True
         self._requests.put(request)
@@ -98,7 +105,7 @@ class DeviceWorker:
             if isinstance(request, Register):
                 self._key = request.key
             if isinstance(request, Write) and self._repair_due:
-                # Who can write is a registrant, if that is needed.
+                # The write succeeded, so this node is registered if reservations are in use.
                 self._device.write(0, encode_superblock(superblock_of(self._quorum, self._cluster_id)))
                 self._repair_due = False
             return done
@@ -109,7 +116,7 @@ class DeviceWorker:
             if error.code == "device-lost":
                 self._close()
             elif error.code == "reservation-conflict":
-                # Who asks registers anew if it wants to, and never becomes a registrant behind its back.
+                # Never register again implicitly. The caller decides whether to.
                 self._key = 0
             return DiskFailed(code=error.code, detail=error.message)
 
@@ -139,9 +146,9 @@ class DeviceWorker:
 
 
 def check_identity(device: QuorumDevice, quorum: Quorum, cluster_id: str) -> None:
-    """Whether this is the cluster's quorum disk.
+    """Verify that the device is this cluster's quorum disk.
 
-    Raises ClusterError: ``device-unsuitable`` that says what it is instead, ``quorum-damaged``, or ``device-lost``.
+    Raises ClusterError: ``device-unsuitable`` with what the device is instead, ``quorum-damaged`` or ``device-lost``.
     """
     where = f"{quorum.device} is not the quorum disk of this cluster"
     try:
@@ -150,16 +157,16 @@ def check_identity(device: QuorumDevice, quorum: Quorum, cluster_id: str) -> Non
         if error.code == "quorum-damaged":
             raise ClusterError(
                 error.code,
-                f"{quorum.device}: {error.message}. Have a node start with --resetquorumlog, which writes it anew, or"
-                f" {_FORCE_QUORUM}",
+                f"{quorum.device}: {error.message}. Start a node with --resetquorumlog to rewrite it, or "
+                f"{_FORCE_QUORUM}",
             ) from error
         raise
     if device.sectors < quorum.sectors:
         raise ClusterError(
             "device-unsuitable",
-            f"{quorum.device} has {device.sectors} sectors of 4 KiB on this node, and the quorum disk uses"
-            f" {quorum.sectors}: it is another disk, or was made smaller. See that every node finds the same disk under"
-            " that name",
+            f"{quorum.device} has {device.sectors} sectors of 4 KiB on this node, but the quorum disk uses "
+            f"{quorum.sectors}: it is another disk or was shrunk. Make sure that every node finds the same disk under "
+            "that name",
         )
     if block is None:
         raise ClusterError(
@@ -169,19 +176,22 @@ def check_identity(device: QuorumDevice, quorum: Quorum, cluster_id: str) -> Non
     if block.cluster != cluster_id:
         raise ClusterError(
             "device-unsuitable",
-            f"{where} but of cluster {block.cluster_name!r}. {_SAME_DISK}. If that cluster has taken the disk,"
-            f" {_FORCE_QUORUM}; if this machine is to join that cluster, clean it up first: 'cluster node /forcecleanup'",
+            f"{where} but of cluster {block.cluster_name!r}. {_SAME_DISK}. If that cluster has taken over the disk, "
+            f"{_FORCE_QUORUM}; if this machine should join that cluster, clean it up first with 'cluster node "
+            "/forcecleanup'",
         )
     if f"{block.disk:016x}" != quorum.disk:
         if block.generation < quorum.generation:
-            which = f"the one of its quorum number {block.generation}, and it has number {quorum.generation} now"
+            which = (
+                f"the disk of its quorum generation {block.generation}; the current generation is {quorum.generation}"
+            )
         elif block.generation > quorum.generation:
             which = (
-                f"the one of its quorum number {block.generation}, and this node knows of no later one than number"
-                f" {quorum.generation}. Start any other node, from which this one learns where the quorum is now"
+                f"the disk of its quorum generation {block.generation}; this node only knows generation "
+                f"{quorum.generation}. Start any other node, from which this one will learn the current quorum"
             )
         else:
-            which = "another one that was prepared for it, and that it does not use"
+            which = "another disk that was prepared for it and is not in use"
         raise ClusterError(
             "device-unsuitable",
             f"{where} but {which}. {_SAME_DISK}",
@@ -189,13 +199,13 @@ def check_identity(device: QuorumDevice, quorum: Quorum, cluster_id: str) -> Non
     if quorum.reservations and not device.reservations:
         raise ClusterError(
             "device-unsuitable",
-            f"{quorum.device} was prepared with persistent reservations and has none on this node: connect it in the"
-            " same way on every node",
+            f"{quorum.device} was prepared with persistent reservations but has none on this node. Connect it in the "
+            "same way on every node",
         )
 
 
 def superblock_of(quorum: Quorum, cluster_id: str) -> Superblock:
-    """The superblock as the configuration has it; nodes that do not reach the disk need its geometry as well."""
+    """Build the superblock from the configuration. Nodes that cannot reach the disk also need its geometry."""
     return Superblock(
         cluster=cluster_id,
         cluster_name="",
@@ -208,14 +218,14 @@ def superblock_of(quorum: Quorum, cluster_id: str) -> Superblock:
 
 
 def _has_our_slots(device: QuorumDevice, quorum: Quorum) -> bool:
-    """Every slot carries the number that was drawn when the disk was prepared."""
+    """Return whether any slot carries the random disk id that was chosen when the disk was prepared."""
     return bool(decode_slots(device.read(FIRST_SLOT_SECTOR, SLOT_SECTORS), int(quorum.disk, 16)))
 
 
 def perform(device: QuorumDevice, request: DiskRequest) -> bytes:
-    """Have the device do it; empty for everything but a read.
+    """Perform a request on the device. Returns the data of a read, and empty bytes otherwise.
 
-    Raises ClusterError as the port says.
+    Raises ClusterError as documented by :class:`clussvc.ports.QuorumDevice`.
     """
     match request:
         case Read():

@@ -1,12 +1,12 @@
-"""A thread that drives one node of the quorum-disk log on the real clock.
+"""Thread that runs one node of the quorum disk log on the real clock.
 
-It sleeps until another node or the core has something for the log, or a deadline comes, and performs what the log wants
-then. All that others want passes through one bounded queue of calls.
+It sleeps until a peer or the core has input for the log or a deadline passes, and then performs the log's actions. All
+requests go through one bounded queue of calls.
 
-To wake a thread costs as much as a quick disk takes to write, so the two calls on the way of every entry do not wait
-for this one: a proposal, and the answer of the device, are made at once by the thread that has them, if the log has
-nothing to do at that moment (the *turn* is free and no call waits). So callbacks run on this thread, on that of the
-device, or on that of a proposer, but never two at a time; they must be short and never wait for the log itself.
+Waking a thread takes as long as a write to a fast disk. The two calls that every entry needs, the proposal and the
+device's reply, therefore run directly on the calling thread if the log is idle (the step lock is free and the queue is
+empty). So callbacks run on this thread, the device thread or a proposer's thread, but never concurrently. They must be
+short and must never wait for the log.
 """
 
 from __future__ import annotations
@@ -50,7 +50,9 @@ from clussvc.quorum.disk.owner_lease import DiskRole
 CALLS_MAX = 16_384
 INBOX_BYTES_MAX = 64 * 1024 * 1024
 GIVE_BACK_TIMEOUT_S = 2.0
-"""How long a node that stops waits for the disk to take note that it is free; else the others wait for its hold."""
+"""How long a stopping node waits to mark the disk as free. If that fails, the others wait for its disk lease
+to expire.
+"""
 STOP_TIMEOUT_S = 10.0
 
 log = structlog.get_logger()
@@ -63,12 +65,14 @@ _KINDS = {
 
 
 def reservation_key(cluster_id: str, node: int, boot: int) -> int:
-    """The key of this boot of a node: no other node, boot or cluster has it (but for a chance of one in 16 million)."""
+    """Return the reservation key of this boot of a node. It is unique, except that two clusters collide 1 in 16 million
+    times.
+    """
     return int(cluster_id[:6], 16) << 40 | (node & 0xFF) << 32 | boot & 0xFFFFFFFF
 
 
 class DiskLogThread:
-    """A running member of the log. Every method may be called from any thread."""
+    """A running member of the quorum disk log. Every method may be called from any thread."""
 
     def __init__(
         self,
@@ -89,7 +93,9 @@ class DiskLogThread:
         reset_log: bool = False,
         standby_reads: bool = True,
     ) -> None:
-        """``index``: what ``state_machine`` holds already. ``born_ms``, ``standby_reads``: see QuorumDiskLog."""
+        """``index`` is the last entry that ``state_machine`` contains. See QuorumDiskLog for ``born_ms`` and
+        ``standby_reads``.
+        """
         self._node = node_id
         self._send_frame = send
         self._notify = tell
@@ -112,7 +118,7 @@ class DiskLogThread:
         )
         self._worker = DeviceWorker(quorum, cluster_id, open_device, self._answered, repair=reset_log)
         self._step_lock = threading.Lock()
-        """Whoever has it lets the log act; taken before ``_wake`` by those who wait for it."""
+        """Held while the log runs. A thread that blocks on this lock must take it before ``_wake``."""
         self._sleeps_until_ms = 0
         self._wake = threading.Condition()
         self._calls: deque[Callable[[int], None]] = deque()
@@ -124,34 +130,34 @@ class DiskLogThread:
         self._free.set()
         self._reported_leader: tuple[int | None, bool] = (None, False)
         self.trouble = ""
-        """What the disk does not do, in a sentence; empty while it is well."""
+        """A sentence that describes the current disk problem; empty if there is none."""
         self._thread = threading.Thread(target=self._run, name=f"quorum-log-{node_id}", daemon=True)
 
-    # --- life -------------------------------------------------------------------------------------------------------
+    # --- Lifecycle ----------------------------------------------------------------------------------------------------
 
     def start(self) -> None:
-        """Begin to take part."""
+        """Start taking part in the log."""
         self._worker.start()
         self._thread.start()
 
     def stop(self) -> None:
-        """End the threads; waiting proposals are answered. Not from a callback."""
+        """Stop the threads and answer all pending proposals. Must not be called from a callback."""
         if self._giving_back:
             self._free.wait(GIVE_BACK_TIMEOUT_S)
         with self._step_lock, self._wake:
-            # With the turn: nobody is in the middle of anything.
+            # The step lock guarantees that no step is in progress.
             self._stopping = True
             self._wake.notify()
         if self._thread.ident is not None:
             self._thread.join(STOP_TIMEOUT_S)
             if self._thread.is_alive():
-                raise TimeoutError(f"the thread {self._thread.name} did not end within {STOP_TIMEOUT_S:.0f} s")
+                raise TimeoutError(f"the thread {self._thread.name} did not stop within {STOP_TIMEOUT_S:.0f} s")
         self._worker.stop()
 
-    # --- what others want -------------------------------------------------------------------------------------------
+    # --- Requests from other threads ----------------------------------------------------------------------------------
 
     def receive(self, sender: int, frame: bytes) -> None:
-        """Take a frame from an authenticated node; dropped when too many wait, or when it cannot be read."""
+        """Queue a frame from an authenticated node. It is dropped if it is malformed or the queue is full."""
         try:
             message = wire.decode(frame)
         except ClusterError as error:
@@ -172,11 +178,11 @@ class DiskLogThread:
         self._enqueue(receive)
 
     def peer_connected(self, node_id: int) -> None:
-        """The network below can reach a node now."""
+        """Handle a new transport connection to a node."""
         self._enqueue(lambda now_ms: self._log.peer_connected(NodeId(node_id), now_ms=now_ms), most=2 * CALLS_MAX)
 
     def peer_disconnected(self, node_id: int) -> None:
-        """The network below has lost a node."""
+        """Handle the loss of the transport connection to a node."""
         self._enqueue(lambda now_ms: self._log.peer_disconnected(NodeId(node_id), now_ms=now_ms), most=2 * CALLS_MAX)
 
     def contest(self, *, wanted: bool, client_networks: int) -> None:
@@ -200,7 +206,7 @@ class DiskLogThread:
         self._enqueue(lambda now_ms: self._log.set_timing(timing, now_ms=now_ms), most=2 * CALLS_MAX)
 
     def propose(self, command: bytes, timeout_s: float, done: Done) -> None:
-        """Have a command appended; ``done`` may run before this returns."""
+        """Propose a command. ``done`` may run before this method returns."""
 
         def tell(fate: CommandResult, detail: str) -> None:
             done(Outcome(kind=_KINDS[fate], detail=detail))
@@ -209,22 +215,22 @@ class DiskLogThread:
             self._log.propose(command, timeout_ms=int(timeout_s * 1000), done=tell, now_ms=now_ms)
 
         if not self._enqueue(propose, at_once=True):
-            tell(CommandResult.NOT_APPLIED, "this node's log has too much to do, or has stopped")
+            tell(CommandResult.NOT_APPLIED, "this node's replicated log is overloaded or has stopped")
 
     @property
     def leader(self) -> int | None:
-        """Who owns the disk, as of the last turn."""
+        """The owner of the disk as of the last step."""
         return self._reported_leader[0]
 
     @property
     def applied_index(self) -> int:
-        """The last entry applied, as of the last turn."""
+        """The last applied entry as of the last step."""
         return self._log.index
 
-    # --- the thread -------------------------------------------------------------------------------------------------
+    # --- The log thread -----------------------------------------------------------------------------------------------
 
     def _enqueue(self, call: Callable[[int], None], *, most: int = CALLS_MAX, at_once: bool = False) -> bool:
-        """Have the log do this, after all that was enqueued before; ``at_once``: on this thread, if it can be now."""
+        """Queue a call behind all earlier ones. With ``at_once``, run it on the calling thread if the log is idle."""
         with self._wake:
             if self._stopping or len(self._calls) >= most:
                 return False
@@ -272,7 +278,7 @@ class DiskLogThread:
                 self._step(calls)
 
     def _step(self, calls: Iterable[Callable[[int], None]]) -> None:
-        """Whoever calls this has the turn."""
+        """Run one step. The caller must hold the step lock."""
         for call in calls:
             call(_now_ms())
             self._perform(self._log.take())
@@ -313,12 +319,12 @@ class DiskLogThread:
     def _log_problem(self, trouble: DeviceProblem) -> None:
         self.trouble = trouble.detail
         if trouble.detail:
-            remedy = f". If no node reaches it any more, {FORCE_QUORUM_HINT}" if trouble.code == "device-lost" else ""
+            remedy = f". If no node can reach it any more, {FORCE_QUORUM_HINT}" if trouble.code == "device-lost" else ""
             log.warning("quorum.trouble", code=trouble.code, because=trouble.detail + remedy)
         else:
             log.info("quorum.well")
 
 
 def _now_ms() -> int:
-    """Milliseconds since boot. Time asleep counts: a hold must not outlive a suspended machine's night."""
+    """Return milliseconds since boot, including suspend, so that a disk lease also expires while the machine sleeps."""
     return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000

@@ -1,9 +1,9 @@
-"""What the nodes of a disk cluster say to each other about their log, as bytes: MessagePack, one form for each word.
+"""Wire format of the quorum disk log's messages between nodes: MessagePack, with one layout for each message type.
 
-Malformed input raises :class:`ClusterError`, never more; sizes are bounded by the streams' frames.
+Malformed input raises only :class:`ClusterError`. The stream's frame size limits the message size.
 
-LogMark and SlotWritten travel as an Answer for boot 0. No process has that boot, so releases that do not know these
-messages ignore them silently.
+LogMark and SlotWritten are encoded as an Answer for boot 0. No process has that boot number, so releases that do not
+know these messages ignore them.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ _ENCODER: Final = msgspec.msgpack.Encoder()
 
 
 def encode(message: LogMessage) -> bytes:
-    """One message as bytes."""
+    """Encode a message."""
     if isinstance(message, LogMark | SlotWritten):
         message = _as_answer(message)
     match message:
@@ -69,10 +69,7 @@ def _as_answer(message: LogMark | SlotWritten) -> ForwardReply:
 
 
 def decode(data: bytes) -> LogMessage:
-    """The inverse of encode.
-
-    Raises ClusterError(``malformed-message``), which is ``remote``.
-    """
+    """Decode a message. Raises ClusterError(``malformed-message``) with ``remote`` set."""
     try:
         number = data[0]
         fields = _DECODERS[number].decode(data[1:])
@@ -81,7 +78,7 @@ def decode(data: bytes) -> LogMessage:
         return _from_fields(number, fields)
     except (IndexError, ValueError, msgspec.MsgspecError) as error:
         raise ClusterError(
-            "malformed-message", f"a message about the log cannot be read: {error}", remote=True
+            "malformed-message", f"a message of the quorum disk log cannot be decoded: {error}", remote=True
         ) from error
 
 

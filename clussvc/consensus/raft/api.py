@@ -1,9 +1,9 @@
-"""The replicated log of a Majority Node Set, made of PySyncObj behind a guard, a journal and snapshots of our own.
+"""Public interface of the Raft log of a Majority Node Set: PySyncObj with our own guard, journal and snapshots.
 
-This module is the door: :class:`RaftThread` for the service, :class:`RaftNode` for tests and simulations, and the
-values they take and give. The library is used unmodified and pinned; ``guard`` says what it is guarded against.
+The service uses :class:`RaftThread`, and tests and simulations use :class:`RaftNode`. The library version is pinned and
+its source is unmodified. :mod:`clussvc.consensus.raft.protocol.guard` lists the defects that are worked around.
 
-Acknowledged means: on stable storage of a majority, in one order everywhere.
+An acknowledged entry is on the stable storage of a majority, in the same order on every node.
 """
 
 from __future__ import annotations

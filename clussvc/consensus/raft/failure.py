@@ -1,7 +1,7 @@
-"""Why a node of the log has stopped for good, and calls that must not raise through the library.
+"""Fatal errors of a Raft node, and callbacks that must not raise through PySyncObj.
 
-The library swallows some exceptions, and applies a command again when a callback raises. So what fails inside its code
-is remembered here, and raised when the step is over.
+The library swallows some exceptions, and applies a command again if a callback raises. An error inside library code is
+therefore recorded here and raised when the step is over.
 """
 
 from __future__ import annotations
@@ -12,28 +12,28 @@ from functools import partial
 from clussvc.consensus.raft.values import Done, Outcome
 
 Callback = Callable[[bytes | None, int], None]
-"""What the library calls with a result and a reason."""
+"""A callback that the library calls with a result and a reason."""
 
 
 class FatalErrorLatch:
-    """Of one node: the first one counts."""
+    """Keeps the first fatal error of one node."""
 
     def __init__(self) -> None:
         self.error: Exception | None = None
-        """None while the node works."""
+        """None while the node is working."""
 
     def record(self, error: Exception) -> None:
-        """Note a failure inside library code that would swallow it."""
+        """Record an error that library code would swallow."""
         if self.error is None:
             self.error = error
 
     def raise_if_any(self) -> None:
-        """Raise what was remembered."""
+        """Raise the recorded error, if any."""
         if self.error is not None:
             raise self.error
 
     def guarded(self, callback: Callback) -> Callback:
-        """The same callback for the library, which raises nothing."""
+        """Wrap a callback for the library so that it never raises."""
         return partial(self._call_back, callback)
 
     def _call_back(self, callback: Callback, result: bytes | None, reason: int) -> None:
@@ -43,14 +43,14 @@ class FatalErrorLatch:
             self.record(error)
 
     def complete(self, done: Done, outcome: Outcome) -> None:
-        """Say what became of a proposal; an exception ends the node."""
+        """Report the outcome of a proposal. An exception from the callback is fatal for the node."""
         error = call_safely(done, outcome)
         if error is not None:
             self.record(error)
 
 
 def call_safely(done: Done, outcome: Outcome) -> Exception | None:
-    """Call back; an exception comes back as a value, since it must not run through the library."""
+    """Run the callback and return its exception, if any, because exceptions must not pass through the library."""
     try:
         done(outcome)
     except Exception as error:  # noqa: BLE001

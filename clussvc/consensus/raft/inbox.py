@@ -1,4 +1,4 @@
-"""Frames of other nodes that wait for the next step of this one."""
+"""Bounded queue of received frames that wait for the node's next step."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections import deque
 
 
 class FrameQueue:
-    """Beyond its bounds a frame is dropped and counted; the others send again what matters."""
+    """A frame queue that drops and counts frames beyond its limits. Peers retransmit what matters."""
 
     def __init__(self, *, frames_max: int, bytes_max: int) -> None:
         self._frames_max = frames_max
@@ -19,7 +19,7 @@ class FrameQueue:
         return len(self._frames)
 
     def put(self, sender: int, frame: bytes) -> None:
-        """Keep a frame, if there is room."""
+        """Queue a frame if there is room."""
         if len(self._frames) >= self._frames_max or self._bytes + len(frame) > self._bytes_max:
             self.dropped += 1
             return
@@ -27,12 +27,12 @@ class FrameQueue:
         self._bytes += len(frame)
 
     def take(self) -> tuple[int, bytes]:
-        """The one that has waited for longest, and its sender."""
+        """Remove the oldest frame and return its sender and the frame."""
         sender, frame = self._frames.popleft()
         self._bytes -= len(frame)
         return sender, frame
 
     def clear(self) -> None:
-        """Forget them all."""
+        """Discard all frames."""
         self._frames.clear()
         self._bytes = 0

@@ -1,9 +1,8 @@
-"""PySyncObj behind its seams: the pinned release, and what is put in place of its clock, dice, journal and nodes.
+"""PySyncObj integration: the pinned version, and replacements for its clock, random numbers, journal and node class.
 
-The library looks up ``monotonicTime``, ``random``, ``createJournal`` and ``open`` as names of its modules. They are
-replaced once by functions that ask which node is running on the current thread, so several nodes can live in one
-process, each with its own clock. Outside any node they behave as they did before. Nothing private of the library is
-touched.
+The library looks up ``monotonicTime``, ``random``, ``createJournal`` and ``open`` as module globals. They are replaced
+once with functions that dispatch to the node running on the current thread. Several nodes can thus run in one process,
+each with its own clock. Outside a node, the functions behave as before. No private name of the library is used.
 """
 
 from __future__ import annotations
@@ -32,7 +31,7 @@ LIBRARY_VERSION = "0.3.17"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeContext:
-    """What the library finds around it while one node runs."""
+    """The clock, random number generator and journal that the library uses while one node runs."""
 
     now_s: Callable[[], float]
     rng: random.Random
@@ -49,7 +48,7 @@ _installed = False
 
 
 class RaftPeer(Node):  # type: ignore[misc]  # The library has no types.
-    """A node as the library sees it. The hash is the number, so the order of sets does not depend on the process."""
+    """A node as the library sees it. It hashes to its number, so that set order is the same in every process."""
 
     def __init__(self, node_id: int) -> None:
         super().__init__(str(node_id))
@@ -58,13 +57,13 @@ class RaftPeer(Node):  # type: ignore[misc]  # The library has no types.
         return int(self.id)
 
     def __reduce__(self) -> tuple[type[str], tuple[str]]:
-        # Membership entries then hold a plain text, which the library turns back into a node through our factory.
+        # Membership entries then contain a plain string, which the library converts back through our node factory.
         return str, (str(self.id),)
 
 
 @contextmanager
 def node_context(context: NodeContext) -> Iterator[None]:
-    """Run library code as one node."""
+    """Run library code in the context of one node."""
     before, _current.context = _current.context, context
     try:
         yield
@@ -73,13 +72,15 @@ def node_context(context: NodeContext) -> Iterator[None]:
 
 
 def install() -> None:
-    """Put the seams in place; idempotent. Raises ClusterError ``pysyncobj-version`` for any other release."""
+    """Install the replacements (idempotent). Raises ClusterError ``pysyncobj-version`` for any other library
+    version.
+    """
     global _installed
     if VERSION != LIBRARY_VERSION:
         raise ClusterError(
             "pysyncobj-version",
-            f"PySyncObj {VERSION} is installed, but only {LIBRARY_VERSION} has been proved safe behind our guard. "
-            f"Install it with: pip install pysyncobj=={LIBRARY_VERSION}",
+            f"PySyncObj {VERSION} is installed, but clussvc is only verified with {LIBRARY_VERSION}. Install it with: "
+            f"pip install pysyncobj=={LIBRARY_VERSION}",
         )
     with _install_lock:
         if _installed:
@@ -94,8 +95,8 @@ def install() -> None:
         library.monotonicTime = _now_s
         library.random = _NodeRandom()
         library_serializer.open = _open
-        # Nothing ever waits in the library's poller, so its wake-up pipe would only cost two descriptors and a write
-        # for each command.
+        # Nothing waits in the library's poller, so its wake-up pipe would only cost two descriptors and one write per
+        # command.
         library.PIPE_NOTIFIER_ENABLED = False
         _installed = True
 
@@ -106,10 +107,10 @@ def _now_s() -> float:
 
 
 def _open(path: str, mode: str) -> IO[bytes]:
-    """The library's ``open`` for snapshots it sends (``rb``) and has received (``wb``).
+    """Replace the library's ``open`` for snapshots that it sends (``rb``) or has received (``wb``).
 
-    Sending is the guard's work, which only needs to be told that a snapshot is wanted; the library would open the file
-    for each peer and never close it. So for our nodes there is nothing in it to read.
+    The guard sends snapshots itself and only needs to learn that one is wanted. The library would open the file for
+    each peer and never close it, so our nodes give it an empty file.
     """
     if _current.context is not None and mode == "rb":
         return io.BytesIO()
@@ -117,10 +118,10 @@ def _open(path: str, mode: str) -> IO[bytes]:
 
 
 class _NodeRandom:
-    """Stands in for the module ``random``, of which the library uses one function."""
+    """Replaces the ``random`` module, of which the library uses one function."""
 
     def random(self) -> float:
-        """A number in [0, 1) from the generator of the current node."""
+        """Return a number in [0, 1) from the current node's generator."""
         found = _current.context
         return found.rng.random() if found is not None else random.random()  # noqa: S311 (election timing, no secret)
 

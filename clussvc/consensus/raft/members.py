@@ -1,4 +1,4 @@
-"""Who counts in the log: computed from snapshot and journal, and changed by one node at a time."""
+"""Raft membership: computed from the snapshot and the journal, and changed one node at a time."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ MEMBERSHIP_TIMEOUT_S = 10.0
 
 
 class RaftMembers:
-    """The members of the log, as this node has read of them, and the change that it has asked for."""
+    """The members according to this node's log, and the membership change that it has requested."""
 
     def __init__(
         self, journal: Journal, base: frozenset[int], failure: FatalErrorLatch, now_s: Callable[[], float]
     ) -> None:
-        """``base``: the members before the changes that the journal has."""
+        """``base`` is the set of members before the changes in the journal."""
         self._journal = journal
         self.base = base
         self._failure = failure
@@ -29,10 +29,10 @@ class RaftMembers:
         self._in_flight: Done | None = None
         self._deadline_s = 0.0
         self.submitted = False
-        """Whether a change was asked for since the last step."""
+        """Whether a change was requested since the last step."""
 
     def at(self, index: int) -> frozenset[int]:
-        """After that entry of the log."""
+        """Return the members after the entry at ``index``."""
         if not self._journal.changes:
             return self.base
         members = set(self.base)
@@ -46,14 +46,14 @@ class RaftMembers:
         return frozenset(members)
 
     def current(self) -> frozenset[int]:
-        """By the newest entry, committed or not."""
+        """Return the members after the newest entry, committed or not."""
         return self.at(2**63)
 
-    # --- changes ----------------------------------------------------------------------------------------------------
+    # --- Membership changes -------------------------------------------------------------------------------------------
 
     @property
     def changing(self) -> bool:
-        """Whether this node waits for a change that it has asked for."""
+        """Whether a change that this node requested is still pending."""
         return self._in_flight is not None
 
     def refusal(
@@ -65,37 +65,39 @@ class RaftMembers:
         decision: WitnessDecision | None,
         reachable: Callable[[int], bool],
     ) -> str | None:
-        """Why a settled leader may not change that node's membership now. ``applied``: its last applied entry."""
+        """Return why an established leader may not add or remove the node now. ``applied`` is its last
+        applied entry.
+        """
         if self.changing or any(change.index > applied for change in self._journal.changes):
-            return "another change of the members is under way"
+            return "another membership change is in progress"
         if node_id == self._journal.identity.node_id:
             return "the leader cannot add or remove itself; stop it first, then ask the next leader"
         members = self.current()
         if adding and node_id in members:
-            return f"node {node_id} is a member already"
+            return f"node {node_id} is already a member"
         if not adding and node_id not in members:
             return f"node {node_id} is not a member"
         refused = change_refused(members, decision, node_id, adding=adding)
         if refused:
             return refused
         if adding and not is_virtual_voter(node_id) and not reachable(node_id):
-            return f"node {node_id} is not connected, and a member that cannot answer would hold up the cluster"
+            return f"node {node_id} is not connected, and an unreachable member would block the cluster"
         return None
 
     def begin(self, done: Done) -> Callback:
-        """A change is asked for; the answer is what the library has to call."""
+        """Start a change, and return the callback for the library."""
         self._in_flight = done
         self._deadline_s = self._now_s() + MEMBERSHIP_TIMEOUT_S
         self.submitted = True
         return self._failure.guarded(partial(self._done, done))
 
     def expire(self) -> None:
-        """Give up a change that has waited for too long."""
+        """Abandon a change that has timed out."""
         if self._in_flight is not None and self._now_s() >= self._deadline_s:
             self._end(Outcome(kind=OutcomeKind.UNKNOWN, detail="the change was not confirmed in time"))
 
     def fail(self, why: str) -> None:
-        """This node has ended."""
+        """Report the pending change as unknown because this node has stopped."""
         done, self._in_flight = self._in_flight, None
         if done is not None:
             call_safely(done, Outcome(kind=OutcomeKind.UNKNOWN, detail=why))
@@ -107,9 +109,11 @@ class RaftMembers:
         if reason == FAIL_REASON.SUCCESS:
             self._end(Outcome(kind=OutcomeKind.COMMITTED))
         elif reason in NOT_APPLIED:
-            self._end(Outcome(kind=OutcomeKind.REFUSED, detail="this node led no longer when the change was due"))
+            self._end(
+                Outcome(kind=OutcomeKind.REFUSED, detail="this node was no longer the leader when the change was due")
+            )
         else:
-            self._end(Outcome(kind=OutcomeKind.UNKNOWN, detail="the leader changed meanwhile"))
+            self._end(Outcome(kind=OutcomeKind.UNKNOWN, detail="the leader changed in the meantime"))
 
     def _end(self, outcome: Outcome) -> None:
         done, self._in_flight = self._in_flight, None

@@ -1,17 +1,16 @@
-"""One node of the replicated log, driven by hand: no thread, no clock, no socket of its own.
+"""One Raft node without a thread, clock or socket of its own. The caller (a thread or a simulator) runs its steps.
 
-A step is: messages in, guard's timer, proposals to the leader, one tick of the library, sync, messages out. Whoever
-drives it (a thread, a simulator) decides when. What the library cannot be trusted with is done here, beside the guard:
+A step receives messages, runs the guard's timer, routes proposals to the leader, ticks the library once, syncs the
+journal and sends messages. Together with the guard, this module takes over what PySyncObj does not do safely:
 
-* one replicated method whose body never raises; anything unexpected ends the process;
-* an own table of pending proposals with deadlines, own forwarding to the leader, and unknown outcomes called unknown
-  (``proposals``);
-* membership computed from snapshot and journal at start, changed by one node at a time, and only by a settled leader
-  (``members``);
-* snapshots with a checksum; a state that cannot be restored ends the process.
+* There is one replicated method, whose body never raises. Anything unexpected terminates the process.
+* Pending proposals have deadlines, are forwarded by our own messages, and may end as unknown (``proposals``).
+* Membership is computed from the snapshot and journal at start. Only an established leader changes it, one node at a
+  time (``members``).
+* Snapshots have a checksum. A state that cannot be restored terminates the process.
 
-Every error of the disk and every broken invariant ends in :meth:`RaftNode._die`: the node falls silent, reports once to
-``on_fatal`` and answers all waiting proposals with *unknown*.
+Every disk error and broken invariant ends in :meth:`RaftNode._die`. The node then sends nothing more, calls
+``on_fatal`` once, and answers all pending proposals with *unknown*.
 """
 
 from __future__ import annotations
@@ -60,9 +59,9 @@ from clussvc.quorum.virtual_voter import WitnessDecision
 FRAMES_PER_STEP_MAX = 512
 
 LEASE_LEFT_S = 0.15
-"""So much of its lease a leader must have left when it reads replies, or a short delay would cost it the lead."""
+"""The lease time that a leader must have left when it reads replies, so that a short delay does not depose it."""
 BUSY_STEP_S = 0.05
-"""The longest pause between two steps while something is under way."""
+"""The longest pause between steps while work is in progress."""
 _NEVER_S = 1e12
 
 
@@ -87,7 +86,7 @@ class RaftStatistics:
 
 
 class _Library(SyncObj):  # type: ignore[misc]  # The library has no types.
-    """The library's node with the one replicated method."""
+    """The library node, with the single replicated method."""
 
     def __init__(self, owner: RaftNode, *args: Any, **kwargs: Any) -> None:
         self._owner = owner
@@ -100,7 +99,7 @@ class _Library(SyncObj):  # type: ignore[misc]  # The library has no types.
 
 
 class RaftNode:
-    """A member of the log. Not thread-safe: one thread owns it."""
+    """A member of the Raft log. Not thread-safe."""
 
     def __init__(
         self,
@@ -122,13 +121,16 @@ class RaftNode:
         past: PriorProgress = NO_PRIOR_PROGRESS,
         wall_s: Callable[[], float] = lambda: 0.0,
     ) -> None:
-        """Open or create the journal in ``folder`` and restore the state of the snapshot beside it.
+        """Open or create the journal in ``folder``, and restore the snapshot next to it.
 
-        ``begun``: this node has never taken part in this log, and begins with the snapshot (:func:`beginning`).
-        ``members`` and ``joining`` count at the first boot only, and are remembered: the founding members (the same on
-        each of them), or for a node that joins a running cluster all its members and itself, with ``joining`` set.
-        ``send`` must not block and may drop; ``now_s`` is monotonic, ``wall_s`` the time since 1970. Raises
-        ClusterError when files are missing, damaged or foreign, or another release of the library is installed.
+        ``begun`` means that this node has never taken part in this log and starts from :func:`initial_snapshot`.
+        ``members`` and ``joining`` are used only at the first boot and are then stored. For a new cluster, ``members``
+        are the initial members, identical on each of them. For a node that joins a running cluster, they are all
+        current members plus the node itself, and ``joining`` is set.
+
+        ``send`` must not block and may drop frames. ``now_s`` is monotonic, and ``wall_s`` is the time since 1970.
+        Raises ClusterError if files are missing, damaged or belong to another node, or if the wrong PySyncObj version
+        is installed.
         """
         settings.validate()
         install()
@@ -148,7 +150,7 @@ class RaftNode:
             node_id, settings, self._failure, boot=rng.getrandbits(62), now_s=now_s, applied=lambda: self._applied
         )
         self._fallback_from_s = float("inf")
-        """From when on a leader steps down by times that were changed."""
+        """When the leader's step-down timeout switches to the changed times."""
         self._inbox = FrameQueue(frames_max=settings.inbox_frames_max, bytes_max=settings.inbox_bytes_max)
         snapshot = self._open_journal(folder, members, first_boot=first_boot, joining=joining, begun=begun)
         self._context = NodeContext(now_s=now_s, rng=rng, journal=self._journal)
@@ -166,7 +168,7 @@ class RaftNode:
     def _open_journal(
         self, folder: Path, members: frozenset[int], *, first_boot: bool, joining: bool, begun: bool
     ) -> Snapshot | None:
-        """The answer is the snapshot beside it."""
+        """Open the journal and return the snapshot stored next to it, if any."""
         folder.mkdir(parents=True, exist_ok=True)
         identity = JournalIdentity(
             cluster_id=self._cluster_id, node_id=self._node_id, members=tuple(sorted(members)), joining=joining
@@ -175,7 +177,7 @@ class RaftNode:
         if snapshot is not None and first_boot and not begun and self._storage.read(folder / JOURNAL_NAME) is None:
             raise ClusterError(
                 "folder-not-empty",
-                f"{self._snapshot_path} exists without a journal; a new node needs an empty folder {folder}.",
+                f"{self._snapshot_path} exists without a journal. A new node needs an empty directory {folder}.",
             )
         self._journal = Journal(folder / JOURNAL_NAME, identity, self._storage, create=first_boot)
         return snapshot
@@ -200,7 +202,7 @@ class RaftNode:
             on_forward=self._proposals.receive,
             on_reminder=self._reminded,
             joining=self._journal.identity.joining,
-            # Who has a log for itself has promised nothing to others.
+            # The only member of a log has acknowledged nothing to other nodes.
             has_forgotten=past.reverted and self._members.current() != {self._node_id},
             wall_s=wall_s,
             seen=self._index_of_command(past.applied, snapshot),
@@ -216,7 +218,7 @@ class RaftNode:
             commandsWaitLeader=False,
             **_library_times(settings),
             dynamicMembershipChange=True,
-            # Compaction is asked for by :meth:`_compact_if_due`, never by the library's own counting.
+            # Only :meth:`_compact_if_due` triggers compaction, never the library's own thresholds.
             logCompactionMinEntries=2**40,
             logCompactionMinTime=_NEVER_S,
             logCompactionBatchSize=65_536,
@@ -234,7 +236,9 @@ class RaftNode:
             return self._first_tick(folder, snapshot, configuration)
 
     def _first_tick(self, folder: Path, snapshot: Snapshot | None, configuration: SyncObjConf) -> Any:
-        """It restores the snapshot; nothing may be received before."""
+        """Create the library node and run its first tick, which restores the snapshot. Nothing may be received before
+        this.
+        """
         others = [self._guard.peer(node) for node in sorted(self._members.current() - {self._node_id})]
         raft = _Library(
             self,
@@ -247,8 +251,8 @@ class RaftNode:
         self._guard.attach(raft)
         if self._members.current() == {self._node_id}:
             self._guard.raise_term()
-            # Alone there is nobody to wait for: the library's own message asks for an election at the next tick. It
-            # accepts it from its leader only, and there is none yet.
+            # A single member need not wait. The library's timeout_now message starts an election at the next tick. It
+            # is accepted only from the leader, and there is none yet.
             self._guard.time_out()
         self._replaying = True
         try:
@@ -257,7 +261,7 @@ class RaftNode:
             raise ClusterError("log-unusable", f"The replicated log in {folder} cannot be used: {error}") from error
         finally:
             self._replaying = False
-        # A node that is alone leads, commits and applies what follows the snapshot in the same tick.
+        # A single member becomes the leader, commits and applies the entries after the snapshot in the same tick.
         if snapshot is not None and raft.raftLastApplied < snapshot.index:
             self._failure.record(
                 ClusterError("log-unusable", f"The library did not accept the snapshot {self._snapshot_path}.")
@@ -269,20 +273,20 @@ class RaftNode:
             ) from failure
         return raft
 
-    # --- driving ------------------------------------------------------------------------------------------------------
+    # --- Running ------------------------------------------------------------------------------------------------------
 
     def receive(self, sender: int, frame: bytes) -> None:
-        """Take a frame from an authenticated node for the next step. Beyond the bounds it is dropped."""
+        """Queue a frame from an authenticated node for the next step. It is dropped if the queue is full."""
         if self._failure.error is not None or self._closed:
             return
         self._inbox.put(sender, frame)
 
     def count_dropped_frames(self, count: int) -> None:
-        """Count frames for which whoever drives this node had no room, among those for which there is none here."""
+        """Add the frames that the caller dropped for lack of space to this node's counter."""
         self._inbox.dropped += count
 
     def step(self) -> None:
-        """Do all that is due now."""
+        """Do all work that is due now."""
         if self._failure.error is not None or self._closed:
             return
         try:
@@ -305,11 +309,11 @@ class RaftNode:
         self._expire()
         self._proposals.route()
         self._compact_if_due()
-        # Entries that are applied in this tick have changed the membership when they were appended; applying them again
-        # would bring back a change that a later entry has undone. Only a change asked for right now may take effect.
-        # A leader that asks for one has none unapplied in its log.
+        # Membership entries take effect when they are appended. Applying them again in this tick would restore a change
+        # that a later entry has undone, so only a change requested right now may take effect. A leader that requests
+        # one has no unapplied membership entries.
         self._replaying = not (self._members.submitted and self._guard.is_leader)
-        # What this node tells of as applied it has on its disk; the others hold it to that
+        # Entries that this node reports as applied must be on its disk, because the other nodes check that
         # (docs/decisions/nodes-put-back.md).
         self._journal.sync()
         try:
@@ -320,8 +324,8 @@ class RaftNode:
         self._failure.raise_if_any()
         self._check_members()
         if self._guard.reverted and self._state_machine.readmitted:
-            # Somebody has written that after this node had forgotten, and a majority without it has it on its disks. So
-            # all that it can have promised before is in the log up to there, or will never count
+            # The admission was written after this node was reverted, and a majority without it has stored that entry.
+            # So everything it may have acknowledged earlier is in the log up to there, or will never be committed
             # (docs/decisions/nodes-put-back.md).
             self._guard.mark_recovered()
         self._guard.flush()
@@ -329,7 +333,7 @@ class RaftNode:
         self._failure.raise_if_any()
 
     def next_wake_s(self) -> float:
-        """The latest time of the next step, if nothing is received or proposed before."""
+        """Return the latest time for the next step, unless a frame or proposal arrives earlier."""
         now = self._now_s()
         if self._failure.error is not None or self._closed:
             return now + 1.0
@@ -337,16 +341,19 @@ class RaftNode:
         if self._inbox or alone or self._guard.can_commit_more:
             return now
         wake = min(self._guard.next_wake_s(), self._proposals.deadline_s)
-        # With work under way the library is asked again soon; without, only messages and the guard's times matter.
+        # While work is in progress, tick the library again soon. Otherwise only messages and the guard's timers matter.
         idle = self._proposals.idle and not self._members.changing and self._guard.idle
         return (
             wake if idle and self._raft.raftLastApplied >= self._raft.raftCommitIndex else min(wake, now + BUSY_STEP_S)
         )
 
     def replies_due_s(self) -> float | None:
-        """None: whatever a peer says may matter at once. Otherwise this node leads and nobody waits for anything, so
-        replies only extend its lease, and are early enough at that time: with the next heartbeat if the lease is long
-        enough for that (then infinity), or soon after this node has spoken last."""
+        """Return until when reading replies can be deferred, or None if any message may be urgent.
+
+        Replies can wait while this node is an idle leader, because they only extend its lease. If the lease is long
+        enough, they wait for the next heartbeat and the result is infinity. Otherwise they are due shortly after the
+        last append.
+        """
         if self._failure.error is not None or self._closed or not self._guard.is_leader or not self._guard.idle:
             return None
         waits = self._members.changing or self._inbox or not self._proposals.idle
@@ -358,13 +365,13 @@ class RaftNode:
         return self._guard.appended_s + settings.heartbeat_s / 4
 
     def peer_connected(self, node_id: int) -> None:
-        """The network below can reach a node now."""
+        """Handle a new transport connection to a node."""
         if self._failure.error is None and not self._closed:
             with node_context(self._context):
                 self._guard.peer_connected(node_id)
 
     def peer_disconnected(self, node_id: int) -> None:
-        """The network below has lost a node. Forwarded proposals that wait for it are sent again, to whoever leads."""
+        """Handle the loss of the connection to a node. Proposals forwarded to it are resent to the current leader."""
         if self._failure.error is not None or self._closed:
             return
         with node_context(self._context):
@@ -373,10 +380,10 @@ class RaftNode:
             self._proposals.send_again(node_id)
 
     def set_timing(self, *, heartbeat_ms: int, election_timeout_ms: int) -> None:
-        """Speak and be patient by other times from now on. Raises ValueError as RaftSettings does.
+        """Use a new heartbeat interval and election timeout. Raises ValueError like :meth:`RaftSettings.validate`.
 
-        While the nodes differ, a patient one may keep to a leader that others have given up, or ask in vain; both end
-        when all have read of the change.
+        Until all nodes have applied the change, a node with a longer timeout may stick to a leader that others have
+        abandoned, or a pre-vote may fail.
         """
         former = self._settings
         fresh = replace(former, heartbeat_ms=heartbeat_ms, election_timeout_ms=election_timeout_ms)
@@ -384,33 +391,36 @@ class RaftNode:
         self._settings = self._proposals.settings = fresh
         self._guard.set_settings(fresh)
         self._set_library_times(fresh)
-        # A leader has had no answer for as long as it did not speak; by shorter times it would step down for that.
+        # The leader has had no replies since its last heartbeat, and a shorter timeout would make it step down for
+        # that.
         self._library_settings.leaderFallbackTimeout = max(former.election_timeout_s_max, fresh.election_timeout_s_max)
         self._fallback_from_s = self._now_s() + former.election_timeout_s_max
 
     def _set_library_times(self, settings: RaftSettings) -> None:
-        """The library reads these anew whenever it needs them."""
+        """Update the library's times, which it rereads on every use."""
         for name, value in _library_times(settings).items():
             setattr(self._library_settings, name, value)
 
     def forget_leader(self, node_id: int) -> None:
-        """The process of that node is certainly over; if it led, an election need not wait for its silence."""
+        """Handle the certain exit of a node's process. If it was the leader, the election need not wait for a
+        timeout.
+        """
         if self._failure.error is None and not self._closed:
             with node_context(self._context):
                 self._guard.forget_leader(node_id)
 
     def use_decision(self, decision: WitnessDecision) -> None:
-        """The witness has decided this (docs/decisions/tie-breakers.md)."""
+        """Apply the witness's decision (docs/decisions/tie-breakers.md)."""
         if self._failure.error is None and not self._closed:
             self._guard.use_decision(decision)
 
     def fail(self, error: Exception) -> None:
-        """End for good, because whoever drives this node cannot go on; as after an error of its own."""
+        """Stop permanently because the caller has failed, as after an internal error."""
         if self._failure.error is None and not self._closed:
             self._die(error)
 
     def close(self) -> None:
-        """Release the files. Waiting proposals end as unknown, or refused when they never left."""
+        """Close the files. Pending proposals end as unknown, or as refused if they were never sent."""
         if self._closed:
             return
         self._closed = True
@@ -420,13 +430,13 @@ class RaftNode:
         self._journal.close()
         self._fail_all("the node was stopped")
 
-    # --- proposing ----------------------------------------------------------------------------------------------------
+    # --- Proposing ----------------------------------------------------------------------------------------------------
 
     def propose(self, command: bytes, timeout_s: float, done: Done) -> None:
-        """Have a command applied on all nodes; ``done`` is called once, during a later step or at once for a refusal.
+        """Propose a command for all nodes. ``done`` is called once, in a later step or immediately for a refusal.
 
-        Without a leader the proposal waits; it is refused when it could not be sent within ``timeout_s`` seconds. An
-        attempt whose answer is lost is repeated, so the state machine must recognise requests that it has applied.
+        Without a leader the proposal waits, and is refused if it could not be sent within ``timeout_s``. An attempt
+        whose reply is lost is repeated, so the state machine must recognise requests that it has already applied.
         """
         refusal = self._refusal(command)
         if refusal is not None:
@@ -436,11 +446,11 @@ class RaftNode:
 
     def _refusal(self, command: bytes) -> str | None:
         if self._failure.error is not None or self._closed:
-            return "this node's log has stopped"
+            return "this node's Raft log has stopped"
         if len(command) > self._settings.command_bytes_max:
             return f"the command has {len(command)} bytes; at most {self._settings.command_bytes_max} are allowed"
         if len(self._proposals) >= self._settings.pending_max:
-            return f"{len(self._proposals)} proposals are waiting already; try again later"
+            return f"{len(self._proposals)} proposals are already waiting; try again later"
         return None
 
     def _expire(self) -> None:
@@ -454,14 +464,14 @@ class RaftNode:
         self._proposals.fail_all(why)
         self._members.fail(why)
 
-    # --- membership ---------------------------------------------------------------------------------------------------
+    # --- Membership ---------------------------------------------------------------------------------------------------
 
     def add_member(self, node_id: int, done: Done) -> None:
-        """Let a node count; on the leader only. From then on it is needed for majorities, so it must be reachable."""
+        """Add a voting member (leader only). It counts towards majorities immediately, so it must be reachable."""
         self._change(node_id, done, adding=True)
 
     def remove_member(self, node_id: int, done: Done) -> None:
-        """Let a node count no longer; on the leader only, which cannot remove itself. Stop it afterwards."""
+        """Remove a member (leader only), which the caller should then stop. The leader cannot remove itself."""
         self._change(node_id, done, adding=False)
 
     def _change(self, node_id: int, done: Done, *, adding: bool) -> None:
@@ -476,11 +486,11 @@ class RaftNode:
 
     def _change_refusal(self, node_id: int, *, adding: bool) -> str | None:
         if self._failure.error is not None or self._closed:
-            return "this node's log has stopped"
+            return "this node's Raft log has stopped"
         if not self.is_leader_with_lease:
             leader = self.leader
             other = f"; ask node {leader}" if leader not in (None, self._node_id) else ""
-            return f"node {self._node_id} is not a settled leader{other}"
+            return f"node {self._node_id} is not an established leader{other}"
         return self._members.refusal(
             node_id,
             adding=adding,
@@ -490,7 +500,7 @@ class RaftNode:
         )
 
     def _index_of_command(self, command: int, snapshot: Snapshot | None) -> int:
-        """The index of a command by its number, or of the last entry before it that the journal has."""
+        """Return the log index of a command number, or of the last earlier entry that the journal contains."""
         left, index = command - (snapshot.applied if snapshot is not None else 0), 0
         for entry in self._journal[0 : len(self._journal)]:
             if left <= 0:
@@ -501,9 +511,10 @@ class RaftNode:
         return index
 
     def _node_for(self, text: str) -> RaftPeer:
-        """The library's factory of nodes, called when it reads a membership entry.
+        """Create a node object when the library reads a membership entry.
 
-        While it replays entries that are in force already it gets this node itself, which it never adds or removes.
+        While the library replays entries that are already in effect, it gets this node itself, which it never adds or
+        removes.
         """
         return self._guard.peer(self._node_id if self._replaying else int(text))
 
@@ -512,19 +523,19 @@ class RaftNode:
         if mine != theirs:
             raise RaftFatal(f"the library counts {sorted(theirs)} as other members, the log says {sorted(mine)}")
 
-    # --- state, snapshots and the end ---------------------------------------------------------------------------------
+    # --- State machine, snapshots and fatal errors --------------------------------------------------------------------
 
     def _apply(self, text: str) -> bytes:
-        """The body of the one replicated method, called by the library in log order."""
+        """Apply a command. This is the body of the replicated method, which the library calls in log order."""
         self._failure.raise_if_any()
         retired = self._state_machine.retired
         try:
             result = self._state_machine.apply(self._applied + 1, text.encode("latin-1"))
         except BaseException as error:
-            # The library would try the same command again and again. The exception leaves its loop, and the node ends.
+            # The library would retry the command for ever. The exception breaks its loop and stops the node.
             self._failure.record(error if isinstance(error, Exception) else RuntimeError(repr(error)))
             raise RaftFatal(f"command {self._applied + 1} could not be applied: {error!r}") from error
-        # What follows the last command has no number; the log of the next quorum goes on with the next one.
+        # Commands after the final entry are not numbered. The next quorum's log continues the numbering.
         self._applied += 0 if retired else 1
         return result
 
@@ -536,7 +547,9 @@ class RaftNode:
             self._raft.forceLogCompaction()
 
     def _write_snapshot(self, path: str, data: tuple[Entry, Entry, Iterable[RaftPeer]]) -> None:
-        """The library's serializer; it renames the file afterwards. It swallows what is raised, so it is remembered."""
+        """Write a snapshot for the library, which then renames the file. Errors are recorded because it
+        swallows them.
+        """
         last, previous, _ = data
         try:
             snapshot = Snapshot(
@@ -551,15 +564,17 @@ class RaftNode:
         except Exception as error:
             self._failure.record(error)
             raise
-        # The library trims the journal in its next tick, up to exactly these entries. Until then older changes are
-        # counted on top of newer members, which is harmless: for each node the last change decides.
+        # The library trims the journal up to these entries in its next tick. Until then, older changes are replayed on
+        # top of the newer members. That is harmless, because the last change for each node wins.
         self._members.base = frozenset(snapshot.members)
-        # The entry that admitted this node may be trimmed before anybody looks for it.
+        # The entry that added this node may be trimmed before it has been checked for.
         self._guard.log_replaced(self._members.base)
         self._snapshots_written += 1
 
     def _load_snapshot(self, path: str) -> tuple[Entry, Entry, list[RaftPeer]]:
-        """The library's deserializer, at start and when a snapshot was received; failures are remembered, as above."""
+        """Load a snapshot for the library, at start or after receiving one. Errors are recorded because it swallows
+        them.
+        """
         try:
             self._storage.sync_file(Path(path))
             self._storage.sync_directory(Path(path).parent)
@@ -598,41 +613,41 @@ class RaftNode:
         assert cause is not None
         self._inbox.clear()
         self._journal.close()
-        self._fail_all(f"this node's log has failed: {cause}")
+        self._fail_all(f"this node's Raft log has failed: {cause}")
         self._on_fatal(cause)
 
-    # --- what others may know -----------------------------------------------------------------------------------------
+    # --- Status -------------------------------------------------------------------------------------------------------
 
     @property
     def node_id(self) -> int:
-        """This node."""
+        """The number of this node."""
         return self._node_id
 
     @property
     def failure(self) -> Exception | None:
-        """Why this node has stopped for good; None while it works."""
+        """The error that stopped this node permanently; None while it is working."""
         return self._failure.error
 
     @property
     def reverted(self) -> bool:
-        """Whether this node has promised more than it knows of, so that its vote is void."""
+        """Whether this node has acknowledged more than its files contain, which voids its vote."""
         return self._guard.reverted
 
     def mark_reverted(self) -> None:
-        """It has turned out that it has."""
+        """Mark this node as reverted to an earlier state."""
         if self._failure.error is None and not self._closed and self.members != {self._node_id}:
             with node_context(self._context):
                 self._guard.mark_reverted()
 
     def remind(self, node_id: int, applied: int) -> None:
-        """Tell a node that it has said that it had applied so many commands."""
+        """Tell a node how many commands it has previously reported as applied."""
         if self._failure.error is None and not self._closed:
             self._guard.queue_message(node_id, wire.Reminder(applied))
 
     def _reminded(self, applied: int) -> None:
         machine = self._state_machine
         if self._guard.is_leader or machine.retired or machine.readmitted:
-            # A leader has the newest log that a majority knows of, and who was admitted has read it.
+            # A leader has the newest log that a majority knows, and a readmitted node has read that log.
             return
         last = int(self._raft.raftLastApplied)
         held = self._applied + sum(is_command(entry) for entry in self._journal[0:] if entry[1] > last)
@@ -641,22 +656,22 @@ class RaftNode:
 
     @property
     def reached(self) -> RaftPosition:
-        """How far this node has gone, as far as it is on its disk."""
+        """This node's term and log position, as stored on its disk."""
         return self._journal.getCurrentTerm(), self._journal.last_term, self._journal.last_index
 
     @property
     def members(self) -> frozenset[int]:
-        """The nodes that count, by the newest entry of the log, committed or not."""
+        """The voting members after the newest log entry, committed or not."""
         return self._members.current()
 
     @property
     def leader(self) -> int | None:
-        """Who leads, as far as this node has heard; it may be mistaken."""
+        """The leader according to this node, which may be outdated."""
         return self._guard.leader() if self._failure.error is None else None
 
     @property
     def is_leader_with_lease(self) -> bool:
-        """Whether this node certainly is the only leader now, and has applied all that was committed before it led."""
+        """Whether this node is certainly the only leader now and has applied everything committed before its term."""
         if self._failure.error is not None or self._closed or not self._guard.is_leader:
             return False
         settled = self._journal.term_at(self._raft.raftLastApplied) == self._raft.raftCurrentTerm
@@ -664,7 +679,9 @@ class RaftNode:
 
     @property
     def lease_until_s(self) -> float:
-        """Until when, on this node's clock, no other node can have been elected; minus infinity without leadership."""
+        """The time on this node's clock until which no other node can have been elected; -infinity if it is not the
+        leader.
+        """
         return self._guard.lease_until_s()
 
     @property
@@ -673,7 +690,7 @@ class RaftNode:
         return self._applied
 
     def statistics(self) -> RaftStatistics:
-        """Counters of this node."""
+        """Return the counters of this node."""
         drops = dict(self._guard.drops)
         if self._inbox.dropped:
             drops["inbox full"] = self._inbox.dropped
@@ -696,7 +713,7 @@ class RaftNode:
 
 
 def _library_times(settings: RaftSettings) -> dict[str, float]:
-    """The times of the library, by the names of its options."""
+    """Return the library's timing options by name."""
     shortest = settings.election_timeout_s
     return {
         "appendEntriesPeriod": settings.heartbeat_s,

@@ -1,7 +1,8 @@
-"""What is pending: proposals of this node until it is known what became of them, and those that it carries for others.
+"""Pending Raft proposals: this node's own until their outcome is known, and those forwarded by other nodes.
 
-Without a leader a proposal waits; with one it is handed to the library there, by a message of our own if that is
-another node. An attempt whose answer is lost is repeated. An outcome that nobody can know is called unknown.
+A proposal waits while there is no leader. It is then passed to the leader's library, by our own message if the leader
+is another node. An attempt whose reply is lost is repeated. An outcome that cannot be determined is reported as
+unknown.
 """
 
 from __future__ import annotations
@@ -29,10 +30,10 @@ NOT_APPLIED = frozenset(
         FAIL_REASON.REQUEST_DENIED,
     }
 )
-"""The library's reasons that mean: this attempt was in vain for certain."""
+"""The library's failure reasons that mean that the attempt was certainly not applied."""
 
 FORWARDED_S_MAX = 30.0
-"""After so long nobody waits any more for what was carried for another node."""
+"""A forwarded proposal is dropped after this time, when its sender no longer waits for it."""
 
 
 @dataclass(slots=True)
@@ -46,13 +47,13 @@ class _Pending:
     sent_to: int | None = None
     sent_s: float = 0.0
     uncertain: bool = False
-    """An earlier attempt may have been applied, or may be yet."""
+    """An earlier attempt may have been applied, or may still be."""
     result: tuple[int, bytes] | None = None
-    """Committed on the leader with this index and result; waits until this node has applied it too."""
+    """The index and result with which the leader committed it. It completes when this node has applied it too."""
 
 
 class PendingProposals:
-    """Of one node of the log."""
+    """The pending proposals of one Raft node."""
 
     def __init__(
         self,
@@ -64,7 +65,7 @@ class PendingProposals:
         now_s: Callable[[], float],
         applied: Callable[[], int],
     ) -> None:
-        """``applied``: how many commands this node has applied."""
+        """``applied`` returns the number of commands that this node has applied."""
         self._node_id = node_id
         self.settings = settings
         self._failure = failure
@@ -82,7 +83,7 @@ class PendingProposals:
         self._forwarded_sweep_s = 0.0
 
     def attach(self, guard: Guard, raft: Any) -> None:
-        """Meet the guard and the library's node; nothing is sent or received before."""
+        """Attach the guard and the library node. Nothing is sent or received before this."""
         self._guard = guard
         self._raft = raft
 
@@ -91,18 +92,18 @@ class PendingProposals:
 
     @property
     def idle(self) -> bool:
-        """Whether nobody waits for anything, here or on another node."""
+        """Whether no own or forwarded proposal is pending."""
         return not (self._pending or self._forwarded)
 
     @property
     def deadline_s(self) -> float:
-        """When the next one is given up; infinity if there is none."""
+        """When the next proposal times out; infinity if there is none."""
         return self._deadlines[0][0] if self._deadlines else float("inf")
 
-    # --- proposing --------------------------------------------------------------------------------------------------
+    # --- Proposing ----------------------------------------------------------------------------------------------------
 
     def add(self, command: bytes, timeout_s: float, done: Done) -> None:
-        """Have it sent with the next step."""
+        """Queue a command to be sent in the next step."""
         self._requests += 1
         pending = _Pending(self._requests, command, self._now_s() + timeout_s, done)
         self._pending[pending.request] = pending
@@ -110,7 +111,7 @@ class PendingProposals:
         heapq.heappush(self._deadlines, (pending.deadline_s, pending.request))
 
     def route(self) -> None:
-        """Send what waits to the leader, and again what got no answer."""
+        """Send waiting proposals to the leader, and resend those that got no reply."""
         if not self._pending:
             return
         leader = self._guard.leader()
@@ -134,13 +135,13 @@ class PendingProposals:
                 self._guard.queue_message(leader, wire.ForwardRequest(self._boot, pending.request, pending.command))
 
     def send_again(self, former: int) -> None:
-        """What was sent to that node may be lost with it."""
+        """Resend the proposals that were sent to that node, because they may be lost."""
         for pending in self._pending.values():
             if pending.sent_to == former:
                 self._unsend(pending)
 
     def _unsend(self, pending: _Pending, *, certain: bool = False) -> None:
-        """Have a proposal sent again; unless it is ``certain`` that the attempt was in vain, its outcome stays open."""
+        """Queue a proposal again. Its outcome becomes uncertain unless it is ``certain`` that the attempt failed."""
         if pending.sent_to is not None:
             pending.uncertain = pending.uncertain or not certain
             pending.sent_to = None
@@ -159,10 +160,10 @@ class PendingProposals:
         else:
             self._unsend(pending, certain=reason in NOT_APPLIED)
 
-    # --- between nodes ----------------------------------------------------------------------------------------------
+    # --- Forwarding ---------------------------------------------------------------------------------------------------
 
     def receive(self, sender: int, message: wire.ForwardRequest | wire.ForwardReply) -> None:
-        """A command of another node, or what became of one of this node."""
+        """Handle a forwarded command, or the reply to one that this node forwarded."""
         match message:
             case wire.ForwardRequest():
                 self._propose_forwarded(sender, message)
@@ -170,7 +171,7 @@ class PendingProposals:
                 self._forward_answered(sender, message)
 
     def _propose_forwarded(self, sender: int, message: wire.ForwardRequest) -> None:
-        """Propose for another node, as leader."""
+        """As the leader, propose a command for another node."""
         key = (sender, message.boot, message.request)
         if key in self._forwarded:
             return
@@ -205,17 +206,15 @@ class PendingProposals:
         elif pending.sent_to != sender:
             self._guard.drops["answer of a former leader"] += 1
         elif message.status == "busy" and not pending.uncertain:
-            self._finish(
-                pending, Outcome(kind=OutcomeKind.REFUSED, detail=f"node {sender}, the leader, has too much to do")
-            )
+            self._finish(pending, Outcome(kind=OutcomeKind.REFUSED, detail=f"the leader, node {sender}, is overloaded"))
         elif message.status == "lost":
             self._unsend(pending, certain=True)
-        # A node that does not lead is asked again when the attempt times out, or another one when a leader is heard.
+        # After "not-leader", the proposal is resent when the attempt times out or a new leader is known.
 
-    # --- outcomes ---------------------------------------------------------------------------------------------------
+    # --- Outcomes -----------------------------------------------------------------------------------------------------
 
     def settle(self) -> None:
-        """Hand out the results of forwarded commands that this node has applied by now."""
+        """Complete the forwarded commands that this node has applied by now."""
         if not self._unapplied:
             return
         waiting, self._unapplied = self._unapplied, []
@@ -229,7 +228,7 @@ class PendingProposals:
                 self._unapplied.append(pending)
 
     def expire(self) -> None:
-        """Give up what has waited for too long."""
+        """Fail the proposals that have timed out."""
         now = self._now_s()
         while self._deadlines and self._deadlines[0][0] <= now:
             _, request = heapq.heappop(self._deadlines)
@@ -245,12 +244,14 @@ class PendingProposals:
             heapq.heapify(self._deadlines)
 
     def state_replaced(self) -> None:
-        """A snapshot of the leader is in force. Whether it has what was proposed here cannot be told any more."""
+        """Handle the installation of the leader's snapshot. It is unknown whether it contains the commands proposed
+        here.
+        """
         self.send_again(self._node_id)
         self._forwarded.clear()
 
     def fail_all(self, why: str) -> None:
-        """This node has ended."""
+        """Fail all proposals because this node has stopped."""
         for pending in list(self._pending.values()):
             del self._pending[pending.request]
             call_safely(pending.done, _final_outcome(pending, why))

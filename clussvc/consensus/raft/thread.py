@@ -1,8 +1,7 @@
-"""A thread that drives one node of the replicated log on the real clock.
+"""Thread that runs one Raft node on the real clock.
 
-It sleeps until a frame, a proposal or the next deadline, then does one step. All that others want of the node passes
-through one bounded queue of calls, and every callback runs on this thread, so callbacks must be short and never wait
-for the log itself.
+It sleeps until a frame, a proposal or the next deadline, then runs one step. All requests go through one bounded queue
+of calls. Every callback runs on this thread, so callbacks must be short and must never wait for the log.
 """
 
 from __future__ import annotations
@@ -34,11 +33,11 @@ CALLS_MAX = 16_384
 STOP_TIMEOUT_S = 30.0
 
 LeaderChanged = Callable[[int | None, bool], None]
-"""Leader, and whether this node leads with a lease."""
+"""Called with the leader, and with whether this node is the leader and has a lease."""
 
 
 class RaftThread:
-    """A running member of the log. Every method may be called from any thread."""
+    """A running member of the Raft log. Every method may be called from any thread."""
 
     def __init__(
         self,
@@ -59,9 +58,9 @@ class RaftThread:
         past: PriorProgress = NO_PRIOR_PROGRESS,
         on_past: Callable[[RaftPosition, bool], None] = lambda reached, has_forgotten: None,
     ) -> None:
-        """As :class:`RaftNode`. The state is restored here, on the caller's thread, so that errors surface at once.
+        """See :class:`RaftNode`. The state is restored on the caller's thread, so that errors are raised immediately.
 
-        ``on_past`` is told how far the node has gone, whenever it has gone on, and whether it has forgotten anything.
+        ``on_past`` is called with the node's position and whether it is reverted, whenever either changes.
         """
         self._node = RaftNode(
             node_id=node_id,
@@ -91,27 +90,27 @@ class RaftThread:
         self._frame_bytes = 0
         self._frames_dropped = 0
         self._defer_replies = False
-        """Replies may wait for the next step; waking a thread costs more than reading one."""
+        """Replies may wait for the next step, because waking the thread costs more than reading one."""
         self._urgent_frames = False
-        """Frames have come that may not."""
+        """Frames have arrived that must not wait."""
         self._calls: deque[Callable[[], None]] = deque()
         self._stopping = False
         self._view = _View(self._node)
         self._thread = threading.Thread(target=self._run, name=f"raft-{node_id}", daemon=True)
 
     def start(self) -> None:
-        """Begin to take part."""
+        """Start taking part in the log."""
         self._thread.start()
 
     def stop(self) -> None:
-        """End the thread and release the files; waiting proposals are answered. Not from a callback."""
+        """Stop the thread, close the files and answer all pending proposals. Must not be called from a callback."""
         with self._wake:
             self._stopping = True
             self._wake.notify()
         if self._thread.ident is not None:
             self._thread.join(STOP_TIMEOUT_S)
             if self._thread.is_alive():
-                raise TimeoutError(f"the thread {self._thread.name} did not end within {STOP_TIMEOUT_S:.0f} s")
+                raise TimeoutError(f"the thread {self._thread.name} did not stop within {STOP_TIMEOUT_S:.0f} s")
         self._node.close()
         self._view = _View(self._node)
         for call in self._calls:
@@ -119,7 +118,7 @@ class RaftThread:
         self._calls.clear()
 
     def receive(self, sender: int, frame: bytes) -> None:
-        """Take a frame from an authenticated node; dropped when too many wait."""
+        """Queue a frame from an authenticated node. It is dropped if the queue is full."""
         settings = self._settings
         with self._wake:
             if (
@@ -135,11 +134,11 @@ class RaftThread:
                 self._frames_dropped += 1
 
     def peer_connected(self, node_id: int) -> None:
-        """The network below can reach a node now."""
+        """Handle a new transport connection to a node."""
         self._enqueue(partial(self._node.peer_connected, node_id), most=2 * CALLS_MAX)
 
     def peer_disconnected(self, node_id: int) -> None:
-        """The network below has lost a node."""
+        """Handle the loss of the transport connection to a node."""
         self._enqueue(partial(self._node.peer_disconnected, node_id), most=2 * CALLS_MAX)
 
     def set_timing(self, *, heartbeat_ms: int, election_timeout_ms: int) -> None:
@@ -160,16 +159,16 @@ class RaftThread:
         self._enqueue(partial(self._node.remind, node_id, applied))
 
     def mark_reverted(self) -> None:
-        """See :meth:`RaftNode.forget`; before it has begun to take part."""
+        """See :meth:`RaftNode.mark_reverted`. Call this only before :meth:`start`."""
         self._node.mark_reverted()
 
     @property
     def reached(self) -> RaftPosition:
-        """See :meth:`RaftNode.reached`; before it has begun to take part."""
+        """See :attr:`RaftNode.reached`. Read this only before :meth:`start`."""
         return self._node.reached
 
     def propose(self, command: bytes, timeout_s: float, done: Done) -> None:
-        """See :meth:`RaftNode.propose`; ``done`` runs on the thread of the log."""
+        """See :meth:`RaftNode.propose`. ``done`` runs on the Raft thread."""
         self._submit(partial(self._node.propose, command, timeout_s, done), done)
 
     def add_member(self, node_id: int, done: Done) -> None:
@@ -182,17 +181,17 @@ class RaftThread:
 
     @property
     def members(self) -> frozenset[int]:
-        """The nodes that count, as of the last step."""
+        """The voting members as of the last step."""
         return self._view.members
 
     @property
     def leader(self) -> int | None:
-        """Who leads, as of the last step."""
+        """The leader as of the last step."""
         return self._view.statistics.leader
 
     @property
     def is_leader_with_lease(self) -> bool:
-        """Whether this node leads for certain, at this moment."""
+        """Whether this node is certainly the leader at this moment."""
         return _now_s() < self._view.lease_until_s
 
     @property
@@ -201,12 +200,12 @@ class RaftThread:
         return self._view.statistics.applied_index
 
     def statistics(self) -> RaftStatistics:
-        """Counters, as of the last step."""
+        """Return the counters as of the last step."""
         return self._view.statistics
 
     def _submit(self, call: Callable[[], None], done: Done) -> None:
         if not self._enqueue(call):
-            done(Outcome(kind=OutcomeKind.REFUSED, detail="this node's log has too much to do, or has stopped"))
+            done(Outcome(kind=OutcomeKind.REFUSED, detail="this node's replicated log is overloaded or has stopped"))
 
     def _enqueue(self, call: Callable[[], None], *, most: int = CALLS_MAX) -> bool:
         with self._wake:
@@ -253,7 +252,7 @@ class RaftThread:
             self._report_leader()
 
     def _next_step_s(self) -> float:
-        """When the next step is due if nobody wakes the thread; decides whether replies do."""
+        """Return when the next step is due without a wake-up, and decide whether replies wake the thread."""
         now_s, wake_s, replies_s = _now_s(), self._node.next_wake_s(), self._node.replies_due_s()
         self._defer_replies = replies_s is not None
         if replies_s is None:
@@ -269,12 +268,12 @@ class RaftThread:
 
 
 def _now_s() -> float:
-    """Seconds since boot. Time asleep counts: a lease must not outlive a suspended machine's night."""
+    """Return seconds since boot, including suspend, so that a lease also expires while the machine sleeps."""
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
 class _View:
-    """What other threads may read: made after a step, never changed."""
+    """An immutable snapshot of the node's state after a step, for other threads to read."""
 
     __slots__ = ("lease_until_s", "members", "statistics")
 

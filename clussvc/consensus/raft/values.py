@@ -1,4 +1,4 @@
-"""The values of the replicated log: its settings, the outcome of a proposal, and what a state machine must offer."""
+"""Value types of the Raft log: settings, proposal outcomes and the state machine interface."""
 
 from __future__ import annotations
 
@@ -10,45 +10,48 @@ from clussvc.ports import Done, Outcome, OutcomeKind
 __all__ = ["Done", "Outcome", "OutcomeKind", "PriorProgress", "RaftPosition", "RaftSettings", "StateMachine"]
 
 RaftPosition = tuple[int, int, int]
-"""How far a node has gone: its term, and term and index of its last entry. Files of a later moment never have less, but
-for an instant in which entries that do not count are replaced."""
+"""A node's current term, and the term and index of its last entry.
+
+It never decreases over time, except briefly while uncommitted entries are being replaced.
+"""
 
 
 class StateMachine(Protocol):
-    """What the log drives; equal on all nodes.
+    """The replicated state machine, which is identical on all nodes.
 
-    ``apply`` is deterministic and never raises: a refusal is a result. An exception ends the process. The same command
-    may be applied twice when its first outcome was unknown, so a command carries a request id that the state machine
-    remembers.
+    ``apply`` is deterministic and returns refusals as results. An exception terminates the process. A command may be
+    applied twice if its first outcome was unknown, so each command carries a request id that the state machine records.
     """
 
     @property
     def retired(self) -> bool:
-        """Whether it has applied the last command of this log: the cluster has another quorum since. What follows is
-        given to it, changes nothing, and has no number."""
+        """Whether the final entry of this log has been applied, because the cluster changed its quorum.
+
+        Later commands are still passed to ``apply``, but change nothing and are not numbered.
+        """
 
     @property
     def readmitted(self) -> bool:
-        """Whether it has applied a command that was certainly proposed after this life of the node had begun."""
+        """Whether a command has been applied that was certainly proposed after this run of the node started."""
 
     def apply(self, index: int, command: bytes) -> bytes:
-        """Apply command number ``index`` (1, 2, 3 … without gaps, equal on all nodes) and return its result."""
+        """Apply command number ``index`` (1, 2, 3 … without gaps, the same on all nodes) and return its result."""
 
     def snapshot(self) -> bytes:
-        """The whole state after the newest applied command."""
+        """Return the whole state after the last applied command."""
 
     def restore(self, index: int, image: bytes) -> None:
-        """Become the state that ``snapshot`` returned after command number ``index``."""
+        """Restore the state that ``snapshot`` returned after command number ``index``."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PriorProgress:
-    """What is known of a node's earlier lives in a log, besides its files there."""
+    """A node's progress in earlier runs, as known from sources other than its Raft files."""
 
     applied: int = 0
-    """So many commands it has applied."""
+    """The number of commands that it has applied."""
     reverted: bool = False
-    """It has promised more than the files know: they are those of an earlier moment."""
+    """The node has acknowledged more than its files contain, because they were reverted to an earlier state."""
 
 
 NO_PRIOR_PROGRESS = PriorProgress()
@@ -56,37 +59,37 @@ NO_PRIOR_PROGRESS = PriorProgress()
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RaftSettings:
-    """Times and bounds of the log. The relations between them are checked by :meth:`validate`."""
+    """Times and limits of the Raft log. :meth:`validate` checks the relations between them."""
 
     election_timeout_ms: int = 300
-    """A follower that hears no leader for this long (up to twice as long, drawn anew each time) asks for an election.
+    """A follower starts a pre-vote after a random time between this and twice this without a message from the leader.
 
-    Must be long against a round trip plus a sync of the disk; a leader's lease is nine tenths of it.
+    It must be much longer than a round trip plus a disk sync. A leader lease lasts nine tenths of it.
     """
 
     heartbeat_ms: int = 60
-    """How often a leader speaks at least. At most a fourth of the election timeout, so that three may be lost."""
+    """The leader's heartbeat interval. At most a quarter of the election timeout, so that three may be lost."""
 
     compaction_entries: int = 5_000
-    """Applied entries kept in the journal before a snapshot replaces them."""
+    """The number of applied entries in the journal that triggers a snapshot (log compaction)."""
 
     compaction_bytes: int = 64 * 1024 * 1024
-    """Size of the journal file beyond which a snapshot is made earlier."""
+    """The journal size that triggers an earlier snapshot."""
 
     command_bytes_max: int = 512 * 1024
-    """Longest command; with the library's encoding it must fit a batch."""
+    """The maximum command size. In the library's encoding, a command must fit into one batch."""
 
     pending_max: int = 4_096
-    """Most proposals that may wait on one node, and most forwarded ones it carries as leader."""
+    """The maximum number of a node's own pending proposals, and of forwarded ones on the leader."""
 
     inbox_frames_max: int = 8_192
-    """Most received frames that may wait for the next step; more are dropped, as if the network had lost them."""
+    """The maximum number of frames that wait for the next step. Further frames are dropped like lost packets."""
 
     inbox_bytes_max: int = 64 * 1024 * 1024
-    """Most bytes of received frames that may wait."""
+    """The maximum total size of the waiting frames."""
 
     def validate(self) -> None:
-        """Raise ValueError that names the first setting out of place."""
+        """Raise ValueError for the first invalid setting."""
         if self.heartbeat_ms < 1:
             raise ValueError(f"heartbeat_ms is {self.heartbeat_ms}; it must be at least 1")
         if self.election_timeout_ms < 4 * self.heartbeat_ms:
@@ -110,5 +113,5 @@ class RaftSettings:
 
     @property
     def heartbeat_s(self) -> float:
-        """The heartbeat in seconds."""
+        """The heartbeat interval in seconds."""
         return self.heartbeat_ms / 1_000

@@ -1,8 +1,8 @@
-"""What nodes say to each other about the log: one frame is a version byte and a MessagePack array.
+"""Wire format of Raft messages: each frame is a version byte and a MessagePack array.
 
-Every message has a fixed shape that is checked on receipt; nothing is unpickled. Terms and indexes are non-negative.
-``stamp`` is the sender's clock, opaque to the receiver, which only echoes it: a leader learns from the echo how long
-ago a majority certainly followed it.
+Every message has a fixed layout that is checked on receipt, and nothing is unpickled. Terms and indexes are
+non-negative. ``stamp`` is the sender's clock, which the receiver only echoes. The echo tells a leader when a majority
+certainly still followed it.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ class _Message(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fiel
 
 
 class Append(_Message, frozen=True, tag="a"):
-    """Entries of the log after ``prev_index``; none of them is a heartbeat."""
+    """AppendEntries: the log entries after ``prev_index``. Without entries, it is a heartbeat."""
 
     term: Natural
     commit: Natural
@@ -37,14 +37,14 @@ class Append(_Message, frozen=True, tag="a"):
 
 
 class Alive(_Message, frozen=True, tag="l"):
-    """A heartbeat of a leader that has nothing else to say, such as while a snapshot travels."""
+    """A heartbeat without a log position, sent for example during a snapshot transfer."""
 
     term: Natural
     stamp: float
 
 
 class AppendReply(_Message, frozen=True, tag="r"):
-    """Answer to Append and Alive: how far the log matches and where to go on."""
+    """The reply to Append and Alive: whether the log matches, and the index to continue from."""
 
     term: Natural
     next_index: Natural
@@ -54,7 +54,7 @@ class AppendReply(_Message, frozen=True, tag="r"):
 
 
 class Chunk(_Message, frozen=True, tag="c"):
-    """A piece of a snapshot that ends at ``index``; ``total`` pieces make it whole."""
+    """One of the ``total`` chunks of a snapshot that ends at ``index``."""
 
     term: Natural
     transfer: Natural
@@ -67,7 +67,7 @@ class Chunk(_Message, frozen=True, tag="c"):
 
 
 class ChunkReply(_Message, frozen=True, tag="k"):
-    """A piece has arrived."""
+    """The acknowledgement of a chunk."""
 
     term: Natural
     transfer: Natural
@@ -76,7 +76,7 @@ class ChunkReply(_Message, frozen=True, tag="k"):
 
 
 class PreVote(_Message, frozen=True, tag="p"):
-    """Would you vote for me in ``term``? Changes nothing at the receiver."""
+    """Asks whether the receiver would vote for the sender in ``term``. It changes nothing at the receiver."""
 
     round: Natural
     term: Natural
@@ -85,7 +85,7 @@ class PreVote(_Message, frozen=True, tag="p"):
 
 
 class PreVoteReply(_Message, frozen=True, tag="q"):
-    """Answer to PreVote with the receiver's own term."""
+    """The reply to PreVote, with the replying node's own term."""
 
     round: Natural
     term: Natural
@@ -101,19 +101,21 @@ class VoteRequest(_Message, frozen=True, tag="v"):
 
 
 class VoteReply(_Message, frozen=True, tag="w"):
-    """A vote in favour; refusals stay silent."""
+    """A granted vote. A refusal is not answered."""
 
     term: Natural
 
 
 class NewerTerm(_Message, frozen=True, tag="n"):
-    """The receiver of something stale knows this newer term."""
+    """The reply to a stale message, with the newer term."""
 
     term: Natural
 
 
 class ForwardRequest(_Message, frozen=True, tag="f"):
-    """A command on its way to the leader; ``boot`` and ``request`` name it, so a late answer meets no other one."""
+    """A command forwarded to the leader. ``boot`` and ``request`` identify it, so a late reply cannot match another
+    one.
+    """
 
     boot: Natural
     request: Natural
@@ -121,7 +123,7 @@ class ForwardRequest(_Message, frozen=True, tag="f"):
 
 
 class ForwardReply(_Message, frozen=True, tag="g"):
-    """What became of a forwarded command: ``committed``, ``lost`` (never applied), ``busy`` or ``not-leader``."""
+    """The outcome of a forwarded command: ``committed``, ``lost`` (never applied), ``busy`` or ``not-leader``."""
 
     boot: Natural
     request: Natural
@@ -131,8 +133,7 @@ class ForwardReply(_Message, frozen=True, tag="g"):
 
 
 class Reminder(_Message, frozen=True, tag="m"):
-    """The receiver has said before that it had applied so many commands. Older releases do not know this message, and
-    drop it."""
+    """Tells the receiver how many commands it previously reported as applied. Older releases drop this message."""
 
     applied: Natural
 
@@ -162,19 +163,19 @@ class FrameError(ValueError):
 
 
 def encode(message: Message) -> bytes:
-    """The frame of a message."""
+    """Encode a message as a frame."""
     frame = _VERSION + _ENCODER.encode(message)
     assert len(frame) <= FRAME_BYTES_MAX, f"a frame of {len(frame)} bytes is too long"
     return frame
 
 
 def is_reply(frame: bytes) -> bool:
-    """Whether the frame says that it is a Reply; what is wrong with it otherwise is found when it is read."""
+    """Return whether the frame is tagged as an AppendReply. It is fully validated only when it is decoded."""
     return frame[2:4] == b"\xa1r"
 
 
 def decode(frame: bytes) -> Message:
-    """Read a frame; raises FrameError."""
+    """Decode a frame. Raises FrameError."""
     if len(frame) > FRAME_BYTES_MAX:
         raise FrameError(f"a frame of {len(frame)} bytes exceeds {FRAME_BYTES_MAX}")
     if frame[:1] != _VERSION:
@@ -182,7 +183,7 @@ def decode(frame: bytes) -> Message:
     try:
         message = _DECODER.decode(memoryview(frame)[1:])
     except (msgspec.MsgspecError, ValueError, RecursionError) as error:
-        # Text that is not UTF-8 is told by a UnicodeDecodeError, which is a ValueError.
+        # Invalid UTF-8 raises UnicodeDecodeError, which is a ValueError.
         raise FrameError(str(error)) from error
     if isinstance(message, Append):
         _check_entries(message)
@@ -199,10 +200,10 @@ def _check_entries(message: Append) -> None:
     index, term = message.prev_index, message.prev_term
     for _, entry_index, entry_term in message.entries:
         if entry_index != index + 1 or not term <= entry_term <= message.term:
-            raise FrameError("entries that do not follow each other")
+            raise FrameError("entries that are not consecutive")
         index, term = entry_index, entry_term
 
 
 def plain_entries(message: Append) -> list[Entry]:
-    """The entries as the library wants them."""
+    """Return the entries in the library's layout."""
     return [(command, index, term) for command, index, term in message.entries]

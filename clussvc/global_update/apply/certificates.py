@@ -1,7 +1,8 @@
-"""Which certificates of administrators were given out, and which open nothing any more.
+"""Handlers for administrators' certificates (issue, revocation), key rotation and audit events.
 
-One is known by its key, which stays when it is renewed. Some were never noted: those of earlier releases, and those
-made without quorum. So a name can be revoked as well; after that only what is noted later counts for it.
+A certificate is identified by its key, which is kept on renewal. Certificates issued by earlier releases or without
+quorum were never recorded, so a whole name can be revoked as well. After that, only certificates recorded later are
+valid for the name.
 """
 
 from __future__ import annotations
@@ -15,29 +16,29 @@ from clussvc.model.config import Certificate, Config
 from clussvc.model.reports import Severity, bad_argument, limit_reached
 
 CERTIFICATES_MAX: Final = 2_000
-"""As many names may be revoked beyond it."""
+"""The maximum number of certificates. The same number of revoked names may be stored in addition."""
 
 
 def is_revoked(config: Config, name: str, key: str) -> bool:
-    """Whether the certificate of that name for that key opens nothing."""
+    """Return whether the certificate with that name and key is revoked."""
     own = {each.key: each.revoked for each in config.certificates if each.name.casefold() == name.casefold()}
     return own.get(key, "" in own or config.key_exchanges > 0)
 
 
 def record_certificate(config: Config, update: RecordCertificate) -> Result:
-    """A key is noted once."""
+    """Record a certificate, unless its key is already recorded."""
     if not update.key or any(each.key == update.key for each in config.certificates):
         return Accepted(config=config)
     if len(config.certificates) >= CERTIFICATES_MAX:
         return limit_reached("certificates", CERTIFICATES_MAX)
     new = Certificate(name=update.name, key=update.key, role=update.role)
     return _accepted(
-        config, (*config.certificates, new), f"Certificate {new.key} was made for {new.name} ({new.role})."
+        config, (*config.certificates, new), f"Certificate {new.key} was issued to {new.name} ({new.role})."
     )
 
 
 def revoke_certificate(config: Config, update: RevokeCertificate) -> Result:
-    """For good."""
+    """Permanently revoke one certificate of a name, or all of them."""
     own = [each for each in config.certificates if each.name.casefold() == update.name.casefold()]
     selected = {each for each in own if update.key in ("", each.key)}
     if update.key and not selected:
@@ -52,10 +53,10 @@ def revoke_certificate(config: Config, update: RevokeCertificate) -> Result:
 
 
 def rotate_keys(config: Config, update: RotateKeys) -> Result:
-    """Each is told once."""
+    """Record the start of a key rotation, once for each number."""
     if update.number <= config.key_exchanges:
         return Accepted(config=config)
-    message = f"The keys of the cluster are exchanged (number {update.number})."
+    message = f"The keys of the cluster are being rotated (rotation {update.number})."
     return _accepted(replace(config, key_exchanges=update.number), config.certificates, message)
 
 

@@ -1,4 +1,7 @@
-"""Files and folders that follow resources. They stand in the configuration, so whoever has a majority has them."""
+"""Handlers for checkpoints: files and directories that move with a resource.
+
+Their content is part of the replicated configuration, so every majority has it.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ _STATUS_NOT_FOUND = 5032
 
 
 def set_checkpoints(config: Config, update: SetCheckpoints) -> Result:
-    """All that is asked for, or nothing. A path that follows the resource already keeps what was saved of it."""
+    """Add and remove checkpoints atomically. A path that is already a checkpoint keeps its saved content."""
     resource = find_resource(config, update.resource)
     if isinstance(resource, Report):
         return resource
@@ -42,7 +45,7 @@ def set_checkpoints(config: Config, update: SetCheckpoints) -> Result:
         known = checkpoint_id(resource.id, path)
         old = checkpoints.get(known)
         if old is not None and config.level >= 2:
-            # Monitors restore either form, so the saved version stays until the owner replaces it.
+            # Monitors can restore both encrypted and plain content, so it is kept until the owner replaces it.
             checkpoints[known] = replace(old, secret=update.secret)
         elif old is None or old.secret != update.secret:
             checkpoints[known] = Checkpoint(id=known, resource=resource.id, path=path, secret=update.secret)
@@ -53,7 +56,7 @@ def set_checkpoints(config: Config, update: SetCheckpoints) -> Result:
     changes = [
         f"{', '.join(paths)} {what}" for paths, what in ((update.add, "added"), (update.remove, "removed")) if paths
     ]
-    message = f"Files that follow resource {resource.name} were changed: {'; '.join(changes)}."
+    message = f"Checkpoints of resource {resource.name} were changed: {'; '.join(changes)}."
     return Accepted(
         config=replace(config, checkpoints=checkpoints),
         records=event_records("resource.checkpoints", message[:1_000], kind="resource", thing=resource.name),
@@ -61,7 +64,7 @@ def set_checkpoints(config: Config, update: SetCheckpoints) -> Result:
 
 
 def save_checkpoint(config: Config, update: SaveCheckpoint) -> Result:
-    """Only the owner knows what they are: a late word of another node is passed over."""
+    """Store new content for a checkpoint. A late report from a node that is no longer the owner is ignored."""
     old = config.checkpoints.get(update.checkpoint)
     resource = config.resources[old.resource] if old is not None else None
     if old is None or resource is None or config.groups[resource.group].owned != update.node:
@@ -84,7 +87,7 @@ def save_checkpoint(config: Config, update: SaveCheckpoint) -> Result:
 
 
 def without_checkpoints(config: Config, resource: ResourceId) -> Config:
-    """The configuration without those of a resource that is deleted."""
+    """Return the configuration without the checkpoints of a deleted resource."""
     left = {each.id: each for each in config.checkpoints.values() if each.resource != resource}
     return config if len(left) == len(config.checkpoints) else replace(config, checkpoints=left)
 

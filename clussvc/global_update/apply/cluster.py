@@ -1,4 +1,4 @@
-"""The cluster as a whole: founding it, its properties, its join tokens, and names."""
+"""Handlers for the cluster as a whole: creation, functional level, properties, join tokens and renaming."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ from clussvc.model.reports import Report, bad_argument, bad_property, limit_reac
 from clussvc.model.settings import JOIN_TOKENS_MAX, PROFILES
 
 ADDRESSES_MAX = 16
-"""Host addresses of one node: one for each network."""
+"""The maximum number of addresses of a node, which has one on each network."""
 DEFAULT_GROUP_NAME = "Cluster Group"
 TOKEN_LENGTH_MAX = 255
 
@@ -46,7 +46,7 @@ _SHA256 = re.compile(r"[0-9a-f]{64}", re.ASCII)
 
 
 def check_endpoints(addresses: tuple[str, ...], port: int, admin_port: int) -> Report | None:
-    """Whether a node can be reached at what it says of itself; the last word has the network."""
+    """Check the number and length of a node's addresses, and its ports. Reachability is not tested."""
     if not 1 <= len(addresses) <= ADDRESSES_MAX or not all(0 < len(address) <= 255 for address in addresses):
         return bad_argument(f"A node has 1 to {ADDRESSES_MAX} addresses of at most 255 characters; give its addresses.")
     if not 1 <= port <= 65_535 or not 0 <= admin_port <= 65_535:
@@ -55,9 +55,9 @@ def check_endpoints(addresses: tuple[str, ...], port: int, admin_port: int) -> R
 
 
 def create_cluster(request: RequestId, update: CreateCluster) -> Result:
-    """The cluster with its first node, which votes but is not up: it asks to be admitted like everybody.
+    """Create the cluster with its first node, which is a voter but must request admission like any other node.
 
-    The identifier of the cluster is the request's, which is unique and the same on all nodes.
+    The request id becomes the cluster id, because it is unique and the same on all nodes.
     """
     bad = (
         check_name("cluster", update.name)
@@ -99,7 +99,7 @@ def create_cluster(request: RequestId, update: CreateCluster) -> Result:
         groups={group.id: group},
         level=update.level,
     )
-    message = f"Cluster {update.name} was founded on node {update.node_name}."
+    message = f"Cluster {update.name} was created on node {update.node_name}."
     return Accepted(
         config=with_types(config, update.types),
         records=event_records(
@@ -109,12 +109,10 @@ def create_cluster(request: RequestId, update: CreateCluster) -> Result:
 
 
 def set_level(config: Config, update: SetLevel) -> Result:
-    """Let the nodes write what the new level brings. There is no way back: older releases could not read it."""
+    """Raise the functional level. This cannot be undone, because older releases cannot read the new formats."""
     if not config.level < update.level <= LEVEL_MAX:
         return stale(f"the cluster is at level {config.level}")
-    message = (
-        f"Cluster {config.name} is now at functional level {update.level}; older releases can no longer take part."
-    )
+    message = f"Cluster {config.name} is now at functional level {update.level}; older releases can no longer join it."
     return Accepted(
         config=with_types(replace(config, level=update.level), update.types),
         records=event_records("cluster.level", message, kind="cluster", thing=config.name),
@@ -122,10 +120,7 @@ def set_level(config: Config, update: SetLevel) -> Result:
 
 
 def set_cluster_properties(config: Config, update: SetClusterProperties) -> Result:
-    """All values, or none of them.
-
-    What another profile brings with it: see apply_quorum.with_timing.
-    """
+    """Set cluster properties atomically. See ``with_timing`` for the effects of changing the timing profile."""
     owner = f"cluster {config.name!r}"
     common = common_changes("cluster", owner, update.common, level=config.level)
     if isinstance(common, Report):
@@ -151,7 +146,7 @@ def set_cluster_properties(config: Config, update: SetClusterProperties) -> Resu
 
 
 def add_join_token(config: Config, update: AddJoinToken, at_ms: int) -> Result:
-    """Remember the hash of a token's secret; expired tokens make room."""
+    """Store the hash of a token's secret, and drop expired tokens."""
     at_ms = update.at_ms or at_ms
     if not 0 < len(update.token) <= TOKEN_LENGTH_MAX or not _SHA256.fullmatch(update.secret_sha256):
         return bad_argument("A join token has a name and the SHA-256 of its secret in 64 lower-case hex digits.")
@@ -173,7 +168,7 @@ def add_join_token(config: Config, update: AddJoinToken, at_ms: int) -> Result:
         node_name=update.node_name,
     )
     audience = f"node {update.node_name}" if update.node_name else "any node"
-    message = f"A token was made with which {audience} may join once."
+    message = f"A single-use join token was created for {audience}."
     return Accepted(
         config=replace(config, tokens=tokens),
         records=event_records("cluster.token", message, kind="cluster", thing=config.name),
@@ -181,7 +176,7 @@ def add_join_token(config: Config, update: AddJoinToken, at_ms: int) -> Result:
 
 
 def rename(config: Config, update: Rename) -> Result:
-    """Give the cluster, a node, a group, a resource or a network another name."""
+    """Rename the cluster, a node, a group, a resource or a network."""
     if update.kind == "cluster":
         bad = check_name("cluster", update.name)
         return bad or _renamed(replace(config, name=update.name), "cluster", config.name, update.name)
@@ -215,7 +210,7 @@ def rename(config: Config, update: Rename) -> Result:
 
 
 def _renamed(config: Config, kind: str, old: str, new: str) -> Accepted:
-    message = f"The {kind} {old} is now called {new}."
+    message = f"The {kind} {old} was renamed to {new}."
     return Accepted(config=config, records=event_records(f"{kind}.renamed", message, kind=kind, thing=new))
 
 
@@ -242,4 +237,4 @@ _FINDERS: Final[Mapping[str, Callable[[Config, str], Node | Group | Resource | N
     "resource": _resource_of,
     "network": _network_of,
 }
-"""What has a name, beside the cluster itself."""
+"""The lookup function for each kind of object that can be renamed, apart from the cluster."""

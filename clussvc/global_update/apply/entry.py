@@ -1,13 +1,13 @@
-"""The one function that changes the replicated configuration.
+"""The ``apply`` function, the only code that changes the replicated configuration.
 
-Every node applies every entry of the log with it, in the same order, and so all have the same configuration at the same
-index. It reads no clock and no file, never raises for a well-typed update, and never changes its arguments. What an
-update does is told in the ``apply_*`` modules, one idea each; this module holds what is common to all:
+Every node applies every entry of the replicated log in the same order, so all nodes have the same configuration at the
+same index. ``apply`` reads no clock or file, never raises for a well-typed update, and never modifies its arguments.
+The other modules of this package handle the individual updates. This module implements the common rules:
 
-* an update whose request id was applied lately has no second effect and gets the same answer again (rule R1);
-* a refused update changes nothing but that memory;
-* a batch is applied in order, each update accepted or refused by itself; the answer to the batch is its first refusal.
-  One that is to be made as a whole changes nothing then.
+* An update whose request id was applied recently has no second effect and gets the same result (rule R1).
+* A refused update changes nothing except the list of recent requests.
+* The updates of a batch are applied in order and accepted or refused individually. The result of the batch is its first
+  refusal. An atomic batch (``whole``) changes nothing if any update is refused.
 """
 
 from __future__ import annotations
@@ -36,17 +36,17 @@ from clussvc.model.reports import Report, object_exists
 from clussvc.model.settings import RECENT_REQUESTS_MAX
 
 BATCH_UPDATES_MAX = 2_000
-"""Updates in one batch; a longer one is refused as a whole."""
+"""The maximum number of updates in a batch. A longer batch is refused entirely."""
 
 _EMPTY_CONFIG = Config(cluster=ClusterId(""), name="")
-"""What a log starts from. Only FoundCluster is accepted here."""
+"""The state before the first log entry. It accepts only CreateCluster."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Applied:
-    """What applying a proposal led to.
+    """The result of applying a proposal.
 
-    ``config`` is the same object as before if nothing at all changed. ``records`` are for the event history, in order.
+    ``config`` is the same object as before if nothing changed. ``records`` are the events for the history, in order.
     """
 
     config: Config
@@ -55,15 +55,15 @@ class Applied:
 
 
 def cluster_exists(config: Config | None) -> bool:
-    """Whether there is a cluster: some FoundCluster was accepted."""
+    """Return whether a CreateCluster update has been accepted."""
     return config is not None and config.cluster != ""
 
 
 def apply(config: Config | None, proposal: Proposal) -> Applied:
-    """Apply one entry of the log. ``config`` None: nothing was applied yet, and only FoundCluster is accepted.
+    """Apply one entry of the replicated log. If ``config`` is None, only CreateCluster is accepted.
 
-    If even that is refused, the answer holds a configuration without a cluster (see :func:`founded`), which remembers
-    the request.
+    If that is refused too, the result holds a configuration without a cluster (see :func:`cluster_exists`) that records
+    the request id.
     """
     before = config if config is not None else _EMPTY_CONFIG
     if proposal.request in before.recent:
@@ -90,7 +90,7 @@ def _apply_all(config: Config, proposal: Proposal) -> tuple[Config, Report | Non
     before = config
     for each in updates:
         if len(updates) > 1 and isinstance(each, SetQuorum) and each.quorum is not None:
-            # What came behind it would have been decided by the quorum that is left.
+            # The updates after it would have been decided by the old quorum.
             result: Result = quorum_in_batch()
         else:
             result = _apply_one(config, each, proposal)
@@ -116,7 +116,7 @@ def _remember(config: Config, request: RequestId, refusal: Report | None) -> dic
 
 
 def _bounded(records: list[Record]) -> tuple[Record, ...]:
-    """At most as many records as an entry has places; the last one counts those that found none."""
+    """Limit the records to RECORDS_PER_ENTRY_MAX. The last record gives the number omitted."""
     if len(records) <= RECORDS_PER_ENTRY_MAX:
         return tuple(records)
     kept = records[: RECORDS_PER_ENTRY_MAX - 1]
@@ -125,16 +125,16 @@ def _bounded(records: list[Record]) -> tuple[Record, ...]:
         *kept,
         Record(
             name="cluster.more",
-            message=f"{count} more things happened in the same step.",
+            message=f"{count} more events occurred in the same update.",
             kind="cluster",
             object="",
-            because=f"a step has at most {RECORDS_PER_ENTRY_MAX} records",
+            because=f"one update records at most {RECORDS_PER_ENTRY_MAX} events",
         ),
     )
 
 
 def _apply_one(config: Config, update: Update, proposal: Proposal) -> Result:
-    """One update that is not a batch."""
+    """Apply one update that is not a batch."""
     if isinstance(update, Batch):
         return nested_batch()
     if isinstance(update, CreateCluster):
@@ -156,7 +156,7 @@ def _apply_one(config: Config, update: Update, proposal: Proposal) -> Result:
 
 
 def _may_change_instances(before: Config, after: Config, update: Update) -> bool:
-    """Whether parallel groups have to be looked at. States, which are reported all the time, change nothing of them."""
+    """Return whether instances must be reconciled. The frequent state reports never affect them."""
     if isinstance(update, ReportStates):
         return False
     return (

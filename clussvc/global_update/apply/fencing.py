@@ -1,4 +1,4 @@
-"""Fence devices: what can switch a node off. Whether an agent exists and takes its parameters, only a node can tell."""
+"""Handlers for fence devices (STONITH). Only a node can check that an agent exists and accepts its parameters."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ from clussvc.model.settings import FENCE_DEVICES_MAX
 _AGENT = re.compile(r"(/[A-Za-z0-9_.+-]+)*/?[A-Za-z0-9_.+-]+", re.ASCII)
 _AGENT_LENGTH_MAX = 255
 RESERVED = ("action",)
-"""Parameters of agents that are ours to give."""
+"""Agent parameters that the cluster sets itself."""
 
 
 def create_fence_device(config: Config, update: CreateFenceDevice) -> Result:
-    """A device for a node that is a member."""
+    """Create a fence device for a member node."""
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
@@ -39,7 +39,7 @@ def create_fence_device(config: Config, update: CreateFenceDevice) -> Result:
     device = _changed(blank, update, level=config.level)
     if isinstance(device, Report):
         return device
-    message = f"Fence device {device.name} was created: {device.agent} can switch off node {node.name}."
+    message = f"Fence device {device.name} was created: {device.agent} can power off node {node.name}."
     return Accepted(
         config=_with_device(config, device),
         records=event_records("fence.created", message, kind="fence", thing=device.name, node=node.name),
@@ -47,7 +47,7 @@ def create_fence_device(config: Config, update: CreateFenceDevice) -> Result:
 
 
 def delete_fence_device(config: Config, update: DeleteFenceDevice) -> Result:
-    """It is not used any more; what it does at this moment goes on."""
+    """Delete a fence device. A fencing operation that is in progress continues."""
     device = config.fence_devices.get(update.device)
     if device is None:
         return fence_device_not_found(update.device)
@@ -62,7 +62,7 @@ def delete_fence_device(config: Config, update: DeleteFenceDevice) -> Result:
 
 
 def set_fence_device_properties(config: Config, update: SetFenceDeviceProperties) -> Result:
-    """All values, or none of them."""
+    """Set properties of a fence device atomically."""
     device = config.fence_devices.get(update.device)
     if device is None:
         return fence_device_not_found(update.device)
@@ -80,7 +80,7 @@ def set_fence_device_properties(config: Config, update: SetFenceDeviceProperties
 
 
 def record_fencing(config: Config, update: RecordFencing) -> Result:
-    """Only an event. It is accepted whatever has become of the node and the device since."""
+    """Add a fencing event to the history, even if the node or the device no longer exists."""
     node = config.node_name(update.node)
     name, severity, what = {
         "requested": ("fence.requested", Severity.WARNING, "is about to switch off"),
@@ -117,7 +117,7 @@ def _changed(
 
 
 def _has_line_break(value: object) -> bool:
-    """Agents read one parameter in a line; nothing else may end one."""
+    """Return whether the value would break the agent's input format of one parameter per line."""
     return isinstance(value, tuple) or any(mark in str(value) for mark in ("\n", "\r", "\0"))
 
 

@@ -1,4 +1,4 @@
-"""What administrators want of groups: creating and deleting them, their properties, online and offline."""
+"""Handlers for administrators' group updates: create, delete, properties, online and offline."""
 
 from __future__ import annotations
 
@@ -58,11 +58,11 @@ from clussvc.model.settings import GROUPS_MAX
 from clussvc.model.states import MoveCause, ResourceState
 
 QUOTED_LENGTH_MAX = 64
-"""Characters of a property's value in a refusal, which every node remembers for a while."""
+"""The maximum length of a property value quoted in a refusal, which every node stores for a while."""
 
 
 def create_group(config: Config, update: CreateGroup) -> Result:
-    """A new empty group that nobody owns yet; ``on`` becomes a wish that the coordinator honours if it can."""
+    """Create an empty group without an owner. The coordinator places it on ``on`` if possible."""
     if not update.group:
         return bad_argument("A group needs an identifier.")
     if update.group in config.groups:
@@ -87,7 +87,7 @@ def create_group(config: Config, update: CreateGroup) -> Result:
 
 
 def delete_group(config: Config, update: DeleteGroup) -> Result:
-    """Only an empty group that is not the cluster's own."""
+    """Delete a group. It must be empty and must not be the built-in cluster group."""
     group = find_group(config, update.group)
     if isinstance(group, Report):
         return group
@@ -109,7 +109,7 @@ def delete_group(config: Config, update: DeleteGroup) -> Result:
 
 
 def set_group_properties(config: Config, update: SetGroupProperties) -> Result:
-    """All values, or none of them; none at all if something is not as the update expects."""
+    """Set group properties atomically. Nothing is set if a property differs from its expected value."""
     group = find_group(config, update.group)
     if isinstance(group, Report):
         return group
@@ -136,7 +136,7 @@ def set_group_properties(config: Config, update: SetGroupProperties) -> Result:
         if bad is not None:
             return bad
         if changed.owned is not None:
-            # Its owner has to let it go before there are instances (rule R1).
+            # The owner must release the group before instances are created (rule R1).
             because = f"{group.name} is to run in instances"
             changed = replace(changed, move=Move(to=None, cause=MoveCause.OWNERS_CHANGED, because=because))
     instances = config.instances_of(group.id) if "persistent_state" in common else []
@@ -150,7 +150,7 @@ def set_group_properties(config: Config, update: SetGroupProperties) -> Result:
 
 
 def _check_type_change(config: Config, group: Group, changed: Group) -> Report | None:
-    """A group becomes parallel, or ceases to be, only while nothing of it runs or is to run."""
+    """Check that the GroupType may change: no resource of the group may be running or requested online."""
     wanted = "parallel" if changed.parallel else "a failover group"
     if group.id == config.default_group:
         return core_group_not_parallel(group.name)
@@ -174,7 +174,9 @@ def _check_type_change(config: Config, group: Group, changed: Group) -> Report |
 
 
 def _check_expected(owner: str, group: Group, update: SetGroupProperties, *, level: int) -> Report | None:
-    """The first property that is not as expected, if any. What cannot be a value of it is refused as such."""
+    """Return the refusal for the first property that differs from its expected value, or whose expected value is
+    invalid.
+    """
     fields = common_changes("group", owner, update.expected_common, level=level)
     if isinstance(fields, Report):
         return fields
@@ -191,7 +193,7 @@ def _check_expected(owner: str, group: Group, update: SetGroupProperties, *, lev
 def check_expected_private(
     owner: str, private: Mapping[str, PropertyValue], expected_private: Mapping[str, PropertyValue | None]
 ) -> Report | None:
-    """The first private property that is not as expected, if any."""
+    """Return the refusal for the first private property that differs from its expected value, or None."""
     spelling = {name.casefold(): name for name in private}
     for name, expected in expected_private.items():
         held = private.get(spelling.get(name.casefold(), name))
@@ -201,7 +203,7 @@ def check_expected_private(
 
 
 def _quoted(value: PropertyValue | None) -> str:
-    """A value as the refusal shows it: at most TOLD_LENGTH_MAX characters of it."""
+    """Format a value for a refusal, truncated to QUOTED_LENGTH_MAX characters."""
     if value is None:
         return "not set"
     text = repr(value)
@@ -209,7 +211,7 @@ def _quoted(value: PropertyValue | None) -> str:
 
 
 def set_preferred_owners(config: Config, update: SetPreferredOwners) -> Result:
-    """The whole ordered list at once; every node once."""
+    """Replace the ordered list of preferred owners. No node may appear twice."""
     group = find_group(config, update.group)
     if isinstance(group, Report):
         return group
@@ -232,9 +234,9 @@ def set_preferred_owners(config: Config, update: SetPreferredOwners) -> Result:
 
 
 def online_group(config: Config, update: OnlineGroup) -> Result:
-    """Want everything online; failed resources get another try, a halted group is let go on.
+    """Set the desired state of all resources to online, retry failed ones, and resume a halted group.
 
-    Without an owner the wish is remembered and fulfilled when a node takes the group.
+    A group without an owner comes online when a node takes it.
     """
     group = find_group(config, update.group)
     if isinstance(group, Report):
@@ -253,7 +255,7 @@ def online_group(config: Config, update: OnlineGroup) -> Result:
         for resource in config.resources_of(group.id)
     ]
     where = f" on {config.node_name(update.to)}" if update.to is not None else ""
-    message = f"Group {group.name} is to be online{where}."
+    message = f"Group {group.name} was requested to come online{where}."
     return Accepted(
         config=with_resources(with_groups(config, [wanted]), resources),
         records=event_records("group.wanted_online", message, kind="group", thing=group.name, event_id=1200),
@@ -261,8 +263,11 @@ def online_group(config: Config, update: OnlineGroup) -> Result:
 
 
 def _online_instances(config: Config, group: Group, update: OnlineGroup) -> Result:
-    """Want every instance online, and those that will be added. One that cannot be started where it is does not hinder
-    the others; if that is true of all of them, it is the answer."""
+    """Set all current and future instances to online.
+
+    An instance that cannot start on its node does not block the others. If none can start, the first refusal is
+    returned.
+    """
     instances = config.instances_of(group.id)
     if update.to is not None:
         return instance_required("group", group.name, [each.name for each in instances])
@@ -283,7 +288,7 @@ def _online_instances(config: Config, group: Group, update: OnlineGroup) -> Resu
         config=_with_desired_state(wanted, group, online=True),
         records=event_records(
             "group.wanted_online",
-            f"Group {group.name} is to be online on {len(instances)} nodes.",
+            f"Group {group.name} was requested to come online on {len(instances)} nodes.",
             kind="group",
             thing=group.name,
             event_id=1200,
@@ -292,13 +297,15 @@ def _online_instances(config: Config, group: Group, update: OnlineGroup) -> Resu
 
 
 def _with_desired_state(config: Config, group: Group, *, online: bool) -> Config:
-    """The pattern of a parallel group with the wish that future instances begin with."""
+    """Set the desired state on a parallel group and its resources. Future instances start with that state."""
     resources = [replace(resource, persistent_state=online) for resource in config.resources_of(group.id)]
     return with_resources(with_groups(config, [replace(group, persistent_state=online)]), resources)
 
 
 def _check_target_node(config: Config, group: Group, update: OnlineGroup) -> Report | None:
-    """Whether the group may be brought online where it is, or where it is wanted (MSCS: not on a paused node)."""
+    """Check that the group may come online on its owner or on the requested node. As in MSCS, a paused node
+    is refused.
+    """
     if update.to is not None and update.to != group.owned:
         if group.owned is not None and group.move is not None:
             return group_is_moving(group.name, f" to {config.node_name(group.move.to)}" if group.move.to else "")
@@ -310,7 +317,7 @@ def _check_target_node(config: Config, group: Group, update: OnlineGroup) -> Rep
 
 
 def clear_failures(config: Config, update: ClearFailures) -> Result:
-    """Forget the failures; of a parallel group those of all its instances. Who wants nothing online gets nothing."""
+    """Reset the fail counts of a group and its instances. Only resources that should be online are retried."""
     group = find_group(config, update.group)
     if isinstance(group, Report):
         return group
@@ -325,7 +332,7 @@ def clear_failures(config: Config, update: ClearFailures) -> Result:
         config=with_resources(with_groups(config, map(without_failures, groups)), tried),
         records=event_records(
             "group.failures_cleared",
-            f"The failures of group {group.name} are forgotten.",
+            f"The fail counts of group {group.name} were reset.",
             kind="group",
             thing=group.name,
         ),
@@ -333,7 +340,7 @@ def clear_failures(config: Config, update: ClearFailures) -> Result:
 
 
 def offline_group(config: Config, update: OfflineGroup) -> Result:
-    """Want everything offline, here and wherever the group goes."""
+    """Set the desired state of all resources to offline, on whichever node owns the group."""
     group = find_group(config, update.group)
     if isinstance(group, Report):
         return group
@@ -349,7 +356,7 @@ def offline_group(config: Config, update: OfflineGroup) -> Result:
         config=with_resources(with_groups(config, groups), resources),
         records=event_records(
             "group.wanted_offline",
-            f"Group {group.name} is to be offline.",
+            f"Group {group.name} was requested to go offline.",
             kind="group",
             thing=group.name,
             event_id=1203,

@@ -1,4 +1,6 @@
-"""Which function applies which update. ``apply`` holds what is common to all of them."""
+"""Dispatch table from each update type to its handler. :mod:`clussvc.global_update.apply.entry` has the
+common rules.
+"""
 
 from __future__ import annotations
 
@@ -191,10 +193,10 @@ TIMED_HANDLERS: Final[Mapping[type[Any], Callable[[Config, Any, int], Result]]] 
     ConfirmNodeDown: nodes.confirm_node_down,
     AddJoinToken: cluster.add_join_token,
 }
-"""These are told when the update was proposed as well, by the wall clock of the proposer."""
+"""Handlers that also receive the proposer's wall-clock time of the proposal."""
 
 
 def handle(config: Config, update: Update, at_ms: int) -> Result:
-    """Apply one update that is neither a batch nor the founding of the cluster."""
+    """Apply one update other than Batch and CreateCluster."""
     timed = TIMED_HANDLERS.get(type(update))
     return timed(config, update, at_ms) if timed is not None else HANDLERS[type(update)](config, update)

@@ -1,4 +1,4 @@
-"""The beginning and the end of a hold (:mod:`clussvc.model.maintenance_mode`)."""
+"""Handler that starts and ends maintenance mode (:mod:`clussvc.model.maintenance_mode`)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from clussvc.model.maintenance_mode import describe_maintenance, maintenance_tar
 
 
 def set_maintenance_mode(config: Config, update: SetMaintenanceMode) -> Result:
-    """One that was prolonged meanwhile does not end by its former time. Refreshing the time left is no event."""
+    """Start, extend or end a maintenance period.
+
+    An expiry is ignored if the period was extended in the meantime. Refreshing the remaining time produces no event.
+    """
     before, thing = config.holds.get(update.key, 0), maintenance_target(config, update.key)
     until_ms = update.until_ms if thing else 0
     if (before == until_ms and not update.left_ms) or update.expired_ms not in (0, before):
@@ -23,8 +26,10 @@ def set_maintenance_mode(config: Config, update: SetMaintenanceMode) -> Result:
     after, kind = replace(config, holds=holds, holds_left=left), update.key.partition("/")[0]
     if thing is None or (update.left_ms and update.expired_ms):
         return Accepted(config=after)
-    description = describe_maintenance(after, update.key) if until_ms else f"{kind} {thing.name} is held no more"
-    because = "its time is over" if update.expired_ms else BY_ADMINISTRATOR
+    description = (
+        describe_maintenance(after, update.key) if until_ms else f"{kind} {thing.name} is no longer in maintenance mode"
+    )
+    because = "the maintenance period expired" if update.expired_ms else BY_ADMINISTRATOR
     return Accepted(
         config=after,
         records=event_records(f"{kind}.hold", f"The {description}.", kind=kind, thing=thing.name, because=because),

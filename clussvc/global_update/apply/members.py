@@ -1,4 +1,4 @@
-"""Who belongs to the cluster and who votes: admission with a token, votes, eviction."""
+"""Handlers for membership: joining with a token, node addresses, votes and eviction."""
 
 from __future__ import annotations
 
@@ -28,14 +28,14 @@ from clussvc.model.reports import (
 )
 
 EVICTED_MAX = 1_024
-"""How many evicted node numbers are remembered; the oldest are forgotten."""
+"""The number of evicted node numbers that are kept. The oldest are dropped."""
 
 
 def admit_node(config: Config, update: AdmitNode) -> Result:
-    """Use up a token: the node becomes a member, neither up nor a voter, under the next number."""
+    """Consume a join token and add the node under the next number. It is not up and has no vote yet."""
     token = config.tokens.get(update.token)
     if token is None or token.secret_sha256 != update.secret_sha256:
-        # One answer for both, so that nobody learns which tokens exist.
+        # Both cases get the same refusal so that it does not reveal which tokens exist.
         return token_refused("it is unknown or was used already")
     bad = _token_problem(token, update) or check_new_name(config, "node", update.node_name)
     bad = bad or check_endpoints(update.addresses, update.port, update.admin_port)
@@ -79,7 +79,7 @@ def _token_problem(token: JoinToken, update: AdmitNode) -> Report | None:
 
 
 def set_node_addresses(config: Config, update: SetNodeAddresses) -> Result:
-    """The others reach the node there from now on. What it told of its interfaces was about other addresses."""
+    """Change a node's addresses and ports, and discard its interface report, which was about the old addresses."""
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
@@ -92,7 +92,7 @@ def set_node_addresses(config: Config, update: SetNodeAddresses) -> Result:
     )
     if bad is not None:
         return bad
-    message = f"Node {node.name} is reached at {', '.join(update.addresses)} now, port {update.port}."
+    message = f"Node {node.name} now has the addresses {', '.join(update.addresses)} and port {update.port}."
     return Accepted(
         config=after,
         records=event_records(
@@ -100,14 +100,16 @@ def set_node_addresses(config: Config, update: SetNodeAddresses) -> Result:
             message,
             kind="node",
             thing=node.name,
-            because="its node file says so",
+            because="its configuration file was changed",
             node=node.name,
         ),
     )
 
 
 def set_voter(config: Config, update: SetVoter) -> Result:
-    """Give or take one vote, decided on this very set of voters, so that old and new majorities overlap."""
+    """Add or remove one vote. The update must be based on the current voters, so that old and new majorities
+    overlap.
+    """
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
@@ -118,7 +120,7 @@ def set_voter(config: Config, update: SetVoter) -> Result:
     if unsettled := unsettled_nodes(config):
         return quorum_change_unfinished(unsettled)
     if config.witness_open:
-        # A majority of other voters need not meet one that the witness has made.
+        # A majority of the new voters might not overlap with one that the witness has formed.
         return stale("the witness is open; it has to be closed before the voters change")
     if not update.voter and len(config.voters) == 1:
         return last_node(node.name)
@@ -127,7 +129,8 @@ def set_voter(config: Config, update: SetVoter) -> Result:
     changed = replace(with_node(config, replace(node, voter=update.voter)), voters_version=config.voters_version + 1)
     count = len(changed.voters)
     message = (
-        f"Node {node.name} {'now has a vote' if update.voter else 'has no vote any more'}; the votes are {count} now."
+        f"Node {node.name} {'now has a vote' if update.voter else 'no longer has a vote'}; the number of votes is "
+        f"{count}."
     )
     return Accepted(
         config=changed,
@@ -144,15 +147,18 @@ def set_voter(config: Config, update: SetVoter) -> Result:
 
 def _vote_change_reason(node: Node, update: SetVoter) -> str:
     if update.voter:
-        return "every node that is up uses the present set of voters"
+        return "every node that is up uses the current set of voters"
     if node.evicting or node.stopping:
-        return "it is to leave"
-    return "with an odd number of votes no tie is possible" if node.up else "it is down, and votes are dynamic"
+        return "it is leaving"
+    return "an odd number of votes prevents a tie" if node.up else "it is down, and votes are dynamic"
 
 
 def down_voters_needed(config: Config, node: Node) -> list[str]:
-    """The voters that are down although a majority would be missing without them, if this node had no vote; none, if
-    its vote can be spared. A node that is down may still give leases to others, and its vote hold the quorum."""
+    """Return the down voters that would be needed for a majority without this node's vote; empty if the vote can be
+    spared.
+
+    A node that is marked down may still grant leases, so its vote may be what keeps the quorum.
+    """
     if config.quorum.on_disk:
         return []
     left = [config.nodes[voter] for voter in config.voters if voter != node.id]
@@ -161,7 +167,9 @@ def down_voters_needed(config: Config, node: Node) -> list[str]:
 
 
 def evict_node(config: Config, update: EvictNode) -> Result:
-    """Note the wish. Taking the vote needs evidence that only the coordinator has; it proposes the rest."""
+    """Mark the node for eviction. The coordinator proposes the remaining steps, because only it knows when that is
+    safe.
+    """
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
@@ -173,7 +181,7 @@ def evict_node(config: Config, update: EvictNode) -> Result:
         return Accepted(config=config)
     if node.voter and down_voters_needed(config, node):
         return vote_needed(node.name, down_voters_needed(config, node))
-    message = f"Node {node.name} is to be evicted from cluster {config.name}."
+    message = f"Node {node.name} is being evicted from cluster {config.name}."
     return Accepted(
         config=with_node(config, replace(node, evicting=True)),
         records=event_records("node.evicting", message, kind="node", thing=node.name, node=node.name),
@@ -181,7 +189,7 @@ def evict_node(config: Config, update: EvictNode) -> Result:
 
 
 def remove_node(config: Config, update: RemoveNode) -> Result:
-    """Evict: the node disappears from the members and from all lists of owners; its number is never given again."""
+    """Remove an evicted node from the members and from all owner lists. Its number is never reused."""
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
@@ -215,7 +223,7 @@ def remove_node(config: Config, update: RemoveNode) -> Result:
 
 
 def _group_without(group: Group, node: NodeId) -> Group:
-    """A node that is down owns nothing, so only traces are left: the last owner, a wish, the preferred owners."""
+    """Remove references to the node: last owner, move target and preferred owners. A down node owns no groups."""
     assert group.released or group.owner != node, "a node that is down owns a group"
     move = group.move
     if group.owner == node:
@@ -228,7 +236,9 @@ def _group_without(group: Group, node: NodeId) -> Group:
 
 
 def _resource_without(resource: Resource, node: NodeId) -> Resource:
-    """An empty list stays empty: that nobody else may run the resource was somebody's decision."""
+    """Remove the node from the possible owners. A list that becomes empty stays so, since the other nodes were
+    excluded.
+    """
     possible = resource.possible_owners
     if possible is None or node not in possible:
         return resource

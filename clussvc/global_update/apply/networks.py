@@ -1,8 +1,8 @@
-"""Networks: what administrators set, what nodes tell of their interfaces, and what becomes known by that.
+"""Handlers for networks: properties, priorities, interface reports and the resulting events.
 
-Networks exist by the addresses of the nodes; an object of the configuration is made only when something of it differs
-from the default. A change of role takes effect on each node when it reads it, and only ever ends sending: leases can
-become shorter by it, never longer. It is refused when nodes could not hear each other any more.
+Networks are implied by the nodes' addresses. A network is stored in the configuration only when it differs from the
+defaults. Each node applies a role change when it reads it. The change can only stop heartbeats, so it may shorten
+leases but never extend them. It is refused if nodes could no longer reach each other.
 """
 
 from __future__ import annotations
@@ -31,24 +31,24 @@ from clussvc.model.reports import Report, Severity, bad_argument, bad_property, 
 from clussvc.model.states import InterfaceState, NetworkState
 
 PING_TARGETS_MAX = 8
-"""Ping targets of one network."""
+"""The maximum number of ping targets of one network."""
 TEXT_LENGTH_MAX = 255
-"""Of what a node tells in words."""
+"""The maximum length of each text in an interface report."""
 
 
 def find_network(config: Config, network: NetworkId) -> Network | Report:
-    """The network, or the refusal that says that it is none."""
+    """Return the network, or a not-found refusal."""
     found = next((each for each in config.all_networks if each.id == network), None)
     return found or network_not_found(network)
 
 
 def with_network(config: Config, network: Network) -> Config:
-    """The configuration with this network added or exchanged."""
+    """Return the configuration with this network added or replaced."""
     return replace(config, networks={**config.networks, network.id: network})
 
 
 def set_network_properties(config: Config, update: SetNetworkProperties) -> Result:
-    """All values, or none of them."""
+    """Set network properties atomically."""
     network = find_network(config, update.network)
     if isinstance(network, Report):
         return network
@@ -76,7 +76,7 @@ def set_network_properties(config: Config, update: SetNetworkProperties) -> Resu
 
 
 def set_network_priorities(config: Config, update: SetNetworkPriorities) -> Result:
-    """The first network carries the log as long as it works; the others follow."""
+    """Order the internal networks. The replicated log uses the first one that works."""
     networks = [find_network(config, each) for each in update.networks]
     for network in networks:
         if isinstance(network, Report):
@@ -128,7 +128,7 @@ def _texts(value: PropertyValue) -> tuple[str, ...] | None:
 
 
 def _why_needed(config: Config, after: Config, network: Network) -> Report | None:
-    """Why this network must stay internal; None if the others are enough."""
+    """Return the refusal if this network must stay internal, or None if the other networks are sufficient."""
     internal = after.internal_positions
     if not internal:
         return last_internal_network(network.name)
@@ -143,7 +143,7 @@ def _why_needed(config: Config, after: Config, network: Network) -> Report | Non
 
 
 def check_on_internal_network(config: Config, addresses: tuple[str, ...]) -> Report | None:
-    """Whether a new node with these addresses is on an internal network."""
+    """Check that a node with these addresses is on an internal network."""
     internal = config.internal_positions
     if not internal or any(position < len(addresses) for position in internal):
         return None
@@ -155,7 +155,7 @@ def check_on_internal_network(config: Config, addresses: tuple[str, ...]) -> Rep
 
 
 def report_interfaces(config: Config, update: ReportInterfaces) -> Result:
-    """Remember what a node tells; what follows from it is told by :func:`told`."""
+    """Store a node's interface report. :func:`network_events` produces the resulting events."""
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
@@ -181,7 +181,7 @@ def _bad_interfaces(node: Node, interfaces: tuple[Interface, ...]) -> Report | N
 
 
 def _with_subnets(config: Config, node: Node, interfaces: tuple[Interface, ...]) -> Config:
-    """Name the subnets of the networks. Where nodes tell different ones, the first node's word stands."""
+    """Set the subnets of the networks from the report. If nodes disagree, the one with the lowest number wins."""
     for network in config.all_networks:
         if network.position >= len(interfaces) or not interfaces[network.position].prefix:
             continue
@@ -197,11 +197,11 @@ def _with_subnets(config: Config, node: Node, interfaces: tuple[Interface, ...])
 
 
 def has_reported_subnet(node: Node, network: Network) -> bool:
-    """Whether the node has told of its subnet on that network."""
+    """Return whether the node has reported its subnet on that network."""
     return network.position < len(node.addresses) and reported_interface(node, network.position).prefix > 0
 
 
-# --- what becomes known -----------------------------------------------------------------------------------------------
+# --- Events -----------------------------------------------------------------------------------------------------------
 
 _CHANGES = {
     NetworkState.UP: ("network.up", 1128, Severity.INFORMATION, "is up"),
@@ -211,9 +211,9 @@ _CHANGES = {
 
 
 def network_events(before: Config, after: Config) -> tuple[Record, ...]:
-    """What a change of nodes or networks means for the states of interfaces and networks.
+    """Return the events for interface and network states that changed between two configurations.
 
-    Interfaces of nodes that come or go are not told of: the event is the node's.
+    A node that comes up or goes down has its own event and produces no interface events.
     """
     if no_problems_reported(before) and no_problems_reported(after):
         return ()
@@ -233,7 +233,7 @@ def network_events(before: Config, after: Config) -> tuple[Record, ...]:
 
 
 def _contact_events(before: Config, after: Config, network: Network) -> list[Record]:
-    """Whom a node does not hear any more on the network, or hears again; both nodes were up all the time."""
+    """Return the events for contact lost or restored on the network between two nodes that stayed up."""
     records: list[Record] = []
     for node in after.nodes.values():
         old = before.nodes.get(node.id)
@@ -249,13 +249,15 @@ def _contact_events(before: Config, after: Config, network: Network) -> list[Rec
             if peer is None or not peer.up:
                 continue
             lost = other in now.silent
-            verb = "lost contact with" if lost else "is in contact again with"
+            verb = "lost contact with" if lost else "restored contact with"
             records += event_records(
                 "network.contact-lost" if lost else "network.contact-restored",
                 f"Node {node.name} {verb} node {peer.name} on network {network.name}.",
                 kind="network",
                 thing=network.name,
-                because="no heartbeat of it came there for a while" if lost else "its heartbeats come there again",
+                because="its heartbeats stopped arriving on that network"
+                if lost
+                else "its heartbeats arrive on that network again",
                 event_id=1123 if lost else 1122,
                 severity=Severity.WARNING if lost else Severity.INFORMATION,
                 node=node.name,
@@ -280,7 +282,7 @@ def _interface_changed(config: Config, network: Network, node: Node, state: Inte
             node=node.name,
         )
     if state is InterfaceState.UNREACHABLE:
-        why = "it and at least one other interface do not reach each other"
+        why = "it and at least one other interface cannot reach each other"
         return event_records(
             "interface.unreachable",
             f"The interface of node {node.name} on network {network.name} is unreachable: {why}.",
@@ -296,7 +298,7 @@ def _interface_changed(config: Config, network: Network, node: Node, state: Inte
         f"The interface of node {node.name} on network {network.name} is up.",
         kind="network",
         thing=thing,
-        because="it works, and reaches all others that do",
+        because="it works and reaches all other working interfaces",
         node=node.name,
     )
 
@@ -306,8 +308,8 @@ def _network_changed(network: Network, was: NetworkState, now: NetworkState) -> 
         return ()
     name, event_id, severity, description = _CHANGES[now]
     why = {
-        NetworkState.UP: "all interfaces that work reach each other",
-        NetworkState.PARTITIONED: "some interfaces do not reach each other",
+        NetworkState.UP: "all working interfaces reach each other",
+        NetworkState.PARTITIONED: "some interfaces cannot reach each other",
         NetworkState.DOWN: "all its interfaces have failed",
     }[now]
     return event_records(

@@ -1,10 +1,10 @@
-"""Nodes that come, go, pause and stop (rules R2 and R3).
+"""Handlers for node states: up, down, fenced, paused and stopping (rules R2 and R3).
 
-Whatever a node held is released in the same step in which it is admitted anew or declared down. These are, beside the
-owner's own word, the only ways in which a group is ever released.
+A node's groups are released in the same step in which it is readmitted or declared down. The only other way to release
+a group is a report from its owner.
 
-A node that was lost too often is kept out for a while (quarantine, off by default): its groups would only follow it to
-and fro. A loss is every end of an incarnation that was neither a stop nor a first admission.
+A node that fails too often is quarantined for a while (off by default), because its groups would otherwise flap with
+it. Every end of an incarnation other than a clean stop counts as a failure (a *loss*). A first admission does not.
 """
 
 from __future__ import annotations
@@ -45,7 +45,9 @@ from clussvc.model.states import MoveCause
 
 
 def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
-    """Admit a new incarnation. The node asked only after it had terminated everything, which releases its groups."""
+    """Admit a new incarnation and release the node's groups. A node requests this only after terminating all
+    resources.
+    """
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
@@ -57,7 +59,7 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
         return node_in_quarantine(node.name)
     because = update.because or f"{node.name} asked to be admitted"
     if node.up:
-        # Its former incarnation ended and nobody has noted that yet.
+        # The previous incarnation has ended without being declared down.
         lost, _ = _count_loss(config, node, at_ms)
         if config.quarantined(lost, at_ms):
             return _declare_down(config, node, at_ms, because=f"{because}, which it does too often", stopped=False)
@@ -70,15 +72,15 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
         up=True,
         joining=False,
         stopping=False,
-        # A wish to evict was for a node that is down; one that came back first stays until it is wished again.
+        # Eviction applies to a node that is down. A node that returns first stays until it is evicted again.
         evicting=False,
         incarnation=node.incarnation + 1,
         boot=update.boot,
         attempt=update.attempt,
         down_because="",
-        # What the former incarnation told of its interfaces is over.
+        # The interface report of the previous incarnation no longer applies.
         interfaces=(),
-        # A new incarnation has never acted by another quorum than this one.
+        # A new incarnation has only ever used the current quorum.
         unsettled=False,
     )
     released = _release_all(
@@ -95,7 +97,7 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
 
 
 def _mark_for_failback(config: Config, node: Node) -> Config:
-    """Note the groups that prefer this node to the one that owns them; whether they go is their failback policy's."""
+    """Mark the groups that prefer this node to their owner. Their failback policy decides whether they move."""
     marked = []
     for group in config.groups.values():
         preferred = group.preferred_owners
@@ -109,8 +111,11 @@ def _mark_for_failback(config: Config, node: Node) -> Config:
 
 
 def _worst_placed(config: Config, parent: GroupId, node: NodeId) -> Group | None:
-    """The instance that a node calls home: the one on the least preferred node, since there is room for one alone. None
-    if the node has one already, or one has no node and goes there anyway."""
+    """Return the instance that should fail back to the node: the one on the least preferred node.
+
+    A node runs only one instance. Returns None if it has one already, or if an unowned instance will be placed there
+    anyway.
+    """
     instances = config.instances_of(parent)
     if any(each.owned in (None, node) for each in instances):
         return None
@@ -124,7 +129,7 @@ def _worst_placed(config: Config, parent: GroupId, node: NodeId) -> Group | None
 
 
 def _count_loss(config: Config, node: Node, at_ms: int) -> tuple[Node, tuple[Record, ...]]:
-    """Count a loss, and begin a quarantine if there were too many lately."""
+    """Count a node failure, and start a quarantine if there were too many within the period."""
     if not config.quarantine_threshold:
         return node, ()
     since_ms = at_ms - config.quarantine_period_s * 1_000
@@ -132,13 +137,13 @@ def _count_loss(config: Config, node: Node, at_ms: int) -> tuple[Node, tuple[Rec
     if len(losses) < config.quarantine_threshold:
         return replace(node, losses=losses), ()
     until_ms = at_ms + config.quarantine_duration_s * 1_000
-    message = f"Node {node.name} is kept out for {config.quarantine_duration_s} s (quarantine)."
+    message = f"Node {node.name} is quarantined for {config.quarantine_duration_s} s."
     record = event_records(
         "node.quarantined",
         message,
         kind="node",
         thing=node.name,
-        because=f"it was lost {len(losses)} times within {config.quarantine_period_s} s",
+        because=f"it failed {len(losses)} times within {config.quarantine_period_s} s",
         event_id=1672,
         severity=Severity.ERROR,
         node=node.name,
@@ -147,7 +152,7 @@ def _count_loss(config: Config, node: Node, at_ms: int) -> tuple[Node, tuple[Rec
 
 
 def clear_quarantine(config: Config, update: ClearQuarantine) -> Result:
-    """Let the node in again at once; its losses are forgotten."""
+    """End the quarantine immediately and reset the node's failure count."""
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
@@ -157,7 +162,7 @@ def clear_quarantine(config: Config, update: ClearQuarantine) -> Result:
         config=with_node(config, replace(node, quarantined_until_ms=0, losses=())),
         records=event_records(
             "node.quarantine-cleared",
-            f"The quarantine of node {node.name} was ended.",
+            f"The quarantine of node {node.name} was cleared.",
             kind="node",
             thing=node.name,
             node=node.name,
@@ -166,22 +171,22 @@ def clear_quarantine(config: Config, update: ClearQuarantine) -> Result:
 
 
 def node_down(config: Config, update: NodeDown, at_ms: int) -> Result:
-    """Declare a node down, on a majority's silence or on its own word that it has released everything."""
+    """Declare a node down, because a majority missed its heartbeats or because it reported a clean stop."""
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
     if not node.up or update.incarnation != node.incarnation:
         return stale(f"incarnation {update.incarnation} of {node.name} is not up any more")
     if update.voters_version != config.voters_version and not update.stopped:
-        # Its majority was counted on another set, or its silence by other timings.
+        # The majority was counted with other voters, or the timeout with another timing.
         return voters_changed()
     return _declare_down(config, node, at_ms, because=update.because, stopped=update.stopped)
 
 
 def node_fenced(config: Config, update: NodeFenced, at_ms: int) -> Result:
-    """Declare a node down because it was switched off while this incarnation was up; nothing to do if that is over.
+    """Declare a node down because this incarnation was fenced. Does nothing if the incarnation has already ended.
 
-    A coordinator and an administrator may have the same node fenced, and both have done it.
+    The coordinator and an administrator may both fence the same node, and both must succeed.
     """
     node = find_node(config, update.node)
     if isinstance(node, Report):
@@ -192,7 +197,9 @@ def node_fenced(config: Config, update: NodeFenced, at_ms: int) -> Result:
 
 
 def node_settled(config: Config, update: NodeSettled) -> Result:
-    """From now on the owner of the quorum disk judges this node alone, as it does all others."""
+    """Record that the node relies on the quorum disk alone. From now on only the disk owner decides whether
+    it is down.
+    """
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
@@ -204,7 +211,7 @@ def node_settled(config: Config, update: NodeSettled) -> Result:
 
 
 def fencing_failed(config: Config, update: FencingFailed) -> Result:
-    """Remember why a node could not be switched off, and tell it once."""
+    """Store why fencing failed, and add one event for each new reason."""
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
@@ -228,7 +235,10 @@ def fencing_failed(config: Config, update: FencingFailed) -> Result:
 
 
 def report_node_fault(config: Config, update: ReportNodeFault) -> Result:
-    """Nothing follows from it here: who coordinates gives such a node nothing, and the node itself lets go."""
+    """Add an event about a node fault, and change nothing else.
+
+    The coordinator assigns no groups to such a node, and the node releases its groups by itself.
+    """
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
@@ -247,10 +257,10 @@ def report_node_fault(config: Config, update: ReportNodeFault) -> Result:
 
 
 def confirm_node_down(config: Config, update: ConfirmNodeDown, at_ms: int) -> Result:
-    """Declare a node down on an administrator's word; nothing to do if it is down.
+    """Declare a node down because an administrator confirms it (manual fencing). Does nothing if it is already down.
 
-    DANGER: nothing can check this word. If the node still runs, its groups run twice until its lease ends; whoever
-    says this must have cut its power first.
+    DANGER: this cannot be verified. If the node is still running, its groups run twice (split brain) until its lease
+    expires. The administrator must power it off first.
     """
     node = find_node(config, update.node)
     if isinstance(node, Report):
@@ -284,7 +294,9 @@ def _declare_down(config: Config, node: Node, at_ms: int, *, because: str, stopp
 
 
 def _release_all(config: Config, node: Node, cause: MoveCause, because: str) -> Config:
-    """Release every group of the node. A move to a named node stays a wish; other plans of the owner are void."""
+    """Release all groups of the node. A pending move to another named node is kept; other pending actions are
+    dropped.
+    """
     released = [
         replace(
             group,
@@ -300,7 +312,7 @@ def _release_all(config: Config, node: Node, cause: MoveCause, because: str) -> 
 
 
 def stop_node(config: Config, update: StopNode) -> Result:
-    """Ask the node to hand over its groups and end; nothing to do if it was asked already."""
+    """Ask the node to hand over its groups and stop. Does nothing if it is already stopping."""
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
@@ -310,7 +322,7 @@ def stop_node(config: Config, update: StopNode) -> Result:
         return Accepted(config=config)
     leaving = [_leaving(group, node) for group in config.groups_owned_by(node.id) if group.move is None]
     stopping = with_groups(with_node(config, replace(node, stopping=True)), leaving)
-    message = f"Node {node.name} is being stopped; it hands its groups over."
+    message = f"Node {node.name} is stopping and handing over its groups."
     return Accepted(
         config=stopping, records=event_records("node.stopping", message, kind="node", thing=node.name, node=node.name)
     )
@@ -322,14 +334,14 @@ def _leaving(group: Group, node: Node) -> Group:
 
 
 def pause_node(config: Config, update: PauseNode) -> Result:
-    """The node keeps its groups and receives none; it may be down. Nothing to do if it is paused already."""
+    """Pause a node, which may be down. It keeps its groups and accepts no new ones. Pausing it again is harmless."""
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
     drained = tuple(dict.fromkeys((*node.drained, *update.drained)))
     if node.paused:
         return Accepted(config=with_node(config, replace(node, drained=drained)) if drained != node.drained else config)
-    message = f"Node {node.name} is paused: it keeps its groups and takes no others."
+    message = f"Node {node.name} is paused: it keeps its groups and accepts no new ones."
     return Accepted(
         config=with_node(config, replace(node, paused=True, drained=drained)),
         records=event_records("node.paused", message, kind="node", thing=node.name, node=node.name),
@@ -337,13 +349,13 @@ def pause_node(config: Config, update: PauseNode) -> Result:
 
 
 def resume_node(config: Config, update: ResumeNode) -> Result:
-    """End of a pause."""
+    """Resume a paused node."""
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
     if not node.paused:
         return node_not_paused(node.name)
-    message = f"Node {node.name} takes groups again."
+    message = f"Node {node.name} was resumed and accepts groups again."
     resumed = replace(node, paused=False, drained=())
     return Accepted(
         config=_mark_for_failback(with_node(config, resumed), resumed),
@@ -352,7 +364,7 @@ def resume_node(config: Config, update: ResumeNode) -> Result:
 
 
 def set_node_properties(config: Config, update: SetNodeProperties) -> Result:
-    """All values, or none of them."""
+    """Set node properties atomically."""
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node

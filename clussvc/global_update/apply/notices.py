@@ -1,4 +1,4 @@
-"""What running resources report: warnings, events, failed reloads, and that they have run with new values."""
+"""Handlers for notices from running resources: warnings, events, failed reloads and proven values."""
 
 from __future__ import annotations
 
@@ -64,13 +64,13 @@ def report_reload_failure(config: Config, update: ReportReloadFailure) -> Result
 
 
 def without_reload_failures(config: Config, resource: Resource) -> Config:
-    """Let a resource and its instances try the configured values again."""
+    """Clear failed reloads, so that a resource and its instances try the configured values again."""
     failed = [each for each in (resource, *resource_instances(config, resource)) if each.reload_failure is not None]
     return with_resources(config, [replace(each, reload_failure=None) for each in failed])
 
 
 def as_unproven(config: Config, resources: Iterable[Resource]) -> list[Resource]:
-    """These resources, marked as not having run with their present values. Below level 2 there is no such mark."""
+    """Mark these resources as not having run with their current values. Below level 2 there is no such mark."""
     return [replace(each, unproven=config.changes + 1) if config.level >= 2 else each for each in resources]
 
 

@@ -1,7 +1,7 @@
-"""Who owns a group: moves, releases, assignments and failovers (rule R1).
+"""Handlers for group ownership: moves, releases, assignments and failovers (rule R1).
 
-A group is assigned only when it is released, and every assignment raises its epoch, so at any index of the log at most
-one node owns it. Everything here that was decided elsewhere carries the epoch on which it was decided.
+A group is assigned only when it is released, and every assignment increments its epoch. So at most one node owns it at
+any index of the replicated log. Each of these updates that was decided elsewhere carries the epoch it was based on.
 """
 
 from __future__ import annotations
@@ -30,7 +30,9 @@ from clussvc.model.states import MoveCause
 def with_pending_move(
     group: Group, to: NodeId | None, cause: MoveCause, because: str, *, bring_online: bool = False
 ) -> Group:
-    """The group with a move decided; its owner lets go, or nobody owns it and the wish is for the next owner."""
+    """Return the group with a pending move. Its owner will release it; without an owner, the move guides the next
+    assignment.
+    """
     return replace(
         group,
         move=Move(to=to, cause=cause, because=because, bring_online=bring_online),
@@ -40,7 +42,7 @@ def with_pending_move(
 
 
 def move_group(config: Config, update: MoveGroup, at_ms: int) -> Result:
-    """Decide a change of owner; the owner stops everything and releases the group."""
+    """Start a move. The owner then stops all resources and releases the group."""
     group = find_group(config, update.group)
     if isinstance(group, Report):
         return group
@@ -65,7 +67,7 @@ def move_group(config: Config, update: MoveGroup, at_ms: int) -> Result:
     elif update.cause in (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE):
         moving = _count_failover(moving, update.at_ms or at_ms)
     target = config.node_name(update.to) if update.to is not None else "the best possible node"
-    message = f"Group {group.name} is to move from {config.node_name(group.owned)} to {target}: {update.because}."
+    message = f"Group {group.name} is moving from {config.node_name(group.owned)} to {target}: {update.because}."
     return Accepted(
         config=with_groups(config, [moving]),
         records=event_records(
@@ -80,7 +82,7 @@ def move_group(config: Config, update: MoveGroup, at_ms: int) -> Result:
 
 
 def _names_target(config: Config, move: Move, update: MoveGroup) -> bool:
-    """Whether the coordinator says where a move is to go that has left it open."""
+    """Return whether the update is the coordinator choosing the target of a pending move that has none."""
     return config.level >= 1 and move.to is None and update.cause is move.cause and update.epoch is not None
 
 
@@ -93,12 +95,12 @@ def _count_failover(group: Group, at_ms: int) -> Group:
 
 
 def without_failures(group: Group) -> Group:
-    """The group as if it had never failed: nothing is counted, asked for or kept offline because of that."""
+    """Return the group with its fail counts, failover request and halted flag cleared."""
     return replace(group, failovers=(), network_failovers=(), failover=None, halted=False)
 
 
 def assign_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
-    """Make a node the owner under the next epoch: only of a released group, only a node that may own it now."""
+    """Assign a released group to an eligible node under the next epoch."""
     group = find_group(config, update.group)
     if isinstance(group, Report):
         return group
@@ -142,7 +144,7 @@ def assign_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
 
 
 def group_released(config: Config, update: GroupReleased) -> Result:
-    """Believe the owner that nothing of the group runs. The decided move stays, for whoever chooses the next owner."""
+    """Record the owner's report that nothing of the group runs. A pending move is kept for the next assignment."""
     group = find_group(config, update.group)
     if isinstance(group, Report):
         return group
@@ -162,7 +164,7 @@ def group_released(config: Config, update: GroupReleased) -> Result:
         config=all_offline(with_groups(config, [released]), [group.id]),
         records=event_records(
             "group.released",
-            f"{name} let group {group.name} go: {update.because}.",
+            f"{name} released group {group.name}: {update.because}.",
             kind="group",
             thing=group.name,
             because=update.because,
@@ -172,7 +174,7 @@ def group_released(config: Config, update: GroupReleased) -> Result:
 
 
 def request_failover(config: Config, update: RequestFailover, at_ms: int) -> Result:
-    """Remember the owner's wish until the coordinator answers it with a move or a denial."""
+    """Store the owner's failover request until the coordinator answers it with a move or a denial."""
     group = find_group(config, update.group)
     if isinstance(group, Report):
         return group
@@ -189,7 +191,7 @@ def request_failover(config: Config, update: RequestFailover, at_ms: int) -> Res
         config=with_groups(config, [replace(group, failover=request)]),
         records=event_records(
             "group.failover_wanted",
-            f"Group {group.name} should leave {owner}: resource {resource.name}: {update.because}.",
+            f"Group {group.name} requests a failover from {owner}: resource {resource.name}: {update.because}.",
             kind="group",
             thing=group.name,
             because=update.because,
@@ -200,7 +202,7 @@ def request_failover(config: Config, update: RequestFailover, at_ms: int) -> Res
 
 
 def deny_failover(config: Config, update: DenyFailover, at_ms: int) -> Result:
-    """The group stays; ``halt`` keeps it offline altogether until it is brought online."""
+    """Deny a failover request. ``halt`` also keeps the group offline until it is brought online."""
     group = find_group(config, update.group)
     if isinstance(group, Report):
         return group

@@ -1,4 +1,4 @@
-"""How resources relate: dependencies, possible owners, and the group they belong to."""
+"""Handlers for the relations of a resource: dependencies, possible owners and its group."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ from clussvc.resources.dependency import connected, find_cycle, graph_of, is_blo
 
 
 def add_dependency(config: Config, update: AddDependency) -> Result:
-    """Within one group, without a circle, and not in a way that what runs would suddenly lack a provider."""
+    """Add a dependency within one group. It must not create a cycle or leave a running resource without a provider."""
     resource = find_resource(config, update.resource)
     if isinstance(resource, Report):
         return resource
@@ -81,7 +81,7 @@ def add_dependency(config: Config, update: AddDependency) -> Result:
 
 
 def remove_dependency(config: Config, update: RemoveDependency) -> Result:
-    """The inverse of adding."""
+    """Remove a dependency, also from the alternatives."""
     resource = find_resource(config, update.resource)
     if isinstance(resource, Report):
         return resource
@@ -105,7 +105,7 @@ def remove_dependency(config: Config, update: RemoveDependency) -> Result:
 
 
 def set_alternatives(config: Config, update: SetAlternatives) -> Result:
-    """Among the providers that it has, and not in a way that what runs would suddenly lack one."""
+    """Set alternatives among existing providers. A running resource must remain satisfied."""
     resource = find_resource(config, update.resource)
     if isinstance(resource, Report):
         return resource
@@ -117,7 +117,7 @@ def set_alternatives(config: Config, update: SetAlternatives) -> Result:
     offline = [each for each in resource.depends_on if config.resources[each].state is not ResourceState.ONLINE]
     if resource.state is ResourceState.ONLINE and is_blocked_by(changed, offline):
         return dependency_not_online(resource.name)
-    message = f"Resource {resource.name} has other alternatives among its dependencies."
+    message = f"The dependency alternatives of resource {resource.name} were changed."
     return Accepted(
         config=with_resources(config, [changed]),
         records=event_records("resource.alternatives", message, kind="resource", thing=resource.name),
@@ -130,7 +130,7 @@ def _normalized_alternatives(sets: Iterable[tuple[ResourceId, ...]]) -> tuple[tu
 
 
 def add_possible_owner(config: Config, update: AddPossibleOwner) -> Result:
-    """Allow one more node; without a list all are allowed already."""
+    """Add a possible owner. A resource without a list can already run on every node."""
     resource = find_resource(config, update.resource)
     if isinstance(resource, Report):
         return resource
@@ -151,7 +151,7 @@ def add_possible_owner(config: Config, update: AddPossibleOwner) -> Result:
 
 
 def remove_possible_owner(config: Config, update: RemovePossibleOwner) -> Result:
-    """Forbid a node; if the resource is in use there, its group moves away."""
+    """Remove a possible owner. If the resource is in use on that node, its group moves away."""
     resource = find_resource(config, update.resource)
     if isinstance(resource, Report):
         return resource
@@ -183,10 +183,10 @@ def remove_possible_owner(config: Config, update: RemovePossibleOwner) -> Result
 
 
 def move_resource(config: Config, update: MoveResource) -> Result:
-    """Put the resource, with all that is tied to it by dependencies, into another group of the same owner.
+    """Move a resource, and everything connected to it by dependencies, into another group with the same owner.
 
-    Neither group may be moving: its owner may have said already that nothing of it runs, and what is added to it then
-    would be left behind.
+    Neither group may be moving. Its owner may already have reported that nothing of it runs, and a resource added then
+    would be left running.
     """
     resource = find_resource(config, update.resource)
     if isinstance(resource, Report):

@@ -1,4 +1,4 @@
-"""The resource types that the cluster knows, and on which nodes they are missing."""
+"""Handlers for registered resource types, and for reports of missing types and failed readiness checks."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ from clussvc.model.settings import RESOURCE_TYPES_MAX
 from clussvc.resources.known_types import type_names
 
 UNREADY_NAMED_MAX: Final = 5
-"""How many resources an event names for which a node is not ready."""
+"""The maximum number of resources named in the event about a node that is not ready."""
 
 
 def with_types(config: Config, declarations: Iterable[TypeDeclaration]) -> Config:
-    """The configuration with the types that come with a release, where it has none of that name."""
+    """Return the configuration with those built-in types added whose names are not registered yet."""
     known = dict(config.types)
     for declaration in declarations:
         if not declaration_problem(declaration) and len(known) < RESOURCE_TYPES_MAX:
@@ -38,7 +38,7 @@ def with_types(config: Config, declarations: Iterable[TypeDeclaration]) -> Confi
 
 
 def register_type(config: Config, update: RegisterType) -> Result:
-    """A new type, or a newer declaration of a known one. What administrators have set of it stays."""
+    """Register a new type or a newer declaration of a known one. The administrators' overrides are kept."""
     new = update.declaration
     if not config.types:
         return bad_argument("This cluster knows only the types of the first release; run 'cluster /upgrade' first.")
@@ -64,7 +64,7 @@ def register_type(config: Config, update: RegisterType) -> Result:
             )
         if dropped := _dropped_property_in_use(config, old, new):
             return type_refused(new.name, dropped)
-        message = f"Resource type {new.name} is known by version {new.version} of its declaration now."
+        message = f"Resource type {new.name} was updated to version {new.version}."
         registered = replace(known, declaration=new)
     return Accepted(
         config=replace(config, types={**config.types, new.name.casefold(): registered}),
@@ -73,7 +73,7 @@ def register_type(config: Config, update: RegisterType) -> Result:
 
 
 def _dropped_property_in_use(config: Config, old: TypeDeclaration, new: TypeDeclaration) -> str:
-    """Whether resources have properties that they could not keep, in words; empty: they have not."""
+    """Describe a property that a resource uses but the new declaration drops. Empty if there is none."""
     if new.extensible:
         return ""
     gone = {known.name.casefold() for known in old.private if new.property_named(known.name) is None}
@@ -86,7 +86,7 @@ def _dropped_property_in_use(config: Config, old: TypeDeclaration, new: TypeDecl
 
 
 def delete_type(config: Config, update: DeleteType) -> Result:
-    """Only a type that no resource uses, and that does not come with the product."""
+    """Delete a type that is neither in use nor built in."""
     known = config.types.get(update.type.casefold())
     if known is None:
         return type_not_found(update.type[:64], type_names(config))
@@ -104,7 +104,7 @@ def delete_type(config: Config, update: DeleteType) -> Result:
 
 
 def set_type_properties(config: Config, update: SetTypeProperties) -> Result:
-    """All values, or none of them; they count for resources that have no value of their own."""
+    """Set type properties atomically. They apply to resources that have no value of their own."""
     known = config.types.get(update.type.casefold())
     if known is None:
         return type_not_found(update.type[:64], type_names(config))
@@ -117,7 +117,7 @@ def set_type_properties(config: Config, update: SetTypeProperties) -> Result:
     private = private_changes(owner, known.private, update.private)
     if isinstance(private, Report):
         return private
-    # What is as declared follows the next declaration.
+    # A value equal to the declared one is not an override, so it follows later declarations.
     changes = {name: None if getattr(known.declaration, name) == value else value for name, value in common.items()}
     changed = replace(known, private=private, **changes)  # type: ignore[arg-type]  # the table pairs fields and types
     names = ", ".join((*update.common, *update.private)) or "nothing"
@@ -129,7 +129,7 @@ def set_type_properties(config: Config, update: SetTypeProperties) -> Result:
 
 
 def report_missing_types(config: Config, update: ReportMissingTypes) -> Result:
-    """Groups go only where all their types are installed."""
+    """Store which types are not installed on a node. A group is placed only where all its types are installed."""
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
@@ -150,7 +150,7 @@ def report_missing_types(config: Config, update: ReportMissingTypes) -> Result:
             message,
             kind="node",
             thing=node.name,
-            because="the node looked for them" if lacking else BY_ADMINISTRATOR,
+            because="the node checked its installed types" if lacking else BY_ADMINISTRATOR,
             severity=Severity.WARNING if new else Severity.INFORMATION,
             node=node.name,
         ),
@@ -158,7 +158,10 @@ def report_missing_types(config: Config, update: ReportMissingTypes) -> Result:
 
 
 def report_unready(config: Config, update: ReportUnready) -> Result:
-    """Such a node gets the group only if no other can take it; see :mod:`clussvc.groups.readiness`."""
+    """Store which resources a node is not ready for.
+
+    Such a node gets the group only if no other node can take it; see :mod:`clussvc.groups.readiness`.
+    """
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
@@ -169,7 +172,7 @@ def report_unready(config: Config, update: ReportUnready) -> Result:
     listed = [f"{config.resources[each].name} ({unready[each].rstrip('.')})" for each in new[:UNREADY_NAMED_MAX]]
     more = f" and {len(new) - len(listed)} more" if len(new) > len(listed) else ""
     message = f"Node {node.name} is not ready to take over: {', '.join(listed)}{more}."
-    ready = f"Node {node.name} is ready to take over every resource that may come there."
+    ready = f"Node {node.name} is ready to take over every resource that it may own."
     return Accepted(
         config=with_node(config, replace(node, unready=unready)),
         records=event_records(
@@ -177,7 +180,7 @@ def report_unready(config: Config, update: ReportUnready) -> Result:
             message if new else ready,
             kind="node",
             thing=node.name,
-            because="the node looked at what they need",
+            because="the node ran its readiness checks",
             severity=Severity.WARNING if new else Severity.INFORMATION,
             node=node.name,
         )

@@ -1,4 +1,4 @@
-"""What administrators want of resources: creating and deleting them, their properties, online, offline, fail."""
+"""Handlers for administrators' resource updates: create, delete, properties, online, offline and fail."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ from clussvc.resources.known_types import check_private, find_type, type_names
 
 
 def create_resource(config: Config, update: CreateResource) -> Result:
-    """A new resource, offline and not wanted. What its type requires may still be missing; online asks for it."""
+    """Create an offline resource. Required properties and dependencies may be missing until it is brought online."""
     group = find_group(config, update.group)
     if isinstance(group, Report):
         return group
@@ -111,7 +111,7 @@ def _with_properties(
     common: Mapping[str, PropertyValue | None],
     private: Mapping[str, PropertyValue | None],
 ) -> Resource | Report:
-    """The resource with these values, or the first thing that is wrong with them."""
+    """Return the resource with these property values, or the first refusal."""
     owner = f"resource {resource.name!r}"
     changes = common_changes("resource", owner, common, level=config.level)
     if isinstance(changes, Report):
@@ -134,7 +134,7 @@ def _with_properties(
 
 
 def delete_resource(config: Config, update: DeleteResource) -> Result:
-    """Only a resource that nobody depends on; its owner terminates it if it runs."""
+    """Delete a resource that has no dependents. Its owner terminates it if it is running."""
     resource = find_resource(config, update.resource)
     if isinstance(resource, Report):
         return resource
@@ -158,7 +158,7 @@ def delete_resource(config: Config, update: DeleteResource) -> Result:
 
 
 def set_resource_properties(config: Config, update: SetResourceProperties) -> Result:
-    """All values, or none of them. What a resource of an instance sets itself counts for all instances."""
+    """Set resource properties atomically. A value that an instance sets on itself applies to all instances."""
     resource = find_resource(config, update.resource)
     if isinstance(resource, Report):
         return resource
@@ -180,17 +180,17 @@ def set_resource_properties(config: Config, update: SetResourceProperties) -> Re
         if bad is not None:
             return bad
     if changed.persistent_state and not resource.persistent_state:
-        # PersistentState=1 is another way of saying online, and must not lead past its conditions.
+        # PersistentState=1 is equivalent to /online and must pass the same checks.
         bad = _check_online(config, config.groups[resource.group], [changed])
         if bad is not None:
             return bad
     if changed == resource:
-        # Scripts set what they find at every start; that is nothing to remember.
+        # Scripts set their values again at every start, which is not worth an event.
         return Accepted(config=config)
     everywhere = _with_instances(config, resource, changed, by_hand=not update.because)
     reconfigured = replace(changed, persistent_state=resource.persistent_state) != resource and not update.because
     if reconfigured and config.level >= 1:
-        # Whatever failed so far did so with other properties.
+        # Earlier failures happened with other property values.
         groups = [config.groups[resource.group], *config.instances_of(resource.group)]
         config = with_groups(config, [without_failures(each) for each in groups if without_failures(each) != each])
     names = ", ".join((*update.common, *update.private)) or "nothing"
@@ -203,7 +203,7 @@ def set_resource_properties(config: Config, update: SetResourceProperties) -> Re
 
 
 def _with_instances(config: Config, resource: Resource, changed: Resource, *, by_hand: bool) -> list[Resource]:
-    """The changed resource, and those of its instances in which something changes that they do not inherit."""
+    """Return the changed resource, and those of its instances in which a value that is not inherited changes."""
     state_changed = changed.persistent_state != resource.persistent_state
     reconfigured = by_hand and changed.private != resource.private and config.level >= 2
     instances = resource_instances(config, resource) if state_changed or reconfigured else []
@@ -213,7 +213,7 @@ def _with_instances(config: Config, resource: Resource, changed: Resource, *, by
 
 
 def online_resource(config: Config, update: OnlineResource) -> Result:
-    """Want the resource and all that it needs online; each gets another try, and a halted group is let go on."""
+    """Set the resource and its dependencies to online, retry each of them, and resume a halted group."""
     resource = find_resource(config, update.resource)
     if isinstance(resource, Report):
         return resource
@@ -232,9 +232,9 @@ def online_resource(config: Config, update: OnlineResource) -> Result:
         [replace(each, persistent_state=True, online_ticket=each.online_ticket + 1) for each in wanted],
     )
     live = replace(group, persistent_state=True, halted=False, failover=None if answered else group.failover)
-    message = f"Resource {resource.name} is to be online{_with_others(wanted[1:], 'what it needs')}."
+    message = f"Resource {resource.name} was requested to come online{_with_others(wanted[1:], 'its dependencies')}."
     because = (
-        f"{group.name} failed over too often, was kept offline, and gets another try"
+        f"{group.name} was kept offline after too many failovers and is being retried"
         if group.halted
         else BY_ADMINISTRATOR
     )
@@ -245,7 +245,7 @@ def online_resource(config: Config, update: OnlineResource) -> Result:
 
 
 def _online_instances(config: Config, group: Group, resource: Resource) -> Result:
-    """Want the resource online in every instance of its parallel group, and in those that will be added."""
+    """Set the resource to online in all current and future instances of its parallel group."""
     wanted = [
         config.resources[each] for each in providers_closure(graph_of(config.resources_of(group.id)), (resource.id,))
     ]
@@ -262,7 +262,10 @@ def _online_instances(config: Config, group: Group, resource: Resource) -> Resul
     if refusals and len(refusals) == len(instances):
         return refusals[0]
     changed = with_resources(changed, [replace(each, persistent_state=True) for each in wanted])
-    message = f"Resource {resource.name} is to be online on {len(instances)} nodes{_with_others(wanted[1:], 'what it needs')}."
+    message = (
+        f"Resource {resource.name} was requested to come online on {len(instances)} "
+        f"nodes{_with_others(wanted[1:], 'its dependencies')}."
+    )
     return Accepted(
         config=with_groups(changed, [replace(group, persistent_state=True)]),
         records=event_records("resource.wanted_online", message, kind="resource", thing=resource.name),
@@ -270,10 +273,10 @@ def _online_instances(config: Config, group: Group, resource: Resource) -> Resul
 
 
 def _check_online(config: Config, group: Group, wanted: list[Resource]) -> Report | None:
-    """Whether these resources may be brought online where their group is, if it is anywhere."""
+    """Check that these resources may come online on the group's owner, if it has one."""
     if group.owned is not None and group.move is None:
         owner = config.nodes[group.owned]
-        # A paused node may stop what it has and starts nothing (MSCS: pausing a node).
+        # As in MSCS, a paused node may stop resources but not start them.
         bad = node_is_paused(owner.name) if owner.paused else check_possible_owner(config, group, owner.id)
         if bad is not None:
             return bad
@@ -281,7 +284,7 @@ def _check_online(config: Config, group: Group, wanted: list[Resource]) -> Repor
 
 
 def offline_resource(config: Config, update: OfflineResource) -> Result:
-    """Want the resource and all that needs it offline; the group's own wish stays."""
+    """Set the resource and its dependents to offline. The group's desired state is unchanged."""
     resource = find_resource(config, update.resource)
     if isinstance(resource, Report):
         return resource
@@ -290,7 +293,7 @@ def offline_resource(config: Config, update: OfflineResource) -> Result:
     own = [config.resources[each] for each in dependents_closure(graph_of(all_), (resource.id,)) if each in lost]
     unwanted = [*own, *(instance for each in own for instance in resource_instances(config, each))]
     changed = [replace(each, persistent_state=False) for each in unwanted if each.persistent_state]
-    message = f"Resource {resource.name} is to be offline{_with_others(own[1:], 'what needs it')}."
+    message = f"Resource {resource.name} was requested to go offline{_with_others(own[1:], 'its dependents')}."
     return Accepted(
         config=with_resources(config, changed),
         records=event_records("resource.wanted_offline", message, kind="resource", thing=resource.name),
@@ -305,7 +308,7 @@ def _with_others(others: list[Resource], what: str) -> str:
 
 
 def fail_resource(config: Config, update: FailResource) -> Result:
-    """Let the owner treat an online resource as failed."""
+    """Make the owner treat an online resource as failed."""
     resource = find_resource(config, update.resource)
     if isinstance(resource, Report):
         return resource
@@ -315,7 +318,7 @@ def fail_resource(config: Config, update: FailResource) -> Result:
         )
     if resource.state is not ResourceState.ONLINE:
         return not_online(resource.name, resource.state.value)
-    message = f"Resource {resource.name} is made to fail."
+    message = f"A failure of resource {resource.name} was requested."
     return Accepted(
         config=with_resources(config, [replace(resource, fail_ticket=resource.fail_ticket + 1)]),
         records=event_records("resource.fail_asked", message, kind="resource", thing=resource.name),

@@ -1,4 +1,4 @@
-"""The owners' observations: states of resources, and what they mean for their groups."""
+"""Handler for the owners' reports of resource states, and the resulting resource and group events."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from clussvc.model.states import GroupState, ResourceState
 from clussvc.resources.group_state import group_state
 
 LATE_MS = 1_000
-"""A failure that is told later than this is told with its age."""
+"""The event of a failure includes its age if it is reported at least this late."""
 
 _GROUP_EVENTS = {
     GroupState.ONLINE: ("group.online", 1201, Severity.INFORMATION, "is online"),
@@ -25,7 +25,7 @@ _GROUP_EVENTS = {
 
 
 def report_states(config: Config, update: ReportStates) -> Result:
-    """Take in what the owner saw. Lines about groups that it does not own now are ignored: they are late."""
+    """Store the states that an owner reports. Late reports about groups that it no longer owns are ignored."""
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
@@ -52,14 +52,14 @@ def report_states(config: Config, update: ReportStates) -> Result:
 
 
 def _failure_record(config: Config, failure: ResourceFailure, node: str) -> tuple[Record, ...]:
-    """A failure is told once, whether or not the resource was seen in the state Failed."""
+    """Return the event for a failure. There is one whether or not the state Failed was ever reported."""
     resource = config.resources.get(failure.resource)
     if resource is None:
         return ()
     detail = (failure.detail or "its monitor gave no reason").rstrip(".")
     often = "failed" if failure.count == 1 else f"failed {failure.count} times"
-    last = "" if failure.count == 1 else "the last time "
-    late = f"{failure.ago_ms / 1000:.0f} s before this was told" if failure.ago_ms >= LATE_MS else ""
+    last = "" if failure.count == 1 else "most recently: "
+    late = f"reported {failure.ago_ms / 1000:.0f} s later" if failure.ago_ms >= LATE_MS else ""
     return event_records(
         "resource.failed",
         f"Resource {resource.name} {often} on {node}: {last}{detail}.",
@@ -73,8 +73,9 @@ def _failure_record(config: Config, failure: ResourceFailure, node: str) -> tupl
 
 
 def _resource_records(resource: Resource, node: str) -> tuple[Record, ...]:
-    """Transitions that somebody may ask for later; the pending states in between are not, and failures are told by
-    themselves."""
+    """Return the event for a resource that is now online or offline. Pending states have none, and failures have their
+    own.
+    """
     name = resource.name
     if resource.state in (ResourceState.ONLINE, ResourceState.OFFLINE):
         word = resource.state.value.lower()
@@ -91,7 +92,7 @@ def _resource_records(resource: Resource, node: str) -> tuple[Record, ...]:
 
 
 def _group_records(before: Config, after: Config, groups: list[GroupId], node: str) -> Iterable[Record]:
-    """One record for each of these groups whose derived state has become online, failed or offline."""
+    """Yield one event for each of these groups whose state has become online, failed or offline."""
     old, new = _members(before, groups), _members(after, groups)
     for group_id in groups:
         state = group_state(new[group_id])

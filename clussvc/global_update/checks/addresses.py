@@ -1,9 +1,10 @@
-"""Which addresses the resources of the cluster claim, and that no address is claimed in two ways.
+"""Address conflict checks for clusters at functional level 0. Later levels use
+:mod:`clussvc.global_update.checks.claims`.
 
-An address of an *IP Address* resource belongs to one node at a time, a virtual address of *Network Load Balancing* to
-all its hosts at once. One and the same address cannot be both, nor belong to two load-balanced clusters, nor be the own
-address of a node: the two would answer for it with different link addresses. So a value that leads there is refused
-when it is set, by the node that applies it, with the names of both.
+The address of an *IP Address* resource is on one node at a time, but a virtual address of *Network Load Balancing* is
+on all its hosts at once. A virtual address therefore cannot also belong to an IP Address resource, another NLB cluster
+or a node: both users would answer for it with different MAC addresses. ``apply`` refuses such a value and names both
+users.
 """
 
 from __future__ import annotations
@@ -21,14 +22,14 @@ _STATUS_DUPLICATE_ADDRESS = 5057
 
 
 def check_addresses(config: Config, resource: Resource) -> Report | None:
-    """Why the resource, as it is to be, cannot have its addresses; None: it can, or it has none."""
+    """Return the refusal if an address of the changed resource is in use, otherwise None."""
     mine = _claimed(resource)
     if not mine:
         return None
     balancing = resource.type == TYPE_NAME
     for other in config.resources.values():
         concerned = other.type == TYPE_NAME or (balancing and other.type == _IP_ADDRESS)
-        # The copies in the instances of a parallel group have all from their pattern.
+        # Instances inherit all their values from the parent resource.
         if not concerned or other.id == resource.id or other.instance_of is not None:
             continue
         both = mine & _claimed(other)
@@ -45,7 +46,7 @@ def check_addresses(config: Config, resource: Resource) -> Report | None:
 
 
 def _claimed(resource: Resource) -> frozenset[Address | None]:
-    """The addresses of a resource that can be understood so far."""
+    """Return the addresses of a resource that can be parsed so far."""
     if resource.type == _IP_ADDRESS:
         return frozenset({_address(str(resource.private.get("Address", "")).strip())}) - {None}
     return claimed_addresses(resource.private) if resource.type == TYPE_NAME else frozenset()

@@ -1,11 +1,11 @@
-"""What there is once in the cluster belongs to one resource: an address, a disk, a name, a port.
+"""Conflict checks for addresses, disks, names and ports, which only one resource in the cluster may use.
 
-Which properties name such a thing is declared by the types
-(:class:`clussvc.model.resources.resource_type.ExclusiveClaim`). A value that would make a second owner is refused when
-it is set, by every node that applies it, with the names of both. What was so before, in a cluster of the first
-functional level, stays.
+Types declare which properties name such an item (:class:`clussvc.model.resources.resource_type.ExclusiveClaim`).
+``apply`` refuses a value that would create a second user, and names both. Conflicts that already existed at functional
+level 0 are tolerated.
 
-Whether two ports meet depends on addresses and owners that are set later, so that is judged when they are to be online.
+A port conflict depends on addresses and owners that are set later, so ports are checked when resources are brought
+online.
 """
 
 from __future__ import annotations
@@ -24,14 +24,16 @@ from clussvc.resources.dependency import graph_of, providers_closure
 from clussvc.resources.known_types import find_type
 
 Claimed = Mapping[tuple[str, str], bool]
-"""Kind and text of what is claimed, and whether all nodes that run the resource have it at once."""
+"""Maps the kind and text of each claimed item to whether all nodes that run the resource use it at once."""
 
 _cache: Final[dict[ResourceId, tuple[Mapping[str, PropertyValue], TypeDeclaration, Claimed]]] = {}
-"""What was found of resources, as long as they are the same; a batch of a thousand changes looks at all of them."""
+"""The claims of unchanged resources. Without this cache, each change in a large batch would recompute all of them."""
 
 
 def check_claims(config: Config, resource: Resource, before: Resource | None = None) -> Report | None:
-    """Why the resource, as it is to be, cannot have what it claims; None: it can. ``before``: as it was."""
+    """Return the refusal if an item that the resource newly claims is in use. ``before`` is the resource before the
+    change.
+    """
     if not config.types:
         return check_addresses(config, resource)
     had = _claimed_by(config, before) if before is not None else {}
@@ -39,7 +41,7 @@ def check_claims(config: Config, resource: Resource, before: Resource | None = N
     if not mine:
         return None
     for other in config.resources.values():
-        # The copies in the instances of a parallel group have all from their pattern.
+        # Instances inherit all their values from the parent resource.
         if other.id == resource.id or other.instance_of is not None:
             continue
         theirs = _claimed_by(config, other)
@@ -62,7 +64,7 @@ def _are_on_different_disks(one: Resource, other: Resource, path: str) -> bool:
 
 
 def check_ports(config: Config, wanted: Sequence[Resource]) -> Report | None:
-    """Why one of these cannot be online beside the others and what is wanted online already; None: all can."""
+    """Return the refusal if a port of these resources conflicts among them or with a resource that should be online."""
     together = {each.id for each in wanted}
     for resource in wanted:
         mine = _ports(config, resource)
@@ -76,7 +78,7 @@ def check_ports(config: Config, wanted: Sequence[Resource]) -> Report | None:
 
 
 def _ports(config: Config, resource: Resource) -> Mapping[int, bool]:
-    """What it listens to, and whether at every address of its node."""
+    """Return the ports that the resource listens on, each with whether it uses every address of the node."""
     info = find_type(config, resource.type)
     if info is None:
         return {}

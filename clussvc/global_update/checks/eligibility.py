@@ -1,4 +1,4 @@
-"""Whether a node may own a group now: the conditions that every assignment and every move by name must meet."""
+"""Eligibility of a node to own a group: the conditions for every assignment and every move to a named node."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from clussvc.resources.replicas.sync_set import out_of_sync_reason
 
 
 def check_can_own(config: Config, group: Group, node_id: NodeId, *, allow_paused: bool = False) -> Report | None:
-    """What keeps the node from owning the group; None if nothing does.
+    """Return the refusal if the node may not own the group, otherwise None.
 
-    ``although_paused``: a paused node keeps what it has, so it may also get back what it just had.
+    ``allow_paused`` is for the previous owner: a paused node keeps its groups, so it may also get one back.
     """
     node = find_node(config, node_id)
     if isinstance(node, Report):
@@ -29,7 +29,7 @@ def check_can_own(config: Config, group: Group, node_id: NodeId, *, allow_paused
 
 
 def check_no_other_instance(config: Config, group: Group, node_id: NodeId) -> Report | None:
-    """A node runs at most one instance of a parallel group: the refusal if it has another one, or one is on its way."""
+    """Return the refusal if the node has, or is about to get, another instance of the same parallel group."""
     if group.instance_of is None:
         return None
     for other in config.instances_of(group.instance_of):
@@ -41,7 +41,7 @@ def check_no_other_instance(config: Config, group: Group, node_id: NodeId) -> Re
 
 
 def check_possible_owner(config: Config, group: Group, node_id: NodeId) -> Report | None:
-    """The first resource of the group that may not run on the node, as a refusal; None if all may."""
+    """Return the refusal for the first resource of the group that may not run on the node, or None."""
     for resource in config.resources_of(group.id):
         if (behind := out_of_sync_reason(config, resource, node_id)) is not None:
             return replica_out_of_sync(group.name, config.node_name(node_id), behind)

@@ -1,4 +1,4 @@
-"""Which names objects may have, and that no two of a kind share one."""
+"""Validation of object names: the allowed characters, and uniqueness within each kind."""
 
 from __future__ import annotations
 
@@ -11,15 +11,15 @@ from clussvc.model.properties import is_printable
 from clussvc.model.reports import Report, bad_name, object_exists
 
 NODE_NAME_LENGTH_MAX = 63
-"""As for a label of a host name (RFC 1123)."""
+"""The limit for a host name label (RFC 1123)."""
 
 _NODE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]*", re.ASCII)
 
 
 def check_name(kind: str, name: str) -> Report | None:
-    """Why ``name`` cannot name a cluster, node, group, resource or network; None if it can.
+    """Return the refusal if ``name`` is not valid for a cluster, node, group, resource or network, otherwise None.
 
-    A slash at the beginning would read as an option of the command line, and a node name of digits as a node number.
+    A leading slash would be parsed as a command-line option, and a node name of digits as a node number.
     """
     why = _problem(name) or (_node_problem(name) if kind == "node" else None)
     return bad_name(kind, name[: NAME_LENGTH_MAX + 1], why) if why else None
@@ -48,7 +48,9 @@ def _node_problem(name: str) -> str | None:
 
 
 def check_new_name(config: Config, kind: str, name: str, *, instead_of: str = "") -> Report | None:
-    """Like :func:`check_name`, and the name must be free; ``instead_of`` is the present name of the same object."""
+    """Check that the name is valid and unused. ``instead_of`` is the current name of an object that is being
+    renamed.
+    """
     bad = check_name(kind, name)
     if bad is not None:
         return bad
@@ -59,7 +61,7 @@ def check_new_name(config: Config, kind: str, name: str, *, instead_of: str = ""
 
 
 def _taken(config: Config, kind: str, wanted: str) -> bool:
-    """Whether an object of the kind has that name, which is in folded case."""
+    """Return whether an object of that kind has the case-folded name."""
     if kind == "node":
         return any(wanted == node.name.casefold() for node in config.nodes.values())
     if kind == "group":

@@ -1,4 +1,4 @@
-"""Whether resources are set up far enough to be brought online: required properties and dependencies, free ports."""
+"""Prerequisites for bringing resources online: required properties, required dependencies and free ports."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from clussvc.resources.known_types import check_private, find_type, type_names
 
 
 def check_prerequisites(config: Config, resources: Sequence[Resource]) -> Report | None:
-    """The first thing that one of these resources lacks; None if all may be brought online."""
+    """Return the refusal for the first missing prerequisite, or None if all these resources may be brought online."""
     for resource in resources:
         info = find_type(config, resource.type)
         if info is None:
@@ -31,7 +31,9 @@ def check_prerequisites(config: Config, resources: Sequence[Resource]) -> Report
 
 
 def _primary_problems(config: Config, primary: Resource, name: str) -> tuple[str, ...]:
-    """There is one leader only where one resource leads, in a group with one owner."""
+    """Check that exactly one primary resource manages the replicas, in a group with one owner. That ensures a single
+    primary.
+    """
     replicated = config.resource_named(name)
     if replicated is None or not config.groups[replicated.group].parallel:
         return (f"it is to lead {name!r}, which is no resource of a parallel group",)

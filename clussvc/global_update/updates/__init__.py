@@ -1,11 +1,11 @@
-"""Every change of the replicated configuration, as a typed value.
+"""Updates: every change of the replicated configuration as a typed value.
 
-An update names what it wants and the *preconditions* under which it was decided (an epoch, an incarnation, the version
-of the set of voters). :func:`~clussvc.global_update.apply.entry.apply` refuses it when they no longer hold, so of two
-coordinators that race only one wins (rule R1). Updates carry identifiers, never names, and every time in them was read
-by the proposer, so that applying is the same on all nodes.
+An update states the change and the *preconditions* it was based on (an epoch, an incarnation, the ``voters_version``).
+:func:`~clussvc.global_update.apply.entry.apply` refuses it if they no longer hold, so only one of two racing
+coordinators wins (rule R1). Updates carry ids rather than names, and all times in them come from the proposer, so every
+node applies them identically.
 
-A :class:`Proposal` wraps an update with its request id, so that a proposal sent twice takes effect once.
+A :class:`Proposal` adds a request id, so that an update sent twice takes effect once.
 """
 
 from __future__ import annotations
@@ -24,13 +24,11 @@ from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.tags import tagged
 
-# --- what administrators ask for -------------------------------------------------------------------------------------
-
 
 @tagged("CreateGroup")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CreateGroup:
-    """A new empty group. The coordinator gives it an owner; ``on`` is preferred if it may own groups now."""
+    """Create an empty group. The coordinator assigns an owner, preferring ``on`` if that node is eligible."""
 
     group: GroupId
     name: str
@@ -40,7 +38,7 @@ class CreateGroup:
 @tagged("DeleteGroup")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeleteGroup:
-    """Refused while the group holds resources."""
+    """Delete a group. Refused while it has resources."""
 
     group: GroupId
 
@@ -48,10 +46,10 @@ class DeleteGroup:
 @tagged("SetGroupProperties")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetGroupProperties:
-    """Change common properties (by the names of ``model.properties``) and private ones; None removes or resets.
+    """Set common properties (named as in :mod:`clussvc.model.properties`) and private ones. None removes or resets.
 
-    With ``expected_common`` or ``expected_private`` it is a compare-and-set: refused as a whole unless each property
-    named there has that value when its turn comes in the log. None expects the default, or that there is none.
+    ``expected_common`` and ``expected_private`` make it a compare-and-set: the update is refused unless each listed
+    property has that value when the update is applied. None expects the default, or that the property is not set.
     """
 
     group: GroupId
@@ -60,13 +58,15 @@ class SetGroupProperties:
     expected_common: Mapping[str, PropertyValue | None] = field(default_factory=dict)
     expected_private: Mapping[str, PropertyValue | None] = field(default_factory=dict)
     instances: bool = False
-    """GroupType and MaxInstances may be set. Entries of earlier releases lack this, and those releases refused them."""
+    """Allows setting GroupType and MaxInstances. Entries from earlier releases lack this flag, and those releases
+    refused both.
+    """
 
 
 @tagged("SetPreferredOwners")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetPreferredOwners:
-    """The ordered list; empty clears it."""
+    """Replace the ordered list of preferred owners. An empty list clears it."""
 
     group: GroupId
     nodes: tuple[NodeId, ...]
@@ -75,7 +75,7 @@ class SetPreferredOwners:
 @tagged("OnlineGroup")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OnlineGroup:
-    """Want all resources of the group online, on ``to`` if given."""
+    """Bring all resources of the group online, on ``to`` if given."""
 
     group: GroupId
     to: NodeId | None = None
@@ -84,7 +84,7 @@ class OnlineGroup:
 @tagged("OfflineGroup")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OfflineGroup:
-    """Want all resources of the group offline."""
+    """Take all resources of the group offline."""
 
     group: GroupId
 
@@ -92,7 +92,7 @@ class OfflineGroup:
 @tagged("ClearFailures")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClearFailures:
-    """Forget how often the group and its resources have failed, and try again what has given up."""
+    """Reset the fail counts of the group and its resources, and retry resources that have given up."""
 
     group: GroupId
 
@@ -100,9 +100,9 @@ class ClearFailures:
 @tagged("MoveGroup")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MoveGroup:
-    """Change the owner. ``epoch`` None: whatever it is (an administrator); otherwise a precondition (the coordinator).
+    """Move a group to another owner. If ``to`` is None, the coordinator picks the best node when the group is released.
 
-    ``to`` None asks the coordinator for the best possible node at the moment of release.
+    The coordinator sets ``epoch`` as a precondition. Administrators pass None, which matches any epoch.
     """
 
     group: GroupId
@@ -111,13 +111,13 @@ class MoveGroup:
     because: str
     epoch: int | None = None
     at_ms: int = 0
-    """Wall clock; counted as a failover when the cause is RESOURCE_FAILURE or NETWORK_FAILURE."""
+    """The wall-clock time at which a failover is counted if the cause is RESOURCE_FAILURE or NETWORK_FAILURE."""
 
 
 @tagged("CreateResource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CreateResource:
-    """A new resource, offline."""
+    """Create an offline resource."""
 
     resource: ResourceId
     name: str
@@ -131,7 +131,7 @@ class CreateResource:
 @tagged("DeleteResource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeleteResource:
-    """Refused while others depend on it; the owner terminates it if it runs."""
+    """Delete a resource. Refused while others depend on it. The owner terminates it if it is running."""
 
     resource: ResourceId
 
@@ -139,22 +139,23 @@ class DeleteResource:
 @tagged("SetResourceProperties")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetResourceProperties:
-    """Change common and private properties; None removes or resets. Private ones take effect at the next online."""
+    """Set common and private properties; None removes or resets. Private ones take effect at the next online."""
 
     resource: ResourceId
     common: Mapping[str, PropertyValue | None] = field(default_factory=dict)
     private: Mapping[str, PropertyValue | None] = field(default_factory=dict)
     because: str = ""
-    """Who set them and why; empty: an administrator asked for it."""
+    """Who set the properties and why; empty if an administrator did."""
     expected_private: Mapping[str, PropertyValue | None] = field(default_factory=dict)
-    """Refused as a whole unless each property named here has that value, or with None is not set, when the turn of
-    the update comes in the log."""
+    """Compare-and-set: the update is refused unless each listed property has that value when it is applied. None means
+    not set.
+    """
 
 
 @tagged("AddDependency")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AddDependency:
-    """``resource`` needs ``provider`` online first. Same group, no circles."""
+    """Make ``resource`` depend on ``provider``. Both must be in the same group, and cycles are refused."""
 
     resource: ResourceId
     provider: ResourceId
@@ -163,7 +164,7 @@ class AddDependency:
 @tagged("SetAlternatives")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetAlternatives:
-    """One of these sets of its providers is enough; with none it needs all."""
+    """Set the provider sets of which one must be online. Without any, all providers are required."""
 
     resource: ResourceId
     sets: tuple[tuple[ResourceId, ...], ...]
@@ -172,7 +173,7 @@ class SetAlternatives:
 @tagged("RemoveDependency")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RemoveDependency:
-    """The inverse of AddDependency."""
+    """Remove the dependency of ``resource`` on ``provider``."""
 
     resource: ResourceId
     provider: ResourceId
@@ -181,7 +182,7 @@ class RemoveDependency:
 @tagged("AddPossibleOwner")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AddPossibleOwner:
-    """Allow the resource on one more node."""
+    """Allow the resource to run on one more node."""
 
     resource: ResourceId
     node: NodeId
@@ -190,7 +191,7 @@ class AddPossibleOwner:
 @tagged("RemovePossibleOwner")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RemovePossibleOwner:
-    """Forbid the resource on a node."""
+    """Forbid the resource to run on a node."""
 
     resource: ResourceId
     node: NodeId
@@ -199,7 +200,7 @@ class RemovePossibleOwner:
 @tagged("MoveResource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MoveResource:
-    """Put a resource, with everything that is tied to it by dependencies, into another group of the same owner."""
+    """Move a resource, and everything connected to it by dependencies, into another group with the same owner."""
 
     resource: ResourceId
     group: GroupId
@@ -208,7 +209,7 @@ class MoveResource:
 @tagged("OnlineResource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OnlineResource:
-    """Want the resource and its providers online."""
+    """Bring the resource and its dependencies online."""
 
     resource: ResourceId
 
@@ -216,7 +217,7 @@ class OnlineResource:
 @tagged("OfflineResource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OfflineResource:
-    """Want the resource and its dependents offline."""
+    """Take the resource and its dependents offline."""
 
     resource: ResourceId
 
@@ -224,7 +225,7 @@ class OfflineResource:
 @tagged("FailResource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailResource:
-    """Treat the online resource as failed, to try its restart policy."""
+    """Treat an online resource as failed, to test its restart policy."""
 
     resource: ResourceId
 
@@ -232,7 +233,7 @@ class FailResource:
 @tagged("SetNetworkProperties")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetNetworkProperties:
-    """Change common and private properties; None removes or resets. Refused if nodes could not hear each other then."""
+    """Set common and private properties; None removes or resets. Refused if nodes could no longer reach each other."""
 
     network: NetworkId
     common: Mapping[str, PropertyValue | None] = field(default_factory=dict)
@@ -242,7 +243,7 @@ class SetNetworkProperties:
 @tagged("SetNetworkPriorities")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetNetworkPriorities:
-    """The order of the internal networks, all of which must be named."""
+    """Set the order of the internal networks, all of which must be listed."""
 
     networks: tuple[NetworkId, ...]
 
@@ -250,8 +251,7 @@ class SetNetworkPriorities:
 @tagged("Rename")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rename:
-    """Give an object another name. ``kind`` is cluster, node, group, resource or network; ``id`` empty for the
-    cluster."""
+    """Rename an object. ``kind`` is cluster, node, group, resource or network. ``id`` is empty for the cluster."""
 
     kind: str
     id: str
@@ -261,17 +261,17 @@ class Rename:
 @tagged("PauseNode")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PauseNode:
-    """The node keeps its groups and receives none."""
+    """Pause a node. It keeps its groups and accepts no new ones."""
 
     node: NodeId
     drained: tuple[GroupId, ...] = ()
-    """What is moved away from it, to be brought back when the pause ends."""
+    """The groups that are being drained from the node. They move back when it is resumed."""
 
 
 @tagged("ResumeNode")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResumeNode:
-    """End of a pause."""
+    """Resume a paused node."""
 
     node: NodeId
 
@@ -279,7 +279,7 @@ class ResumeNode:
 @tagged("StopNode")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StopNode:
-    """Hand the node's groups over, then stop its service."""
+    """Hand over the node's groups, then stop its service."""
 
     node: NodeId
 
@@ -287,7 +287,7 @@ class StopNode:
 @tagged("ConfirmNodeDown")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ConfirmNodeDown:
-    """An administrator has made sure that the node does not run (power off); nobody waits any longer."""
+    """Declare a node down immediately, because an administrator has verified that it is powered off."""
 
     node: NodeId
 
@@ -295,7 +295,7 @@ class ConfirmNodeDown:
 @tagged("ClearQuarantine")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClearQuarantine:
-    """The node may be admitted again, and its earlier losses are forgotten."""
+    """End a node's quarantine and reset its failure count."""
 
     node: NodeId
 
@@ -303,7 +303,7 @@ class ClearQuarantine:
 @tagged("CreateFenceDevice")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CreateFenceDevice:
-    """A new way to switch a node off."""
+    """Create a fence device for a node."""
 
     device: FenceDeviceId
     name: str
@@ -316,7 +316,7 @@ class CreateFenceDevice:
 @tagged("DeleteFenceDevice")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeleteFenceDevice:
-    """The node can no longer be switched off by it."""
+    """Delete a fence device."""
 
     device: FenceDeviceId
 
@@ -324,7 +324,7 @@ class DeleteFenceDevice:
 @tagged("SetFenceDeviceProperties")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetFenceDeviceProperties:
-    """Change common properties and the agent's parameters; None removes or resets."""
+    """Set common properties and agent parameters; None removes or resets."""
 
     device: FenceDeviceId
     common: Mapping[str, PropertyValue | None] = field(default_factory=dict)
@@ -334,7 +334,7 @@ class SetFenceDeviceProperties:
 @tagged("SetNodeProperties")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetNodeProperties:
-    """Change common and private properties of a node."""
+    """Set common and private properties of a node."""
 
     node: NodeId
     common: Mapping[str, PropertyValue | None] = field(default_factory=dict)
@@ -344,30 +344,35 @@ class SetNodeProperties:
 @tagged("SetClusterProperties")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetClusterProperties:
-    """Change common and private properties of the cluster."""
+    """Set common and private properties of the cluster."""
 
     common: Mapping[str, PropertyValue | None] = field(default_factory=dict)
     private: Mapping[str, PropertyValue | None] = field(default_factory=dict)
     quicker: bool = False
-    """A faster timing profile may be set. Entries of earlier releases lack this, and those releases refused it."""
+    """Allows a faster timing profile. Entries from earlier releases lack this flag, and those releases refused such a
+    change.
+    """
 
 
 @tagged("SetHold")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetMaintenanceMode:
-    """Begin or prolong a hold, or with 0 end it; with ``expired_ms`` only if that still is its time."""
+    """Start or extend maintenance mode, or end it with ``until_ms`` 0.
+
+    If ``expired_ms`` is set, the update applies only while that is still the end time.
+    """
 
     key: str
     until_ms: int = 0
     expired_ms: int = 0
     left_ms: int = 0
-    """The duration, which then decides; ``until_ms`` is only shown."""
+    """The remaining duration. If set, it determines the end, and ``until_ms`` is only displayed."""
 
 
 @tagged("NoteCertificate")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RecordCertificate:
-    """An administrator was given one."""
+    """Record a certificate that was issued to an administrator."""
 
     name: str
     key: str
@@ -377,7 +382,7 @@ class RecordCertificate:
 @tagged("ExchangeKeys")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RotateKeys:
-    """The exchange of that number begins; the keys themselves are never in the log."""
+    """Record the start of the key rotation with that number. The keys themselves are never in the log."""
 
     number: int
 
@@ -396,7 +401,7 @@ class RecordAudit:
 @tagged("RevokeCertificate")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RevokeCertificate:
-    """One of that name, or without a key all."""
+    """Revoke one certificate of that name, or all of them if no key is given."""
 
     name: str
     key: str = ""
@@ -405,17 +410,17 @@ class RevokeCertificate:
 @tagged("SetLevel")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetLevel:
-    """Raise the functional level. The proposer has heard from every node that its release knows that level."""
+    """Raise the functional level. The proposer has verified that every node's release supports it."""
 
     level: int
     types: tuple[TypeDeclaration, ...] = ()
-    """The resource types that come with the proposer's release, for a cluster that has none in its configuration."""
+    """The built-in resource types of the proposer's release, for a cluster that has none registered."""
 
 
 @tagged("RegisterType")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RegisterType:
-    """Let the cluster know a resource type, or a newer declaration of one that it knows."""
+    """Register a resource type, or a newer declaration of a known one."""
 
     declaration: TypeDeclaration
 
@@ -423,7 +428,7 @@ class RegisterType:
 @tagged("DeleteType")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeleteType:
-    """Forget a resource type that no resource uses. What is installed on the nodes stays."""
+    """Unregister an unused resource type. The software on the nodes stays installed."""
 
     type: str
 
@@ -431,7 +436,9 @@ class DeleteType:
 @tagged("SetTypeProperties")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetTypeProperties:
-    """Change properties of a resource type; None resets a common one to what is declared, and removes a private one."""
+    """Set properties of a resource type. None resets a common property to its declared value and removes a
+    private one.
+    """
 
     type: str
     common: Mapping[str, PropertyValue | None] = field(default_factory=dict)
@@ -441,7 +448,7 @@ class SetTypeProperties:
 @tagged("ReportLacking")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportMissingTypes:
-    """A node tells which resource types of the cluster are not installed there; it replaces what it told before."""
+    """A node reports which of the cluster's resource types it has not installed. Replaces its previous report."""
 
     node: NodeId
     types: tuple[str, ...]
@@ -450,22 +457,24 @@ class ReportMissingTypes:
 @tagged("SetCopies")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetSyncSet:
-    """The owner of what leads copies says which nodes are in step with it; see ``apply_copies``."""
+    """The owner of a primary resource sets the synchronous set; see
+    :mod:`clussvc.global_update.apply.replicas.sync_set`.
+    """
 
     resource: ResourceId
     node: NodeId
     epoch: int
     term: int = 0
     nodes: tuple[NodeId, ...] | None = None
-    """None: it begins a new term, and the nodes stay as they are."""
+    """None starts a new term and leaves the set unchanged."""
     timeline: int = 0
-    """With ``nodes``: the timeline that it reserves for its promotion."""
+    """With ``nodes``, the timeline that the primary reserves for its promotion."""
 
 
 @tagged("ReportStandings")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportReplicaStatus:
-    """The owner of a copy, or of what leads copies, says how they stand; those that it does not name stay."""
+    """The owner of a replica or primary resource reports replica statuses. Replicas that are not listed keep theirs."""
 
     resource: ResourceId
     node: NodeId
@@ -479,7 +488,7 @@ class ReportReplicaStatus:
 @tagged("ForceLeader")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ForcePrimary:
-    """Let a node lead although it may lack commits, which are lost then."""
+    """Allow a node to become the primary although it may lack commits, which are then lost."""
 
     resource: ResourceId
     node: NodeId
@@ -488,7 +497,7 @@ class ForcePrimary:
 @tagged("ReportUnready")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportUnready:
-    """A node tells which resources of others it could not run now, and why; it replaces what it told before."""
+    """A node reports which resources it could not take over now, and why. Replaces its previous report."""
 
     node: NodeId
     resources: Mapping[ResourceId, str]
@@ -497,7 +506,7 @@ class ReportUnready:
 @tagged("SetResourceWarning")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetResourceWarning:
-    """The owner raises a warning of a resource. An empty text clears it, and an empty key as well clears all."""
+    """The owner raises a warning for a resource. An empty text clears it; if the key is empty too, all are cleared."""
 
     resource: ResourceId
     node: NodeId
@@ -539,7 +548,7 @@ class ReportReloadFailure:
 @tagged("SetCheckpoints")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetCheckpoints:
-    """Have files or folders follow a resource, or no more; ``secret``: those that are added are stored encrypted."""
+    """Add or remove checkpoints of a resource. With ``secret``, the added ones are stored encrypted."""
 
     resource: ResourceId
     add: tuple[str, ...] = ()
@@ -550,7 +559,7 @@ class SetCheckpoints:
 @tagged("SaveCheckpoint")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SaveCheckpoint:
-    """The owner of the resource tells what a file or folder that follows it has become."""
+    """The owner of the resource saves the new content of a checkpoint."""
 
     checkpoint: str
     node: NodeId
@@ -560,25 +569,26 @@ class SaveCheckpoint:
 @tagged("SetQuorum")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetQuorum:
-    """Choose another quorum, or change the settings of this one. What is not given stays as it is."""
+    """Change the quorum model or its settings. Fields that are not given keep their value."""
 
     kind: QuorumKind | None = None
     max_log_kb: int = 0
     hold_ms: int = 0
-    """How long writing its slot keeps the owner of a quorum disk in office; -1: as the timing profile says."""
+    """The disk lease: how long the owner keeps the quorum disk after writing its slot. -1 uses the timing profile."""
     quorum: Quorum | None = None
-    """A quorum with another log, whole and of the next generation; this update is then the last one of the present log
-    (docs/decisions/change-of-quorum.md). It must not be part of a batch."""
+    """A complete quorum of the next generation, with a new log. The update is then the final entry of the current log
+    (docs/decisions/change-of-quorum.md) and must not be part of a batch.
+    """
     voters_version: int = 0
-    """With ``quorum``: every node that is up has said that it acts by this version of the voters."""
+    """With ``quorum``, the version of the voters that every up node has confirmed."""
     anew: bool = False
-    """With ``quorum``: it may be the present one, whose log begins anew, as a node has lost its part of it."""
+    """With ``quorum``, allows the current quorum model, to start a new log after a node has lost its Raft log."""
 
 
 @tagged("SetWitness")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetWitness:
-    """Choose a file share witness, whose folder was prepared; an empty path: none."""
+    """Set a file share witness whose directory has been prepared. An empty path removes the witness."""
 
     path: str
     token: str
@@ -587,7 +597,7 @@ class SetWitness:
 @tagged("AddJoinToken")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AddJoinToken:
-    """Permit one node to join until ``expires_ms`` (wall clock)."""
+    """Allow one node to join until the wall-clock time ``expires_ms``."""
 
     token: str
     secret_sha256: str
@@ -596,13 +606,10 @@ class AddJoinToken:
     at_ms: int = 0
 
 
-# --- what the service itself proposes --------------------------------------------------------------------------------
-
-
 @tagged("FoundCluster")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CreateCluster:
-    """The first update of every log: the cluster and its first node, which is a voter."""
+    """Create the cluster and its first node, which is a voter. This is the first update of a cluster's log."""
 
     name: str
     timing_profile: str
@@ -612,19 +619,19 @@ class CreateCluster:
     admin_port: int
     utc_offset_min: int
     group: GroupId
-    """Identifier of the built-in 'Cluster Group'."""
+    """The id of the built-in 'Cluster Group'."""
     quorum: Quorum | None = None
-    """None: a majority node set."""
+    """None means a majority node set."""
     level: int = 0
-    """The functional level that the cluster begins with; see :mod:`clussvc.model.levels`."""
+    """The initial functional level; see :mod:`clussvc.model.levels`."""
     types: tuple[TypeDeclaration, ...] = ()
-    """The resource types that come with the founder's release."""
+    """The built-in resource types of the creating node's release."""
 
 
 @tagged("AdmitNode")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AdmitNode:
-    """Use a join token: the node becomes a member, not yet up and not yet a voter. Its number is next_node_id."""
+    """Consume a join token and add the node as number ``next_node_id``. It is not up and has no vote yet."""
 
     token: str
     secret_sha256: str
@@ -638,7 +645,7 @@ class AdmitNode:
 @tagged("SetNodeAddresses")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetNodeAddresses:
-    """A member says where it listens now, as its node file has been changed."""
+    """A member reports its new addresses and ports after its configuration file was changed."""
 
     node: NodeId
     addresses: tuple[str, ...]
@@ -649,10 +656,10 @@ class SetNodeAddresses:
 @tagged("SetVoter")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetVoter:
-    """Count, or no longer count, a node among the voters. One at a time (``voters_version`` is the precondition).
+    """Add or remove the vote of one node. ``voters_version`` is the precondition.
 
-    The proposer has seen every node that is up report this version of the voters, so any majority of the old set
-    meets any majority of the new one, on every node that may act.
+    The proposer has seen every up node report this version. So on every node that may act, any majority of the old
+    voters overlaps any majority of the new ones.
     """
 
     node: NodeId
@@ -663,7 +670,7 @@ class SetVoter:
 @tagged("OpenWitness")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OpenWitness:
-    """From now on the witness may drop the vote of one of these voters, once."""
+    """Allow the witness to drop the vote of one of the current voters, once."""
 
     voters_version: int
 
@@ -671,7 +678,7 @@ class OpenWitness:
 @tagged("CloseWitness")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CloseWitness:
-    """It may no more, and what it has decided counts no more; the voters stay as they are."""
+    """Withdraw the witness's permission and void its decision. The voters are unchanged."""
 
     voters_version: int
 
@@ -679,7 +686,7 @@ class CloseWitness:
 @tagged("DropVote")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DropVote:
-    """The witness has dropped the vote of this node for this version of the voters; make it so in the log."""
+    """Record that the witness has dropped this node's vote for this ``voters_version``."""
 
     node: NodeId
     voters_version: int
@@ -688,7 +695,7 @@ class DropVote:
 @tagged("EvictNode")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EvictNode:
-    """Have a node that is down evicted: the coordinator takes its vote, then removes it."""
+    """Start evicting a node that is down. The coordinator removes its vote and then the node."""
 
     node: NodeId
 
@@ -696,7 +703,7 @@ class EvictNode:
 @tagged("RemoveNode")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RemoveNode:
-    """Remove a node that is to be evicted, is down, and has no vote any more."""
+    """Remove a node that is being evicted, is down and no longer has a vote."""
 
     node: NodeId
 
@@ -704,11 +711,11 @@ class RemoveNode:
 @tagged("NodeUp")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeUp:
-    """Admit a node's new incarnation. Everything that the old one held is released by this (rule R2)."""
+    """Admit a new incarnation of a node. This releases all groups of the old one (rule R2)."""
 
     node: NodeId
     incarnation: int
-    """The one before this admission: a precondition."""
+    """The incarnation before this admission, as a precondition."""
     boot: int
     attempt: int
     because: str = ""
@@ -717,9 +724,9 @@ class NodeUp:
 @tagged("NodeDown")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeDown:
-    """Declare a node down: a majority of the voters has heard nothing from it for long enough (rule R3).
+    """Declare a node down because a majority of the voters has missed its heartbeats for long enough (rule R3).
 
-    ``stopped`` says instead that the node itself reported that it has released everything and ends.
+    With ``stopped``, the node itself has reported that it released all groups and is exiting.
     """
 
     node: NodeId
@@ -732,18 +739,18 @@ class NodeDown:
 @tagged("NodeSettled")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeSettled:
-    """The node has said that it acts by the quorum disk alone, and that no lease of a majority runs any more."""
+    """The node has confirmed that it relies on the quorum disk alone and has no lease from a majority left."""
 
     node: NodeId
     incarnation: int
     settling_version: int
-    """Of which change this is about."""
+    """Identifies the quorum change."""
 
 
 @tagged("NodeFenced")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeFenced:
-    """A fence device has switched the node off since this incarnation was seen up; nobody waits for its silence."""
+    """A fence device has powered off the node since this incarnation was seen up, so no timeout is needed."""
 
     node: NodeId
     incarnation: int
@@ -756,7 +763,7 @@ FenceStep = Literal["requested", "off", "off-failed", "on", "on-failed"]
 @tagged("NoteFencing")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RecordFencing:
-    """A fence device is about to switch a node, or has tried to. Changes nothing but the event history."""
+    """A fence device is about to switch a node's power, or has tried to. This only adds an event."""
 
     node: NodeId
     device: str
@@ -767,7 +774,7 @@ class RecordFencing:
 @tagged("FencingFailed")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FencingFailed:
-    """No fence device of the node could switch it off; for the history and for those who ask."""
+    """No fence device could power off the node. Stored for the event history and for status queries."""
 
     node: NodeId
     incarnation: int
@@ -786,7 +793,9 @@ class ReportQuorumAccess:
 @tagged("TellTrouble")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportNodeFault:
-    """What keeps a node from acting, or from being heard, as the coordinator sees it; for the history alone."""
+    """A fault that keeps a node from acting or makes it unreachable, as the coordinator sees it. This only adds an
+    event.
+    """
 
     node: NodeId
     because: str
@@ -795,7 +804,7 @@ class ReportNodeFault:
 @tagged("AssignGroup")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AssignGroup:
-    """Make ``to`` the owner under ``epoch`` + 1; accepted only when the group is released (rule R1)."""
+    """Make ``to`` the owner under ``epoch`` + 1. Accepted only if the group is released (rule R1)."""
 
     group: GroupId
     epoch: int
@@ -808,7 +817,7 @@ class AssignGroup:
 @tagged("GroupReleased")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GroupReleased:
-    """The owner's word that nothing of the group runs under ``epoch`` any more and nothing will be started."""
+    """The owner reports that nothing of the group runs or will be started under ``epoch``."""
 
     group: GroupId
     epoch: int
@@ -819,7 +828,7 @@ class GroupReleased:
 @tagged("RequestFailover")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RequestFailover:
-    """The owner's restart policy for a resource is exhausted; the coordinator decides what follows."""
+    """The owner reports that a resource's restart policy is exhausted. The coordinator decides what follows."""
 
     group: GroupId
     epoch: int
@@ -831,8 +840,10 @@ class RequestFailover:
 @tagged("DenyFailover")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DenyFailover:
-    """The group stays where it is, for the time being. ``halt``: it is kept offline altogether, as coordinators of
-    earlier releases want it for one that failed over too often."""
+    """Keep the group on its owner for now.
+
+    ``halt`` also keeps it offline. Coordinators of earlier releases set this for a group that failed over too often.
+    """
 
     group: GroupId
     epoch: int
@@ -842,7 +853,7 @@ class DenyFailover:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourceStatus:
-    """One line of a ReportStates."""
+    """The state of one resource in a ReportStates."""
 
     resource: ResourceId
     state: ResourceState
@@ -851,24 +862,24 @@ class ResourceStatus:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourceFailure:
-    """Failures of one resource that have not been told yet; a restart may have mended them meanwhile."""
+    """The failures of one resource that have not been reported yet. A restart may have fixed them already."""
 
     resource: ResourceId
     detail: str
-    """What failed, in the newest of them."""
+    """The description of the latest failure."""
     because: str = ""
-    """What the restart policy made of it."""
+    """The decision of the restart policy."""
     count: int = 1
     ago_ms: int = 0
-    """How long before the proposal the newest of them happened."""
+    """How long before the proposal the latest failure happened."""
 
 
 @tagged("ReportStates")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportStates:
-    """The owner's observations, in batches. Lines about groups that the node no longer owns are ignored.
+    """The owner reports resource states in a batch. States of groups that it no longer owns are ignored.
 
-    ``failures`` are for the history alone, and are told even if the group has left the node since.
+    ``failures`` only produce events, and do so even if the group has since left the node.
     """
 
     node: NodeId
@@ -880,7 +891,7 @@ class ReportStates:
 @tagged("ReportInterfaces")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportInterfaces:
-    """A node's own view of all its addresses, told when it has changed."""
+    """A node reports the state of all its addresses whenever it changes."""
 
     node: NodeId
     incarnation: int
@@ -890,11 +901,11 @@ class ReportInterfaces:
 @tagged("Batch")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Batch:
-    """Several updates in one entry, applied in order; each is accepted or refused by itself."""
+    """Several updates in one entry. They are applied in order and accepted or refused individually."""
 
     updates: tuple[Update, ...]
     whole: bool = False
-    """None of them is made if one is refused. Not within another batch."""
+    """Makes the batch atomic: if one update is refused, none takes effect. Not allowed inside another batch."""
 
 
 Update = (
@@ -983,12 +994,12 @@ Update = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Proposal:
-    """An update on its way through the log."""
+    """An update with its request id, as stored in the replicated log."""
 
     request: RequestId
     proposer: NodeId
     at_ms: int
-    """Wall clock of the proposer when it proposed, milliseconds since 1970; for the event history."""
+    """The proposer's wall-clock time in milliseconds since 1970, for the event history."""
     update: Update
     author: Author = NOBODY
-    """The administrator who wants it, from functional level 1 on."""
+    """The administrator who requested the update, from functional level 1 on."""

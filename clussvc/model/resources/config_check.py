@@ -20,7 +20,7 @@ INTERFACE_PROPERTIES: Final[Mapping[str, tuple[str, ...]]] = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ConfigCheck:
-    """What the entry point ``check_config`` of a type is given."""
+    """The argument of a type's ``check_config`` entry point."""
 
     type: str
     name: str
@@ -37,9 +37,10 @@ class ConfigCheck:
 
     @property
     def can_be_skipped(self) -> bool:
-        """Whether it concerns an interface and there is nothing to check, so that no process need be started.
+        """Whether this is an interface check with nothing to check, so that no process has to be started.
 
-        Validation has the entry point ``ready`` for stored values. An offline address may await its subnet.
+        Validation checks stored values with the ``ready`` entry point instead. An offline address may belong to a
+        subnet that does not exist yet.
         """
         named = any(self.values.get(name) for name in INTERFACE_PROPERTIES.get(self.type, ()))
         return self.type in INTERFACE_PROPERTIES and not (self.changed and (self.online or named))

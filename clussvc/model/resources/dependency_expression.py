@@ -1,4 +1,7 @@
-"""Dependencies with "or", such as ``([A] and [B]) or [C]``, as the sets of providers of which one is enough."""
+"""Dependency expressions with "or", such as ``([A] and [B]) or [C]``.
+
+An expression is stored as a list of provider sets. The dependency is satisfied when any one set is online.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,10 @@ ProviderSets = list[tuple[str, ...]]
 
 
 def parse_expression(text: str) -> ProviderSets:
-    """``and`` binds more tightly than ``or``; ``]]`` is a bracket in a name. Raises ClusterError(``bad-argument``)."""
+    """Parse an expression into provider sets. Raises ClusterError(``bad-argument``).
+
+    ``and`` binds more tightly than ``or``. ``]]`` stands for a closing bracket inside a name.
+    """
     tokens = re.findall(r"\[(?:[^\]]|\]\])+\]|\w+|\S", text)[::-1]
     found = _parse_or(tokens, 0) if tokens else []
     if tokens:
@@ -24,7 +30,7 @@ def parse_expression(text: str) -> ProviderSets:
 
 
 def format_expression(sets: Iterable[Iterable[str]]) -> str:
-    """The inverse."""
+    """Format provider sets as an expression that :func:`parse_expression` accepts."""
     named = ([f"[{name.replace(']', ']]')}]" for name in each] for each in sets)
     return " or ".join(f"({' and '.join(each)})" if each[1:] else each[0] for each in named)
 
@@ -38,7 +44,7 @@ def _parse_or(tokens: list[str], depth: int) -> ProviderSets:
             both = [tuple(dict.fromkeys(one + other)) for one in both for other in more]
         found += both
         if len(found) > SETS_MAX:
-            raise _syntax_error(f"there are more than {SETS_MAX} ways to meet them")
+            raise _syntax_error(f"there are more than {SETS_MAX} alternatives")
     return list(dict.fromkeys(found))
 
 
@@ -58,4 +64,6 @@ def _accept(tokens: list[str], token: str) -> bool:
 
 
 def _syntax_error(why: str) -> ClusterError:
-    return ClusterError("bad-argument", f"In the dependencies {why}; write them like '[Disk] and ([A] or [B])'.")
+    return ClusterError(
+        "bad-argument", f"Invalid dependency expression: {why}. Write it like '[Disk] and ([A] or [B])'."
+    )

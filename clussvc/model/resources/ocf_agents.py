@@ -1,4 +1,4 @@
-"""What is known of OCF agents by their names alone: for the type that runs them, and for ``cluster import``."""
+"""OCF agents that need special handling, by name. Used by the OCF Agent type and by ``cluster import``."""
 
 from __future__ import annotations
 
@@ -14,28 +14,30 @@ case, and the db2 agent has a parameter of that name."""
 _PEER_ATTRIBUTES: Final = "it reads the node attributes of its peers, which this cluster does not share between nodes"
 
 _PACEMAKER_ONLY: Final[Mapping[str, str]] = {
-    "ClusterMon": "it shows the state of Pacemaker; 'cluster group' shows that of this cluster",
-    "NodeUtilization": "it tells Pacemaker what each node can bear, which nobody asks here",
+    "ClusterMon": "it shows the state of Pacemaker; use 'cluster group' for the state of this cluster",
+    "NodeUtilization": "it reports node capacity to Pacemaker, which this cluster does not use",
     "clvm": "it needs the lock manager of Corosync",
     "controld": "it is the lock manager of Corosync",
     "o2cb": "it needs the lock manager of Corosync",
-    "galera": "its nodes find their first one by asking Pacemaker for the attributes of all",
-    "rabbitmq-cluster": "its nodes find each other by asking Pacemaker for the attributes of all",
+    "galera": "its nodes choose the bootstrap node from Pacemaker's node attributes",
+    "rabbitmq-cluster": "its nodes find each other through Pacemaker's node attributes",
     "rabbitmq-server-ha": _PEER_ATTRIBUTES,
-    "pgsqlms": f"{_PEER_ATTRIBUTES}; use the template postgresql-copies",
+    "pgsqlms": f"{_PEER_ATTRIBUTES}; use the template postgresql-ha",
     **dict.fromkeys(("SAPHana", "SAPHanaController", "SAPHanaFilesystem", "SAPHanaTopology"), _PEER_ATTRIBUTES),
-    "remote": "it is a part of Pacemaker without a program of its own",
+    "remote": "it is built into Pacemaker and has no program of its own",
 }
-"""Agents that are of no use without Pacemaker, and why."""
+"""Agents that do not work without Pacemaker, with the reason."""
 
 RUN_UNPROMOTED: Final = frozenset({"SAPInstance", "db2", "mysql", "pgsql"})
-"""Agents that can be promoted, and are only started here: their copies would ask for attributes of the others."""
+"""Promotable agents that are only started here, because their replicas would query the node attributes of
+their peers.
+"""
 
 
 def why_unsupported(agent: str, parameters: Mapping[str, str]) -> str:
-    """Why that agent is of no use without Pacemaker; empty: it is."""
+    """Return why the agent does not work without Pacemaker, or an empty string if it does."""
     if agent == "pgsql" and parameters.get("rep_mode", "none") not in ("", "none"):
-        return "with rep_mode its nodes ask Pacemaker for the attributes of all; take the type PostgreSQL Copy"
+        return "with rep_mode it needs Pacemaker's node attributes; use the type PostgreSQL Replica"
     return _PACEMAKER_ONLY.get(agent, "")
 
 
@@ -45,7 +47,7 @@ def instance_name(text: str) -> str:
 
 
 def describe_score(score: int) -> str:
-    """A negative promotion score in words. Nodes report a missing score as -1."""
+    """Describe a negative promotion score. Nodes report a missing score as -1."""
     if score == -1:
         return "no promotion score (or -1)"
     return f"the promotion score {'-INFINITY' if score <= -1_000_000 else score}"

@@ -1,4 +1,6 @@
-"""The words for services of which each node has a copy and one leads (docs/decisions/copies-with-one-leader.md)."""
+"""Values for replicated services with a replica on each node and one primary
+(docs/decisions/copies-with-one-leader.md).
+"""
 
 from __future__ import annotations
 
@@ -11,36 +13,37 @@ STATUS_TEXT_MAX: Final = 400
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReplicaStatus:
-    """How the copy on one node stood when it was seen last."""
+    """The last known status of the replica on one node."""
 
     node: str
     fitness: int
-    """Of the copies that may lead, one with the greatest is chosen."""
+    """The promotion score. Among the eligible replicas, one with the highest score is promoted."""
     until_ms: int = 0
-    """It has everything that was written until this time of its leader's day, and its fitness is how many bytes that
-    were. 0: neither is known."""
+    """The replica has everything written up to this time on the primary's wall clock, and ``fitness`` is that position
+    in bytes. 0 if both are unknown.
+    """
     words: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Primary:
-    """Who leads, as the copies are told."""
+    """The current primary, as announced to the replicas."""
 
     node: str
     address: str
-    """The first one of that node."""
+    """The first address of that node."""
     term: int
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WalPosition:
-    """A point in the write-ahead log of a replicated database."""
+    """A position in the write-ahead log (WAL) of a replicated database."""
 
     system: str
     """The identifier of the database system."""
     timeline: int
     offset: int
-    """In bytes from the beginning of the log."""
+    """In bytes from the start of the WAL."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

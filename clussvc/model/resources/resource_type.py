@@ -1,12 +1,10 @@
-"""What a resource type declares of itself, as values that the log carries to every node.
+"""Resource type declarations, as values that the replicated log distributes to every node.
 
-What ``apply`` judges must be the same on all nodes, whatever release or package each of them has. So it never asks the
-program what a type is, but the configuration (:attr:`clussvc.model.config.Config.types`), into which declarations come
-by an update. Whatever needs code to be judged is asked of the type itself before that, by the node that takes the
-command.
+``apply`` must decide identically on all nodes, whichever release or packages they have installed. It therefore reads
+types from the configuration (:attr:`clussvc.model.config.Config.types`), where updates register them, and never from
+the installed code. Checks that need a type's code run earlier, on the node that receives the command.
 
-Names of types and of properties are compared without regard to case, as administrators of MSCS expect; the spelling of
-the declaration is the one that is stored and shown.
+Type and property names are case-insensitive, as in MSCS. The declaration's spelling is stored and displayed.
 """
 
 from __future__ import annotations
@@ -25,43 +23,44 @@ PropertyKind = Literal["D", "S", "M"]
 
 DWORD_MAX: Final = 2**32 - 1
 ADDRESS_TYPE: Final = "IP Address"
-"""Other types may stand for this one: see :func:`stands_for`."""
+"""Other types can substitute for this one; see :func:`stands_for`."""
 
 _KIND_NAMES: Final[Mapping[str, str]] = {"D": "a number", "S": "a text", "M": "a list of texts"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PropertyInfo:
-    """One private property of a type."""
+    """The declaration of one private property of a type."""
 
     name: str
     kind: PropertyKind
     required: bool = False
     """The resource cannot be brought online without it."""
     default: PropertyValue | None = None
-    """What counts when it was never set; None: nothing."""
+    """The value used when the property is not set; None if there is no default."""
     minimum: int = 0
     """Smallest allowed number (kind D only)."""
     maximum: int = DWORD_MAX
     """Largest allowed number (kind D only)."""
     secret: bool = False
-    """It is shown to nobody: a password or a key."""
+    """The value is a password or key and is never displayed."""
     doc: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ExclusiveClaim:
-    """Something of which there is one in the cluster, and which a resource has by its properties."""
+    """Declares that properties of a resource name something that only one resource in the cluster may use."""
 
     kind: str
-    """``address``, ``disk``, ``name``, ``port``: claims of one kind are compared. A port is had at the addresses on
-    which the resource depends, while it is wanted online."""
+    """``address``, ``disk``, ``name`` or ``port``. Only claims of the same kind can conflict. A port is claimed on the
+    addresses that the resource depends on, and only while the resource should be online.
+    """
     properties: tuple[str, ...]
-    """The private properties that name it: texts, or lists of texts; of a port, numbers."""
+    """The private properties that name the claimed item: strings or lists of strings, or numbers for a port."""
     everywhere: bool = False
-    """All nodes that run the resource have it at once, as a load-balanced cluster has its addresses. What belongs to
-    nodes themselves is then no more free than what belongs to resources. Of a port: it is had at every address of the
-    node."""
+    """All nodes that run the resource use the item at once, like the virtual addresses of an NLB cluster. It then also
+    conflicts with the nodes' own addresses. For a port, it means that the port is claimed on every address of the node.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -72,53 +71,55 @@ class TypeDeclaration:
     description: str
     private: tuple[PropertyInfo, ...] = ()
     looks_alive_interval_ms: int = 5_000
-    """0: failures are reported by events alone."""
+    """0 means that failures are reported by events alone."""
     is_alive_interval_ms: int = 60_000
     required_dependencies: tuple[str, ...] = ()
-    """Names of types; a resource must depend on one of each."""
+    """Type names. A resource must depend on one resource of each."""
     resource_class: str = "Unknown"
-    """The class in the sense of MSCS: Unknown, Storage or Network."""
+    """The MSCS resource class: Unknown, Storage or Network."""
     extensible: bool = False
-    """True for scripts: they may have any further property."""
+    """Resources may have undeclared private properties. True for scripts."""
     quorum_capable: bool = False
-    """It has the entry points ``arbitrate`` and ``release``, and can be the quorum of a cluster (in MSCS: the
-    quorum-capable characteristic)."""
+    """The type has the entry points ``arbitrate`` and ``release`` and can be a cluster's quorum (quorum-capable in
+    MSCS).
+    """
     claims: tuple[ExclusiveClaim, ...] = ()
     leads: str = ""
-    """The property that names a resource of a parallel group, whose copies it leads: it is told of the one on its node,
-    as of something on which it depends."""
+    """For a primary resource, the property that names the replicated resource in a parallel group. The replica on the
+    same node is passed to it like a dependency.
+    """
     travels: bool = False
-    """It can keep running through a planned move: the next owner is told before, by the entry point ``expect``."""
+    """The type supports live migration. The next owner is prepared through the entry point ``expect``."""
     version: int = 1
-    """Raised with every change of the declaration, so that nodes know whose is the newer one."""
+    """Incremented with every change of the declaration, so that nodes can tell which is newer."""
     package: str = ""
-    """The installed package that brings it; empty: it comes with the product."""
+    """The installed package that provides the type; empty for a built-in type."""
 
     def property_named(self, name: str) -> PropertyInfo | None:
-        """The property of that name, whatever the case of its letters."""
+        """Find a property by name (case-insensitive)."""
         wanted = name.casefold()
         return next((known for known in self.private if known.name.casefold() == wanted), None)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RegisteredType:
-    """A type as the cluster knows it: what it declares, and what administrators have set instead."""
+    """A registered resource type: its declaration and the administrators' overrides."""
 
     declaration: TypeDeclaration
     description: str | None = None
-    """None, here and below: as declared."""
+    """In this field and the two intervals, None means the declared value."""
     looks_alive_interval_ms: int | None = None
     is_alive_interval_ms: int | None = None
     private: Mapping[str, PropertyValue] = field(default_factory=dict)
 
     @property
     def name(self) -> str:
-        """The name under which it is listed."""
+        """The declared name of the type."""
         return self.declaration.name
 
     @property
     def effective(self) -> TypeDeclaration:
-        """The declaration with what administrators have set instead."""
+        """The declaration with the overrides applied."""
         overrides = {
             "description": self.description,
             "looks_alive_interval_ms": self.looks_alive_interval_ms,
@@ -129,9 +130,9 @@ class RegisteredType:
 
 
 def stands_for(info: TypeDeclaration, wanted: str) -> bool:
-    """Whether a resource of that type is what somebody wants who names the type ``wanted``.
+    """Return whether a resource of this type satisfies a request for the type ``wanted``.
 
-    Who asks for an *IP Address* takes any address that one node has at a time, such as one of IPv6.
+    Any address that one node has at a time, such as an IPv6 Address, satisfies a request for an *IP Address*.
     """
     if wanted.casefold() == info.name.casefold():
         return True
@@ -139,11 +140,11 @@ def stands_for(info: TypeDeclaration, wanted: str) -> bool:
     return address and wanted.casefold() == ADDRESS_TYPE.casefold()
 
 
-# --- what declarations say of values ----------------------------------------------------------------------------------
+# --- Checking values against a declaration ----------------------------------------------------------------------------
 
 
 def complete_private(info: TypeDeclaration, values: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
-    """``values`` under the spelling of the type, with the defaults of the type filled in."""
+    """Return ``values`` with the type's spelling of each name and with the type's defaults filled in."""
     complete = {known.name: known.default for known in info.private if known.default is not None}
     for name, value in values.items():
         known = info.property_named(name)
@@ -152,14 +153,14 @@ def complete_private(info: TypeDeclaration, values: Mapping[str, PropertyValue])
 
 
 def missing_values(info: TypeDeclaration, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
-    """Which required properties are not there, or empty, in sentences."""
+    """Return a message for each required property that is missing or empty."""
     complete = complete_private(info, values)
     missing = [known.name for known in info.private if known.required and complete.get(known.name, "") in ("", ())]
     return tuple(f"{name} is required by the type {info.name} and is not set" for name in missing)
 
 
 def check_kinds(info: TypeDeclaration, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
-    """What is wrong with each value by itself: unknown names, wrong kinds, numbers out of range."""
+    """Return a message for each unknown name, wrong kind or number out of range."""
     problems = []
     for name, value in values.items():
         known = info.property_named(name)
@@ -183,7 +184,7 @@ def _has_kind(value: PropertyValue, kind: PropertyKind) -> bool:
 
 
 def claimed(info: TypeDeclaration, values: Mapping[str, PropertyValue]) -> Iterable[tuple[ExclusiveClaim, str]]:
-    """Every single thing that a resource with these values claims, written in one way."""
+    """Yield every item that a resource with these values claims, in normalised form."""
     complete = complete_private(info, values)
     for claim in info.claims:
         for name in claim.properties:
@@ -194,7 +195,7 @@ def claimed(info: TypeDeclaration, values: Mapping[str, PropertyValue]) -> Itera
 
 
 def _normalized(kind: str, text: str) -> str:
-    """Two texts that mean the same thing become one; empty: it cannot be understood yet."""
+    """Normalise a claimed item so that equivalent spellings compare equal. Empty if it cannot be parsed yet."""
     text = text.strip()
     if kind != "address":
         return text.casefold() if kind == "name" else text
@@ -204,11 +205,11 @@ def _normalized(kind: str, text: str) -> str:
         return ""
 
 
-# --- what is wrong with a declaration ---------------------------------------------------------------------------------
+# --- Checking a declaration -------------------------------------------------------------------------------------------
 
 
 def declaration_problem(info: TypeDeclaration) -> str:
-    """Why the cluster cannot know a type by this declaration, in words; empty: it can."""
+    """Return why the declaration cannot be registered, or an empty string if it can."""
     if not 0 < len(info.name) <= NAME_LENGTH_MAX or info.name != info.name.strip():
         return f"a name has 1 to {NAME_LENGTH_MAX} characters and no blank at either end"
     if len(info.private) > TYPE_PROPERTIES_MAX:

@@ -1,4 +1,4 @@
-"""Decides by the clocks of several nodes whether a certificate has expired, so that one wrong clock does no harm."""
+"""Certificate expiry, decided by the clocks of several nodes so that one wrong clock does no harm."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""Removes secrets from messages, log lines and the output of programs.
+"""Redaction: removes secrets from messages, log lines and program output.
 
-A secret is found in two ways. *By form* means by its place in a URL, a command line or one of our own sentences. *By
-value* means by comparison with the secrets that the cluster knows. Text that a caller with a lower role can choose must
-only be redacted by form: a mask in place of a guess would tell the caller that the guess was right.
+A secret is found in two ways. *By pattern* means by its position in a URL, a command line or one of our own sentences.
+*By value* means by comparison with the secrets that the cluster knows. Text that a caller with a lower role can choose
+must only be redacted by pattern: a mask in place of a guess would confirm the guess.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from clussvc.model.security.secrets import MASK, embedded_secrets, looks_secret,
 USER_TEXT: Final = "user_text"
 """The field that marks a log line which quotes a caller, and which is therefore not redacted by value."""
 LENGTH_MIN: Final = 4
-"""Shorter secrets are only found by form."""
+"""Shorter secrets are only found by pattern."""
 WORD_BELOW: Final = 8
 """Shorter secrets are only found as whole words."""
 HEAD_LENGTH: Final = 16
@@ -39,15 +39,16 @@ _SENTENCES: Final = tuple(
         rf"(?<=[:;] ){_NAME} is (?P<new>{_QUOTED}|\(.{{0,999}}?\)); it must ",
     )
 )
-"""Our sentences that quote the value of a property. Earlier releases stored them in logs, and ``apply`` has to
-word its refusals as they do, because refusals are part of the replicated configuration."""
+"""Our own sentences that quote a property value. Earlier releases wrote them to logs, and ``apply`` must word its
+refusals as they did because refusals are part of the replicated configuration.
+"""
 _LOG_FIELD: Final = re.compile(r'(?<= )(\w+)=("(?:[^"\\]|\\.)*"|\S+)')
 STRUCTURAL_FIELDS: Final = frozenset({"at", "level", "event", "cursor", "event_id", "happened", "pid"})
 """Fields of a log line that programs read and that never hold a secret."""
 
 
 class Redactor:
-    """Redacts by form, and by the ``values`` that it was given. ``names``: further properties that are secret."""
+    """Redacts by pattern and by the given ``values``. ``names`` lists additional secret properties."""
 
     def __init__(self, values: Iterable[str] = (), names: Iterable[str] = ()) -> None:
         self.values = frozenset(values)
@@ -55,17 +56,17 @@ class Redactor:
         self._variants: list[tuple[str, str]] | None = None
 
     def by_pattern(self, text: str) -> str:
-        """The text without what is a secret by its place."""
+        """Mask the secrets that are recognisable by their position in the text."""
         for pattern in _SENTENCES:
             text = pattern.sub(self._sentence, text)
         return masked_text(text)
 
     def redact(self, text: str) -> str:
-        """The text without secrets, by value and by form."""
+        """Mask secrets both by value and by pattern."""
         return self.by_pattern(self.by_value(text))
 
     def redact_nested(self, value: Any) -> Any:
-        """A text, or lists and mappings of texts, without secrets."""
+        """Redact a text, or nested lists and mappings of texts."""
         if isinstance(value, Mapping):
             return {key: self.redact_nested(each) for key, each in value.items()}
         if isinstance(value, list | tuple):
@@ -73,7 +74,7 @@ class Redactor:
         return self.redact(value) if isinstance(value, str) else value
 
     def by_value(self, text: str) -> str:
-        """The text without the known secrets, also where they are quoted, URL-encoded or cut off."""
+        """Mask the known secrets, even where they are quoted, URL-encoded or truncated."""
         if self._variants is None:
             variants = {variant for each in self.values if len(each) >= LENGTH_MIN for variant in _variants_of(each)}
             self._variants = [
@@ -90,7 +91,7 @@ class Redactor:
         return text
 
     def log_line(self, line: str) -> str:
-        """A line of the service log without secrets; it stays a well-formed line."""
+        """Redact a line of the service log, keeping it well-formed."""
         clean = self.by_pattern if f" {USER_TEXT}=True" in line else self.redact
 
         def field(match: re.Match[str]) -> str:
@@ -118,12 +119,12 @@ class Redactor:
 
 
 def without_secrets(text: str, secrets: Iterable[str] = ()) -> str:
-    """The text without these values, and without what is a secret by its place."""
+    """Mask these values, and the secrets that are recognisable by their position in the text."""
     return Redactor(secrets).redact(text)
 
 
 def texts_of_secret(value: PropertyValue) -> Iterator[str]:
-    """What to look for in messages when the whole of this value is secret: programs also print parts of it."""
+    """Yield the texts to search for when this whole value is secret. Programs may print only a part of it."""
     for text in value if isinstance(value, tuple) else (str(value),):
         yield text
         parts = [*text.splitlines(), text.rpartition(":")[2], text.partition("=")[2]]

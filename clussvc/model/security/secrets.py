@@ -78,8 +78,9 @@ _POSITIONAL: Final = tuple(
         ("curl", rf"\b(?P<name>curl)(?: [^\n]{{0,200}}?)? (?:-u|--user) ?[^\s:]{{1,99}}:(?P<secret>{_WORD})"),
     )
 )
-"""Places that hold a secret whatever they are called: in URLs, and options of well-known clients. Each
-pattern only runs on a text that contains one of the words before it."""
+"""Positions that always hold a secret: in URLs and in the options of well-known clients. Each pattern runs only on a
+text that contains one of its hint words.
+"""
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -97,8 +98,9 @@ def is_secret_parameter(name: str, value: PropertyValue = "") -> bool:
 
 
 def looks_secret(name: str, value: PropertyValue = "") -> bool:
-    """Whether the name of a property says that its value is a secret. ``password_file`` is none, and neither is a
-    ``key`` whose value is a path."""
+    """Whether the name of a property indicates a secret. ``password_file`` does not, nor does a ``key`` whose value is
+    a path.
+    """
     words = _words(name)
     return not _HARMLESS.search(words) and (bool(_ANYWHERE.search(words)) or _ends_secret(words, value))
 

@@ -1,4 +1,4 @@
-"""A line of a service's log, read again."""
+"""Parsing of service log lines, and formatting of times for messages."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ LAST_MS: Final = 253_402_300_799_000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogLine:
-    """``at_ms`` is by the clock of the node that has gathered the logs."""
+    """A parsed line of the service log. ``at_ms`` is converted to the clock of the node that collected the logs."""
 
     at_ms: int
     node: str
@@ -27,7 +27,7 @@ class LogLine:
 
     @property
     def fields(self) -> dict[str, str]:
-        """All but one that was cut off."""
+        """The fields of the line, except one that was truncated."""
         found = {}
         for name, value in _FIELD.findall(self.rest):
             with contextlib.suppress(ValueError):
@@ -36,13 +36,13 @@ class LogLine:
 
     @property
     def message(self) -> str:
-        """What it says to people."""
+        """The human-readable text of the line."""
         fields = self.fields
         return (fields.get("message") or fields.get("because") or self.event).rstrip(".")
 
 
 def parse_log_lines(node: str, answer: Mapping[str, Any]) -> Iterator[LogLine]:
-    """What a node has answered when it was asked for its log; torn lines are left out."""
+    """Parse a node's reply to a query for its service log. Incomplete lines are skipped."""
     for text in answer.get("lines", ()):
         with contextlib.suppress(ValueError):
             stamp, level, event, rest = text.split(None, 3)
@@ -51,17 +51,17 @@ def parse_log_lines(node: str, answer: Mapping[str, Any]) -> Iterator[LogLine]:
 
 
 def stamp(at_ms: int) -> str:
-    """As a line of that moment begins."""
+    """Format a time like the timestamp at the start of a log line."""
     return datetime.fromtimestamp(min(max(at_ms, 0), LAST_MS) / 1000, UTC).isoformat(timespec="milliseconds")[:23]
 
 
 def format_time(at_ms: int) -> str:
-    """A moment within a sentence."""
+    """Format a time for use in a sentence."""
     return f"{stamp(at_ms)[:19].replace('T', ' ')} UTC"
 
 
 def format_duration(ms: int) -> str:
-    """A duration within a sentence."""
+    """Format a duration for use in a sentence."""
     for unit, size_ms in (("days", 86_400_000), ("h", 3_600_000), ("min", 60_000)):
         if ms >= 2 * size_ms:
             return f"{ms // size_ms} {unit}"

@@ -1,7 +1,7 @@
-"""The private properties of clusters, nodes and networks that the product reads, and mistakes in them.
+"""Validation of the private properties of clusters, nodes and networks that the product itself reads.
 
-These objects may have any private property, so a mistyped name or value would be stored and silently do nothing. The
-checks run before a change is proposed and in validation, never in ``apply``: what is stored already stays readable.
+These objects accept any private property, so a mistyped name or value would be stored and silently ignored. The checks
+run before a change is proposed and during validation. They never run in ``apply``, so stored values stay readable.
 """
 
 from __future__ import annotations
@@ -22,7 +22,9 @@ PropertyOwner = Config | Node | Group | Network | Resource
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SettingProblem:
-    """Something wrong with one property. A certain one refuses a change and fails validation; others only warn."""
+    """A problem with one property. If ``certain``, it refuses the change and fails validation; otherwise it is a
+    warning.
+    """
 
     name: str
     why: str
@@ -89,7 +91,7 @@ SETTINGS: Final[Mapping[str, Mapping[str, Callable[[str], object]]]] = {
     "node": {"Site": str},
     "network": {PING_TARGETS: str},  # Its addresses are checked by ``apply``.
 }
-"""By kind of object, each setting with a function that raises ValueError for a bad value."""
+"""The settings of each kind of object, each with a function that raises ValueError for a bad value."""
 
 _PREFIXES: Final = ("notify", "clusterlog", "console", "metrics")
 _PORTS: Final = ("ConsolePort", "MetricsPort")
@@ -97,7 +99,7 @@ _SHELL_WORDS: Final = frozenset({"|", "||", "&", "&&", ";", "<", ">", ">>", "2>"
 
 
 def command_line_problem(line: str) -> str:
-    """Why a command line, which is run without a shell, does not do what it seems to. Empty if nothing is wrong."""
+    """Return why a command line will not work as intended without a shell, or an empty string."""
     try:
         words = shlex.split(line)
     except ValueError as error:
@@ -127,7 +129,7 @@ def _unquoted_words(line: str) -> Iterator[str]:
 
 
 def setting_problems(config: Config, owner: PropertyOwner, names: Iterable[str]) -> Iterator[SettingProblem]:
-    """The mistakes in these private properties of an object of this configuration."""
+    """Yield the problems with these private properties of an object."""
     kind = kind_of(owner)
     known = {name.casefold(): (name, check) for name, check in SETTINGS.get(kind, {}).items()}
     values = {name.casefold(): value for name, value in owner.private.items()}
@@ -160,7 +162,7 @@ def _user_of_port(config: Config, name: str, port: int) -> str:
 
 
 def _name_problems(kind: str, name: str) -> Iterator[SettingProblem]:
-    """For a name that the product does not read on this kind of object."""
+    """Yield the problems with a name that the product does not read on this kind of object."""
     common = find_property(kind, name)
     elsewhere = [other for other, names in SETTINGS.items() if name.casefold() in map(str.casefold, names)]
     if common is not None and not common.read_only:

@@ -90,7 +90,7 @@ def mail_relay(text: str) -> tuple[str, int]:
 
 
 def check_web_hook_url(url: str) -> None:
-    """Refuse what cannot be requested."""
+    """Raise ValueError for a URL that cannot be requested."""
     match = re.fullmatch(rf"https?://(?:[^\s/?#]*@)?{_HOST}(?:[/?#][!-~]*)?", url, re.IGNORECASE)
     if match is None or not 0 < int(match["port"] or 80) <= 65_535:
         raise ValueError(

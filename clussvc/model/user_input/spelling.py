@@ -1,4 +1,4 @@
-"""Finds the known name that a mistyped one was meant to be."""
+"""Spelling suggestions: finds the known name that is closest to a mistyped one."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ from collections.abc import Iterable
 
 
 def closest_name(typed: str, known: Iterable[str]) -> str | None:
-    """The known name that differs from ``typed`` by a slip of the keyboard, ignoring case. None if there is none.
+    """Return the known name that differs from ``typed`` by a typing error, ignoring case, or None.
 
-    Names of ten or more characters may be two edits away, those of five or more one. Shorter ones have too many
-    neighbours that are words themselves, so for them only swapped letters count.
+    Names of ten or more characters may be two edits away, and those of five or more one. Shorter names are too close to
+    other valid words, so only swapped letters count for them.
     """
     folded, found = typed.casefold(), []
     for name in known:

@@ -1,8 +1,8 @@
-"""Text as people type, paste and save it: what looks alike is one thing, and nothing of it can forge a line.
+"""Unicode handling for text that users type, paste and save: encodings, normalisation and sanitising.
 
-Only for the doors of the product (commands, remote administration, files): the tables of Unicode differ between
-releases of Python, so :func:`~clussvc.global_update.apply.entry.apply`, which must do the same everywhere, does not ask
-them.
+Names that look alike become equal, and no input can forge a line of output. Use this only at the product's boundaries
+(commands, remote administration, files). Unicode tables differ between Python versions, so the deterministic
+:func:`~clussvc.global_update.apply.entry.apply` must not depend on them.
 """
 
 from __future__ import annotations
@@ -16,24 +16,21 @@ _BYTE_ORDER_MARKS = (
     (b"\xff\xfe", "utf-16"),
     (b"\xfe\xff", "utf-16"),
 )
-"""Byte order marks and what follows them; the longer ones first."""
+"""Byte order marks and their encodings, longest first."""
 
 QUOTES = (('"', '"'), ("“", "”"), ("„", "“"), ("„", "”"), ("«", "»"), ("»", "«"), ("”", "”"))
-"""Pairs of quotation marks that programs for writing put in the place of the plain ones."""
+"""Pairs of quotation marks that word processors substitute for plain ones."""
 DASHES = "‐‑‒–—―−"
-"""What such programs make of a hyphen."""
+"""Characters that word processors substitute for a hyphen."""
 
 _INVISIBLE = frozenset("\u200b\u2060\ufeff\u00ad")
-"""Characters without any width that no word needs."""
+"""Zero-width characters that no word needs."""
 _DIRECTIONS = frozenset("\u061c\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069")
-"""What turns the direction of the text that follows."""
+"""Bidirectional control characters."""
 
 
 def read_text(data: bytes) -> str:
-    """What stands in a file, in UTF-8 or after a byte order mark in what that says.
-
-    Raises ValueError that names the line and the way out.
-    """
+    """Decode a file as UTF-8, or as its byte order mark indicates. Raises ValueError with the line and the remedy."""
     encoding = next((encoding for mark, encoding in _BYTE_ORDER_MARKS if data.startswith(mark)), "utf-8")
     try:
         return data.decode(encoding)
@@ -43,13 +40,13 @@ def read_text(data: bytes) -> str:
 
 
 def normalize_name(text: str) -> str:
-    """A name as it is stored: composed letters, ordinary blanks and none at the ends, nothing that cannot be seen."""
+    """Normalise a name for storage: NFC, ordinary spaces, no spaces at the ends and no invisible characters."""
     text = "".join(char for char in unicodedata.normalize("NFC", text) if char not in _INVISIBLE)
     return "".join(" " if unicodedata.category(char) == "Zs" else char for char in text).strip()
 
 
 def without_quotes(text: str) -> str:
-    """Without the quotation marks around the whole of it, if a pair encloses it and none is inside."""
+    """Remove a pair of quotation marks that encloses the whole text, unless there are more inside."""
     for first, last in QUOTES:
         if len(text) >= 2 and text[0] == first and text[-1] == last and not {first, last} & {*text[1:-1]}:
             return text[1:-1]
@@ -57,20 +54,19 @@ def without_quotes(text: str) -> str:
 
 
 def sanitize(text: str, *, keep: str = "\n") -> str:
-    """Without what would act on a terminal, or on the text around it, instead of being seen."""
+    """Replace the characters that would control a terminal or affect the surrounding text."""
     if text.isascii() and text.isprintable():
         return text
     return "".join(char if char in keep or not is_control(char) else "\N{REPLACEMENT CHARACTER}" for char in text)
 
 
 def is_control(char: str) -> bool:
-    """Whether a character does something instead of being seen: control characters, line separators, changes of the
-    direction, halves of characters."""
+    """Return whether the character is a control character, line separator, bidirectional control or surrogate."""
     return char in _DIRECTIONS or unicodedata.category(char) in ("Cc", "Zl", "Zp", "Cs")
 
 
 def width(text: str) -> int:
-    """How many columns of a terminal a text takes: wide letters take two, marks on letters none."""
+    """Return the width of a text in terminal columns. Wide characters take two, combining marks none."""
     if text.isascii():
         return len(text)
     return sum(map(_columns, text))

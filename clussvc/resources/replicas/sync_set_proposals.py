@@ -1,7 +1,7 @@
-"""What this node's leaders of copies have told, until the log has answered each of them.
+"""Pending synchronous set changes and replica status reports of this node, until the replicated log has answered.
 
-A proposal is repeated under its request id until its outcome is known, since a leader that does not know it must count
-with the worse of both. One at a time for each resource: a leader waits for the answer.
+A proposal is repeated under the same request id until its outcome is known, because a primary that does not know the
+outcome must assume the worse one. Each resource has one request at a time, since a primary waits for the answer.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ class _Request:
 
 
 class SyncSetProposals:
-    """Of one node."""
+    """The pending proposals of one node."""
 
     def __init__(self, node: NodeId) -> None:
         self._node = node
@@ -35,15 +35,17 @@ class SyncSetProposals:
         self._statuses: dict[ResourceId, ReplicaStatusReported] = {}
 
     def add_request(self, monitor: str, report: SyncSetRequested) -> None:
-        """A leader has said something. Of an earlier ticket nobody waits for the answer any more."""
+        """Queue a request from a primary. It replaces any earlier request, whose answer is no longer awaited."""
         self._pending[report.resource] = _Request(monitor, report)
 
     def add_status(self, report: ReplicaStatusReported) -> None:
-        """Only the newest count."""
+        """Queue a status report, replacing the previous one of that resource."""
         self._statuses[report.resource] = report
 
     def status_updates(self, config: Config) -> list[ReportReplicaStatus]:
-        """The standings that the log does not have. Each is proposed once: what gets lost is told again."""
+        """Return updates for the statuses that are not in the configuration. Each is proposed once; the monitor repeats
+        them.
+        """
         found = []
         while self._statuses:
             resource, report = self._statuses.popitem()
@@ -58,7 +60,9 @@ class SyncSetProposals:
         return found
 
     def _is_wanted(self, config: Config, reporter: Resource, position: WalPosition) -> bool:
-        """Whether to record a position: a primary's when it has changed, a replica's only after a forced start."""
+        """Return whether to record a position: a primary's when it has changed, a replica's only after a
+        forced start.
+        """
         if reporter.instance_of is None:
             return position != (reporter.history or WalHistory()).position
         history = (primary_resource_of(config, reporter) or reporter).history
@@ -66,16 +70,16 @@ class SyncSetProposals:
 
     @property
     def requests(self) -> list[RequestId]:
-        """What is under way."""
+        """The ids of the requests in progress."""
         return [pending.request for pending in self._pending.values() if pending.request is not None]
 
     def clear(self) -> None:
-        """Nothing of this node leads any more."""
+        """Drop all pending requests and reports, because this node no longer runs a primary."""
         self._pending.clear()
         self._statuses.clear()
 
     def pending_updates(self, config: Config) -> list[tuple[ResourceId, SetSyncSet, RequestId | None]]:
-        """What to propose, with the id under which it was proposed before."""
+        """Return the updates to propose, each with the request id of an earlier attempt, if any."""
         found = []
         for resource, pending in list(self._pending.items()):
             if resource not in config.resources:
@@ -91,11 +95,11 @@ class SyncSetProposals:
         return found
 
     def proposed(self, resource: ResourceId, request: RequestId) -> None:
-        """It is under way under this id."""
+        """Record the request id under which the update was proposed."""
         self._pending[resource] = replace(self._pending[resource], request=request)
 
     def settled(self, request: RequestId, refusal: Report | None, config: Config) -> list[CommandMonitor]:
-        """The log has decided what was proposed under this id; the answer for whoever waits for it."""
+        """Handle the outcome of a request, and return the answer for the monitor that waits for it."""
         resource = next((each for each, pending in self._pending.items() if pending.request == request), None)
         if resource is None:
             return []
@@ -114,7 +118,7 @@ class SyncSetProposals:
 
 
 def _down(config: Config, primary: Resource) -> tuple[str, ...]:
-    """Of those in step: whose node or copy does not run, as far as the log knows."""
+    """Return the in-sync nodes that are down or whose replica has failed, according to the configuration."""
     failed = {
         config.groups[replica.group].owned
         for replica in replicas_of(config, primary)

@@ -1,4 +1,4 @@
-"""A ConfigStore in memory, for tests of other parts; it passes the same contract suite as the real one."""
+"""An in-memory ConfigStore for tests of other components. It passes the same contract tests as the real one."""
 
 from __future__ import annotations
 
@@ -34,4 +34,4 @@ class MemoryConfigStore:
         return max(self._events, default=0)
 
     def close(self) -> None:
-        """Nothing is held."""
+        """Do nothing, because no resource is held."""

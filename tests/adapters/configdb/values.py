@@ -1,4 +1,4 @@
-"""Configurations and events to store: any at all, and one that follows from a number."""
+"""Test data for the store: arbitrary configurations and events, and deterministic ones derived from a number."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ _BY_TYPE: dict[str, st.SearchStrategy[Any]] = {
 
 
 def every_field(cls: type[Any], **given: st.SearchStrategy[Any]) -> st.SearchStrategy[Any]:
-    """Objects with every field drawn; a new field of an unknown type is an error here, not a gap in the tests."""
+    """Draw objects with every field filled. A new field of an unknown type raises, so that it cannot go untested."""
     drawn = {each.name: _BY_TYPE[str(each.type)] for each in fields(cls) if each.name not in given}
     return st.builds(cls, **drawn, **given)
 
@@ -94,7 +94,7 @@ def _keyed(values: st.SearchStrategy[Any]) -> st.SearchStrategy[dict[Any, Any]]:
 
 
 def configs() -> st.SearchStrategy[Config]:
-    """Configurations of any shape; their parts need not fit together."""
+    """Draw arbitrary configurations, whose parts need not be consistent."""
     return st.builds(
         Config,
         cluster=TEXTS.map(ClusterId),
@@ -143,7 +143,7 @@ def entry(cursor: int, message: str = "") -> HistoryEntry:
 
 
 def numbered(index: int, *, resources: int = 40) -> Config:
-    """The configuration that a long-lived cluster might have at that index; every index changes a little."""
+    """Return a configuration that a long-lived cluster might have at that index. Each index changes it slightly."""
     some = range(max(0, index - 20), index)
     return Config(
         cluster=ClusterId("cluster-1"),

@@ -1,4 +1,4 @@
-"""Whatever a peer sends: it is read, or refused and counted, and the log goes on."""
+"""Fuzzing of Raft messages: each is either decoded or dropped and counted, and the log keeps working."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ REASONS = frozenset(
         "snapshot refused: an entry that must not enter the log",
     }
 )
-"""Every reason that these tests can meet; a reason that quoted what was sent would make their number endless."""
+"""All drop reasons that these tests can cause. A reason that quoted its input would make the set unbounded."""
 
 anything = st.recursive(
     st.none()
@@ -74,7 +74,7 @@ anything = st.recursive(
 
 @st.composite
 def bent(draw: st.DrawFn) -> bytes:
-    """A message in which a field has any value of any type, is missing, or is one too many."""
+    """Draw a message with one field of arbitrary type and value, or with a missing or extra field."""
     fields = msgspec.msgpack.decode(wire.encode(draw(st.sampled_from(MESSAGES)))[1:])
     place = draw(st.integers(0, len(fields) - 1))
     match draw(st.sampled_from(("replace", "remove", "insert", "whole"))):
@@ -91,7 +91,7 @@ def bent(draw: st.DrawFn) -> bytes:
 
 @st.composite
 def broken(draw: st.DrawFn) -> bytes:
-    """A message with changed, missing or additional bytes, or just bytes."""
+    """Draw a message with changed, missing or extra bytes, or random bytes."""
     data = bytearray(wire.encode(draw(st.sampled_from(MESSAGES))))
     place = draw(st.integers(0, len(data) - 1))
     match draw(st.sampled_from(("flip", "cut", "insert", "rubbish"))):
@@ -110,7 +110,7 @@ frames = bent() | broken()
 
 
 def is_refused(frame: bytes) -> bool:
-    """Whether decoding refuses it; anything else that it raises is the defect that is looked for."""
+    """Return whether decoding refuses the frame. Any other exception is the defect that these tests look for."""
     try:
         wire.decode(frame)
     except wire.FrameError:
@@ -121,7 +121,7 @@ def is_refused(frame: bytes) -> bool:
 @settings(max_examples=100, deadline=None)
 @given(frames)
 def test_a_frame_is_read_or_refused(frame: bytes) -> None:
-    """What is read can be written, and is then read as the same."""
+    """A decoded message survives another round trip unchanged."""
     if not is_refused(frame):
         again = wire.encode(wire.decode(frame))
         assert again == wire.encode(wire.decode(again))
@@ -137,15 +137,15 @@ def test_a_frame_is_read_or_refused(frame: bytes) -> None:
     ],
     ids=["text that is none", "tag that is none", "nesting", "nested entries"],
 )
-def test_frames_that_msgpack_refuses_in_its_own_way(frame: bytes) -> None:
+def test_unusual_msgpack_errors_are_refused(frame: bytes) -> None:
     """Not every failure of the decoder is one of its own exceptions."""
     assert is_refused(frame)
 
 
 @pytest.mark.parametrize("header", [b"\xdd\xff\xff\xff\xff", b"\xc6\xff\xff\xff\xff", b"\xdb\xff\xff\xff\xff"])
 @pytest.mark.parametrize("place", range(1, 7))
-def test_a_lying_length_reserves_no_memory(header: bytes, place: int) -> None:
-    """In place of every field of an append: at most 1 MB for a frame of 10 kB."""
+def test_false_length_allocates_no_memory(header: bytes, place: int) -> None:
+    """A false length in any field of an append costs at most 1 MB for a 10 kB frame."""
     head = [b"\xa1a", b"\x03", b"\x02", b"\x01", b"\x01", b"\x90", b"\xcb" + bytes(8)][:place]
     frame = b"\x01\x97" + b"".join(head) + header + bytes(10_000)
     tracemalloc.start()
@@ -156,18 +156,18 @@ def test_a_lying_length_reserves_no_memory(header: bytes, place: int) -> None:
         tracemalloc.stop()
 
 
-# --- a node that is sent such things ---------------------------------------------------------------------------------
+# --- A running node that receives such frames -------------------------------------------------------------------------
 
 
 def drops(world: World, node_id: int) -> dict[str, int]:
-    """What a node has dropped, by reason."""
+    """Return a node's drop counters by reason."""
     found = dict(world.node(node_id).statistics().drops)
     assert set(found) <= REASONS, "a reason that is not in the table"
     return found
 
 
 def in_a_world(story: Callable[[World], None], *, compaction_entries: int = 1_000) -> None:
-    """Tell a story of three nodes that are up and have a leader, and expect them to agree in the end."""
+    """Run a scenario on three nodes that have a leader, and assert that they converge."""
     with tempfile.TemporaryDirectory() as name, ours(Path(name), 3, compaction_entries=compaction_entries) as world:
         world.commit(world.lead(), *commands("before", 5))
         world.run(0.3)
@@ -177,8 +177,8 @@ def in_a_world(story: Callable[[World], None], *, compaction_entries: int = 1_00
 
 @settings(max_examples=25, deadline=None, suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large])
 @given(rubbish=st.lists(frames.filter(is_refused), min_size=5, max_size=40))
-def test_a_node_that_is_sent_rubbish_goes_on(rubbish: list[bytes]) -> None:
-    """Each frame is counted, the leader stays, what is proposed meanwhile is committed."""
+def test_node_survives_garbage_frames(rubbish: list[bytes]) -> None:
+    """Each frame is counted, the leader stays, and commands proposed meanwhile are committed."""
 
     def story(world: World) -> None:
         leader, term = world.lead(), world.node(world.lead()).statistics().term
@@ -202,7 +202,7 @@ stamps = st.floats()
 
 
 def stale_messages(term: int) -> st.SearchStrategy[wire.Message]:
-    """Well-formed messages of terms that are over, with anything in them."""
+    """Draw well-formed messages of past terms with arbitrary content."""
     old = st.integers(0, max(0, term - 1))
     return st.one_of(
         st.builds(wire.Append, old, naturals, naturals, st.just(0), st.just(()), stamps),
@@ -220,7 +220,7 @@ def stale_messages(term: int) -> st.SearchStrategy[wire.Message]:
 @settings(max_examples=25, deadline=None, suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large])
 @given(data=st.data())
 def test_old_messages_change_nothing_and_are_counted(data: st.DataObject) -> None:
-    """Whatever they claim: the leader stays, the term stays, nothing is lost, and each is counted under a reason."""
+    """The leader and the term stay, nothing is lost, and each message is counted under a reason."""
 
     def story(world: World) -> None:
         leader = world.lead()
@@ -256,7 +256,7 @@ def a_snapshot(*, cluster: str = CLUSTER, index: int = 500, term: int = 1, last:
 
 
 def send_snapshot(world: World, leader: int, peer: int, blob: bytes, *, transfer: int, index: int, term: int) -> None:
-    """Send it in two pieces, as that leader."""
+    """Send the snapshot in two chunks, as that leader."""
     now = world.node(leader).statistics()
     half = len(blob) // 2
     for number, piece in enumerate((blob[:half], blob[half:])):
@@ -267,7 +267,7 @@ def send_snapshot(world: World, leader: int, peer: int, blob: bytes, *, transfer
 @settings(max_examples=15, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(seed=st.integers(0, 2**32))
 def test_damaged_snapshots_of_a_peer_are_refused_and_counted(seed: int) -> None:
-    """Changed, cut, lengthened, foreign, not the announced one, or with an entry that must not be unpickled."""
+    """The snapshot is changed, truncated, extended, foreign, not the announced one, or has an unsafe entry."""
 
     def story(world: World) -> None:
         rng = random.Random(seed)
@@ -295,8 +295,8 @@ def test_damaged_snapshots_of_a_peer_are_refused_and_counted(seed: int) -> None:
     in_a_world(story)
 
 
-def test_pieces_without_end_take_no_memory(make_world: MakeWorld) -> None:
-    """A transfer of more pieces than the longest snapshot has is not begun; empty ones are no way around the bound."""
+def test_endless_chunks_use_no_memory(make_world: MakeWorld) -> None:
+    """A transfer with more chunks than the largest snapshot is rejected, even if the chunks are empty."""
     world = make_world(3, settings=RaftSettings(inbox_frames_max=100_000))
     leader = world.lead()
     peer = min(world.founders - {leader})
@@ -320,8 +320,8 @@ def test_pieces_without_end_take_no_memory(make_world: MakeWorld) -> None:
     world.converge()
 
 
-def test_frames_without_room_are_counted(tmp_path: Path) -> None:
-    """A thread that has not come to its frames holds as many as it may, and counts those that it had to drop."""
+def test_frames_beyond_the_queue_limit_are_counted(tmp_path: Path) -> None:
+    """A thread that has not read its frames keeps as many as allowed and counts those that it drops."""
     state = Counter()
     thread = RaftThread(
         node_id=1,

@@ -1,6 +1,6 @@
-"""What the stock library does wrong with commands and their callbacks (S10, apply path, code versions), and not ours.
+"""PySyncObj defects with commands and callbacks (S10, the apply path, code versions), and how our wrapper avoids them.
 
-See :mod:`tests.adapters.raft.test_library_replication` for the form.
+:mod:`tests.adapters.raft.test_library_replication` explains the structure of these tests.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from tests.adapters.raft.stock import StockNode
 
 
 def others(cluster: Cluster, *nodes: int) -> list[int]:
-    """The founders but these."""
+    """Return the initial members except these."""
     return sorted(cluster.founders - set(nodes))
 
 
@@ -32,9 +32,10 @@ def all_pass(sender: int, receiver: int, frame: Any) -> bool:
 
 
 def a_request_of_an_earlier_life_is_answered(cluster: Cluster) -> list[bytes]:
-    """What is acknowledged although it never reached the leader.
+    """Return the commands that are acknowledged although they never reached the leader.
 
-    The leader has the request of the earlier process still in its queue, and answers it to the node, wherever that is.
+    The leader still has a request from the node's previous process in its queue, and sends the answer to the new
+    process.
     """
     leader = cluster.lead()
     cluster.commit(leader, b"x")
@@ -64,13 +65,13 @@ def a_request_of_an_earlier_life_is_answered(cluster: Cluster) -> list[bytes]:
 
 
 def test_s10_stock_library_fails(tmp_path: Path) -> None:
-    """Requests are numbered from one in each process, so the answer completes another command."""
+    """Requests are numbered from one in each process, so the answer completes a different command."""
     with stock(tmp_path, 3) as cluster:
         assert [b"second life"] == a_request_of_an_earlier_life_is_answered(cluster)
 
 
 def test_s10_ours(tmp_path: Path) -> None:
-    """Requests carry the boot they belong to."""
+    """Requests carry the id of their boot."""
     with ours(tmp_path, 3) as cluster:
         assert [] == a_request_of_an_earlier_life_is_answered(cluster)
 
@@ -79,7 +80,7 @@ def test_s10_ours(tmp_path: Path) -> None:
 
 
 def propose_with_a_broken_callback(cluster: Cluster, node_id: int, command: bytes) -> None:
-    """A client whose callback raises, the first time."""
+    """Propose with a callback that raises on its first call."""
     calls: list[None] = []
 
     def broken(*_: object) -> None:
@@ -95,7 +96,7 @@ def propose_with_a_broken_callback(cluster: Cluster, node_id: int, command: byte
 
 
 def a_callback_raises(cluster: Cluster) -> dict[int, int]:
-    """How often each node has applied the one command."""
+    """Return how often each node has applied the one command."""
     leader = cluster.lead()
     applied: Counter[int] = Counter()
 
@@ -109,14 +110,14 @@ def a_callback_raises(cluster: Cluster) -> dict[int, int]:
 
 
 def test_callback_exception_stock_library_fails(tmp_path: Path) -> None:
-    """The leader has applied the command twice, the others once: the replicas differ."""
+    """The leader applies the command twice and the others once, so the replicas diverge."""
     with stock(tmp_path, 3) as cluster:
         applied = a_callback_raises(cluster)
     assert [2, 1, 1] == list(applied.values())
 
 
 def test_callback_exception_ours(tmp_path: Path) -> None:
-    """Each applies it once; the process with the mistake ends, since nothing is known of it any more."""
+    """Each node applies the command once. The process whose callback raised stops, because its state is unknown."""
     with ours(tmp_path, 3) as cluster:
         leader = cluster.lead()
         cluster.may_end = True
@@ -126,7 +127,7 @@ def test_callback_exception_ours(tmp_path: Path) -> None:
 
 
 def a_command_cannot_be_applied(cluster: Cluster) -> Counter[int]:
-    """How often each node has tried within a second."""
+    """Return how often each node has tried to apply the command within a second."""
     leader = cluster.lead()
     tries: Counter[int] = Counter()
 
@@ -142,7 +143,7 @@ def a_command_cannot_be_applied(cluster: Cluster) -> Counter[int]:
 
 
 def test_apply_exception_stock_library_fails(tmp_path: Path) -> None:
-    """Each node tries again in every turn of its loop, for ever, and nothing else is applied."""
+    """Each node retries in every loop iteration, for ever, and applies nothing else."""
     with stock(tmp_path, 3) as cluster:
         tries = a_command_cannot_be_applied(cluster)
         assert all(len(cluster.node(node_id).errors) > 10 for node_id in cluster.founders)
@@ -150,7 +151,7 @@ def test_apply_exception_stock_library_fails(tmp_path: Path) -> None:
 
 
 def test_apply_exception_ours(tmp_path: Path) -> None:
-    """A node that comes to it tries once and ends, with the reason."""
+    """A node that reaches the command tries once and stops with the reason."""
     with ours(tmp_path, 3) as cluster:
         cluster.may_end = True
         tries = a_command_cannot_be_applied(cluster)
@@ -164,7 +165,7 @@ def test_apply_exception_ours(tmp_path: Path) -> None:
 
 
 def a_request_is_lost_with_its_connection(cluster: Cluster) -> Outcome | None:
-    """What the client hears within ten seconds, under the same leader."""
+    """Return the outcome that the client gets within ten seconds, under the same leader."""
     leader = cluster.lead()
     cluster.commit(leader, b"x")
     cluster.run(0.5)
@@ -187,13 +188,13 @@ def a_request_is_lost_with_its_connection(cluster: Cluster) -> Outcome | None:
 
 
 def test_lost_request_stock_library_fails(tmp_path: Path) -> None:
-    """Nothing, ever."""
+    """The client never gets an answer."""
     with stock(tmp_path, 3) as cluster:
         assert a_request_is_lost_with_its_connection(cluster) is None
 
 
 def test_lost_request_ours(tmp_path: Path) -> None:
-    """It is sent again."""
+    """The request is resent and committed."""
     with ours(tmp_path, 3) as cluster:
         outcome = a_request_is_lost_with_its_connection(cluster)
     assert outcome is not None
@@ -201,7 +202,9 @@ def test_lost_request_ours(tmp_path: Path) -> None:
 
 
 def a_snapshot_covers_what_a_client_waits_for(cluster: Cluster) -> Outcome | None:
-    """What the client of a follower hears: the command was accepted, the follower was cut off, and a snapshot came."""
+    """Return the outcome for a follower's client whose command was accepted before the follower was cut off and got a
+    snapshot.
+    """
     leader = cluster.lead()
     cluster.commit(leader, b"x")
     cluster.run(0.5)
@@ -236,13 +239,13 @@ def a_snapshot_covers_what_a_client_waits_for(cluster: Cluster) -> Outcome | Non
 
 
 def test_snapshot_over_a_request_stock_library_fails(tmp_path: Path) -> None:
-    """Nothing, though the command is applied."""
+    """The client gets no answer, although the command is applied."""
     with stock(tmp_path, 3, compaction_entries=25) as cluster:
         assert a_snapshot_covers_what_a_client_waits_for(cluster) is None
 
 
 def test_snapshot_over_a_request_ours(tmp_path: Path) -> None:
-    """The truth: it is asked for again, and known by its request."""
+    """The command is resent, recognised by its request id, and reported as committed."""
     with ours(tmp_path, 3, compaction_entries=25) as cluster:
         outcome = a_snapshot_covers_what_a_client_waits_for(cluster)
         assert outcome is not None
@@ -254,16 +257,16 @@ def test_snapshot_over_a_request_ours(tmp_path: Path) -> None:
 
 
 class NewerStockNode(StockNode):
-    """The same user's object in its next version."""
+    """The next version of the replicated object."""
 
     @replicated(ver=1)  # type: ignore[untyped-decorator]
     def extra(self, command: bytes) -> None:
-        """A method that the version before does not have."""
+        """A method that the previous version lacks."""
         self.history.append(command)
 
 
 def test_code_version_stock_library_fails(tmp_path: Path) -> None:
-    """A node of the old version passes over the switch, loses count, and applies later commands twice."""
+    """A node of the old version skips the version switch, loses count, and applies later commands twice."""
     with stock(tmp_path, 3) as cluster:
         old = cluster.lead()
         for node_id in others(cluster, old):
@@ -283,7 +286,7 @@ def test_code_version_stock_library_fails(tmp_path: Path) -> None:
 
 
 def test_code_version_ours(tmp_path: Path) -> None:
-    """Such an entry does not enter the log, whoever sends it."""
+    """A code version entry never enters the log, whoever sends it."""
     with ours(tmp_path, 3) as cluster:
         leader = cluster.lead()
         cluster.commit(leader, b"x")

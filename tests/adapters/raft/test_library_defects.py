@@ -1,7 +1,7 @@
-"""Every finding about the stock library has its pair of tests: one shows the harm, one that ours keeps the promise.
+"""Table of known PySyncObj defects. Each has two tests: one shows the defect, and one shows that our wrapper avoids it.
 
-The library is safe for us only in the exact release that these tests were written for, and only behind our seams; they
-are to be run again, and read again, before another release is admitted.
+The library is safe for us only in the exact version that these tests were written for, and only behind our guard. Rerun
+and reread the tests before allowing another version.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ MODULES = ("replication", "journal", "leadership", "calls", "security")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Finding:
-    """What is wrong with the library; the tests are ``test_STEM_stock_library_fails`` and ``test_STEM_ours``."""
+    """A library defect. Its tests are ``test_STEM_stock_library_fails`` and ``test_STEM_ours``."""
 
     number: str
     sentence: str
@@ -69,15 +69,14 @@ def module_of(name: str) -> ModuleType:
 
 
 @pytest.mark.parametrize("finding", FINDINGS, ids=lambda finding: finding.stem)
-def test_each_finding_has_its_pair(finding: Finding) -> None:
-    """Both tests are there."""
+def test_each_defect_has_both_tests(finding: Finding) -> None:
     module = module_of(finding.module)
     for name in (f"test_{finding.stem}_stock_library_fails", f"test_{finding.stem}_ours"):
         assert callable(getattr(module, name, None)), f"{finding.number}, {finding.sentence}: {name} is missing"
 
 
-def test_each_pair_is_a_finding() -> None:
-    """No test of the modules is left out of the table, and S1 to S13 are all in it."""
+def test_each_test_pair_is_in_the_table() -> None:
+    """The table covers every test of these modules, and includes S1 to S13."""
     stems = {(finding.module, finding.stem) for finding in FINDINGS}
     for name in MODULES:
         for test in (word for word in vars(module_of(name)) if word.startswith("test_")):
@@ -89,6 +88,6 @@ def test_each_pair_is_a_finding() -> None:
     assert {f"S{number}" for number in range(1, 14)} <= {finding.number for finding in FINDINGS}
 
 
-def test_the_tests_are_of_the_release_in_use() -> None:
-    """What was shown of one release says nothing of another."""
+def test_installed_library_is_the_tested_version() -> None:
+    """Results for one version do not apply to another."""
     assert "0.3.17" == LIBRARY_VERSION == VERSION

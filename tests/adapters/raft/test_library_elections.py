@@ -1,6 +1,6 @@
-"""What the stock library does wrong in elections and with members (S8, S11, S13, two leaders), and that ours does not.
+"""PySyncObj defects in elections and membership (S8, S11, S13, two leaders), and how our wrapper avoids them.
 
-See :mod:`tests.adapters.raft.test_library_replication` for the form.
+:mod:`tests.adapters.raft.test_library_replication` explains the structure of these tests.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from tests.adapters.raft.pair import Cluster, StockCluster, acknowledged, comman
 
 
 def others(cluster: Cluster, *nodes: int) -> list[int]:
-    """The founders but these."""
+    """Return the initial members except these."""
     return sorted(cluster.founders - set(nodes))
 
 
@@ -23,7 +23,7 @@ def others(cluster: Cluster, *nodes: int) -> list[int]:
 
 
 def one_vote_arrives_twice(cluster: Cluster) -> bool:
-    """Whether one of five leads with its own vote and that of one other."""
+    """Return whether one of five nodes becomes the leader with its own vote and one other."""
 
     def only_pre_votes(sender: int, receiver: int, frame: Any) -> bool:
         return message_kind(frame) in ("PreVote", "PreVoteReply")
@@ -43,7 +43,7 @@ def one_vote_arrives_twice(cluster: Cluster) -> bool:
 
 
 def test_s11_stock_library_fails(tmp_path: Path) -> None:
-    """Votes are counted, voters are not: two of five elect."""
+    """The library counts votes instead of voters, so two of five nodes elect a leader."""
     with stock(tmp_path, 5) as cluster:
         assert one_vote_arrives_twice(cluster)
 
@@ -66,7 +66,7 @@ def boot_new(cluster: Cluster, node_id: int, members: frozenset[int]) -> None:
 
 
 def ask(cluster: Cluster, leader: int, node_id: int, *, adding: bool = True) -> list[Outcome]:
-    """Ask the leader to add or remove a node; the answer comes into the list."""
+    """Ask the leader to add or remove a node. The outcome is appended to the returned list."""
     answers: list[Outcome] = []
     if isinstance(cluster, StockCluster):
 
@@ -92,7 +92,7 @@ def change(cluster: Cluster, leader: int, node_id: int) -> None:
 
 
 def two_nodes_are_added_at_once(cluster: Cluster) -> frozenset[int]:
-    """Who counts on the leader while no other node has heard of either change."""
+    """Return the leader's members while no other node has received either change."""
     leader = cluster.lead()
     cluster.commit(leader, b"x")
     for node_id in (4, 5):
@@ -106,19 +106,19 @@ def two_nodes_are_added_at_once(cluster: Cluster) -> frozenset[int]:
 
 
 def test_s8_stock_library_fails(tmp_path: Path) -> None:
-    """Both count at once, though neither is committed: majorities of three and of five need not meet."""
+    """Both uncommitted changes take effect at once, although majorities of three and of five need not overlap."""
     with stock(tmp_path, 3) as cluster:
         assert frozenset({1, 2, 3, 4, 5}) == two_nodes_are_added_at_once(cluster)
 
 
 def test_s8_ours(tmp_path: Path) -> None:
-    """One at a time."""
+    """Only one change is accepted at a time."""
     with ours(tmp_path, 3) as cluster:
         assert frozenset({1, 2, 3, 4}) == two_nodes_are_added_at_once(cluster)
 
 
 def the_leader_is_asked_to_remove_itself(cluster: Cluster) -> str:
-    """What the user is told."""
+    """Return the text of the refusal."""
     leader = cluster.lead()
     answers = ask(cluster, leader, leader, adding=False)
     cluster.settle(lambda: bool(answers))
@@ -128,22 +128,23 @@ def the_leader_is_asked_to_remove_itself(cluster: Cluster) -> str:
 
 
 def test_s8_own_removal_stock_library_fails(tmp_path: Path) -> None:
-    """It cannot, and answers with a number."""
+    """The library refuses with a bare number."""
     with stock(tmp_path, 3) as cluster:
         assert "6" == the_leader_is_asked_to_remove_itself(cluster)
 
 
 def test_s8_own_removal_ours(tmp_path: Path) -> None:
-    """It cannot either, and says how it is done."""
+    """Our wrapper also refuses, and gives the remedy."""
     with ours(tmp_path, 3) as cluster:
         assert "stop it first, then ask the next leader" in the_leader_is_asked_to_remove_itself(cluster)
 
 
 def a_node_restarts_with_members_of_long_ago(cluster: Cluster) -> tuple[bool, list[bytes]]:
-    """Whether two sides lead and acknowledge at once, and what was acknowledged and is not on both sides in the end.
+    """Return whether two sides have a leader and acknowledge at once, and the acknowledged commands that end up
+    missing.
 
-    ``voter`` helps to commit the addition of 4 and is restarted before it knows that this is committed; ``stale`` was
-    away all the time. Then 5 is added as well. Of five members ``voter`` and ``stale`` are not a majority.
+    ``voter`` helps to commit the addition of node 4 and is restarted before it learns of the commit. ``stale`` is
+    offline throughout. Then node 5 is added. Of five members, ``voter`` and ``stale`` are not a majority.
     """
     leader = cluster.lead()
     cluster.commit(leader, b"x")
@@ -158,7 +159,7 @@ def a_node_restarts_with_members_of_long_ago(cluster: Cluster) -> tuple[bool, li
     cluster.settle(lambda: cluster.log_last(voter) == held)
     cluster.crash(voter)
     change(cluster, leader, 5)
-    # The two come back with what their command lines always said, on the other side of a cut.
+    # Both restart with the original members from their command lines, on the other side of a partition.
     for old in (voter, stale):
         for new in (leader, 4, 5):
             cluster.cut(old, new)
@@ -177,7 +178,9 @@ def a_node_restarts_with_members_of_long_ago(cluster: Cluster) -> tuple[bool, li
 
 
 def test_s13_stock_library_fails(tmp_path: Path) -> None:
-    """Two of five lead: each side acknowledges what the other has not, and one of both is lost."""
+    """Two of five nodes elect a leader. Each side acknowledges commands that the other lacks, and one side's
+    are lost.
+    """
     with stock(tmp_path, 3) as cluster:
         split, gone = a_node_restarts_with_members_of_long_ago(cluster)
     assert split
@@ -185,16 +188,16 @@ def test_s13_stock_library_fails(tmp_path: Path) -> None:
 
 
 def test_s13_ours(tmp_path: Path) -> None:
-    """The newest members in the journal are in force, committed or not."""
+    """The newest members in the journal are in effect, whether committed or not."""
     with ours(tmp_path, 3) as cluster:
         assert (False, []) == a_node_restarts_with_members_of_long_ago(cluster)
 
 
-# --- two leaders, and leaders that come and go -----------------------------------------------------------------------
+# --- Two leaders, and unstable leadership -----------------------------------------------------------------------------
 
 
 def seconds_with(cluster: Cluster, condition: Callable[[], bool], limit_s: float) -> float:
-    """For how much of a time something holds, looked at every 20 ms."""
+    """Return for how many seconds the condition holds, sampled every 20 ms."""
     turns = round(limit_s / 0.02)
     held = 0
     for _ in range(turns):
@@ -204,12 +207,12 @@ def seconds_with(cluster: Cluster, condition: Callable[[], bool], limit_s: float
 
 
 def two_claim(cluster: Cluster) -> bool:
-    """Whether two nodes believe that they lead."""
+    """Return whether two nodes regard themselves as the leader."""
     return sum(cluster.claims(node_id) for node_id in cluster.founders) > 1
 
 
 def one_of_three_links_is_cut(cluster: Cluster) -> tuple[float, int]:
-    """For how much of ten seconds two nodes claim to lead, and how many terms went by."""
+    """Return for how much of ten seconds two nodes claim to be the leader, and how many terms pass."""
     leader = cluster.lead()
     cluster.commit(leader, b"x")
     cluster.run(0.5)
@@ -220,7 +223,7 @@ def one_of_three_links_is_cut(cluster: Cluster) -> tuple[float, int]:
 
 
 def test_one_cut_link_stock_library_fails(tmp_path: Path) -> None:
-    """Two claim to lead for nearly all of the time."""
+    """Two nodes claim to be the leader nearly all the time."""
     with stock(tmp_path, 3) as cluster:
         both_s, terms = one_of_three_links_is_cut(cluster)
     assert both_s > 5.0
@@ -228,13 +231,13 @@ def test_one_cut_link_stock_library_fails(tmp_path: Path) -> None:
 
 
 def test_one_cut_link_ours(tmp_path: Path) -> None:
-    """Nothing changes: who hears the leader supports nobody else."""
+    """Nothing changes, because a node that hears the leader supports no other candidate."""
     with ours(tmp_path, 3) as cluster:
         assert (0.0, 0) == one_of_three_links_is_cut(cluster)
 
 
 def the_leader_is_cut_off(cluster: Cluster) -> float:
-    """For how many of forty seconds it goes on to claim that it leads."""
+    """Return for how many of forty seconds the isolated node still claims to be the leader."""
     leader = cluster.lead()
     cluster.commit(leader, b"x")
     cluster.isolate(leader)
@@ -242,19 +245,19 @@ def the_leader_is_cut_off(cluster: Cluster) -> float:
 
 
 def test_isolated_leader_stock_library_fails(tmp_path: Path) -> None:
-    """Half a minute, with the library's defaults."""
+    """With the library's defaults, the isolated leader stays in office for half a minute."""
     with stock(tmp_path, 3) as cluster:
         assert the_leader_is_cut_off(cluster) > 25.0
 
 
 def test_isolated_leader_ours(tmp_path: Path) -> None:
-    """An election timeout; its lease is over earlier still."""
+    """The isolated leader steps down after an election timeout, and its lease expires even earlier."""
     with ours(tmp_path, 3) as cluster:
         assert the_leader_is_cut_off(cluster) < 1.0
 
 
 def a_follower_is_cut_off_and_returns(cluster: Cluster) -> int:
-    """How many terms go by."""
+    """Return how many terms pass."""
     leader = cluster.lead()
     cluster.commit(leader, *commands("x", 3))
     cluster.run(0.5)
@@ -267,12 +270,12 @@ def a_follower_is_cut_off_and_returns(cluster: Cluster) -> int:
 
 
 def test_no_pre_vote_stock_library_fails(tmp_path: Path) -> None:
-    """It asks for votes nobody can hear, and its higher terms depose a leader that works."""
+    """The isolated follower keeps starting elections, and its higher term later deposes a working leader."""
     with stock(tmp_path, 3) as cluster:
         assert a_follower_is_cut_off_and_returns(cluster) >= 1
 
 
 def test_no_pre_vote_ours(tmp_path: Path) -> None:
-    """It asks first whether it could win, and follows again."""
+    """The follower's pre-vote fails, so it rejoins without changing the term."""
     with ours(tmp_path, 3) as cluster:
         assert 0 == a_follower_is_cut_off_and_returns(cluster)

@@ -1,4 +1,4 @@
-"""What the stock library's journal and dump lose (S4 to S7), and that ours do not, or refuse and say what to do."""
+"""Data loss in PySyncObj's journal and dump (S4 to S7). Ours keep the data, or refuse to open and give the remedy."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ COUNT = 100
 
 
 class KilledError(Exception):
-    """The process ends here."""
+    """Simulates the death of the process at this point."""
 
 
 @pytest.fixture(autouse=True)
@@ -43,22 +43,22 @@ def _files_are_closed(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 
 def entries(first: int, last: int) -> list[Entry]:
-    """Entries that say their index."""
+    """Return entries whose commands contain their index."""
     return [(b"\x00command %d" % index, index, 1) for index in range(first, last + 1)]
 
 
 def stock_journal(folder: Path) -> FileJournal:
-    """The library's journal of a folder."""
+    """Open the library's journal in a directory."""
     return FileJournal(str(folder / "journal"))
 
 
 def our_journal(folder: Path, *, create: bool = False) -> Journal:
-    """Our journal of a folder."""
+    """Open our journal in a directory."""
     return Journal(folder / "journal", IDENTITY, DiskStorage(), create=create)
 
 
 def filled(journal: FileJournal | Journal) -> None:
-    """Write a hundred entries, term and vote, in batches, and close as a process that ends."""
+    """Write a hundred entries, a term and a vote in batches, and close the journal cleanly."""
     journal.setCurrentTerm(1, "2")
     for batch in range(0, COUNT, 10):
         for command, index, term in entries(batch + 1, batch + 10):
@@ -69,7 +69,7 @@ def filled(journal: FileJournal | Journal) -> None:
 
 
 def held(journal: FileJournal | Journal) -> list[Entry]:
-    """What a reopened journal holds."""
+    """Return the entries of a reopened journal."""
     found = [(bytes(command), index, term) for command, index, term in journal[0 : len(journal)]]
     journal._destroy()
     return found
@@ -79,7 +79,7 @@ def held(journal: FileJournal | Journal) -> list[Entry]:
 
 
 def test_s4_stock_library_fails(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A process that is killed while it trims its journal has lost nearly all of what it kept."""
+    """A process that is killed while it trims its journal loses nearly all remaining entries."""
     filled(stock_journal(tmp_path))
     journal = stock_journal(tmp_path)
     add = journal.add
@@ -101,7 +101,7 @@ def test_s4_stock_library_fails(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
 
 @pytest.mark.parametrize("operations", range(6))
 def test_s4_ours(tmp_path: Path, operations: int) -> None:
-    """Wherever it ends, and even when the power goes off, the journal is the old or the new one."""
+    """The journal is either the old or the new one, wherever the process dies or the power fails."""
     disk = VirtualDisk(random.Random(operations))
     journal = Journal(tmp_path / "journal", IDENTITY, disk, create=True)
     for command, index, term in entries(1, COUNT):
@@ -123,7 +123,7 @@ def test_s4_ours(tmp_path: Path, operations: int) -> None:
 
 
 class Syncs:
-    """Counts what reaches stable storage: the calls that ask the kernel for it."""
+    """Counts the system calls that flush to stable storage."""
 
     def __init__(self, patch: pytest.MonkeyPatch) -> None:
         self.count = 0
@@ -147,10 +147,10 @@ class Syncs:
 
 
 def the_power_fails_everywhere(cluster: Cluster, syncs: Syncs, safe: Path) -> list[bytes]:
-    """What was acknowledged and is lost when all machines lose their power at once."""
+    """Return the acknowledged commands that are lost when all machines lose power at once."""
     leader = cluster.lead()
     if isinstance(cluster, StockCluster):
-        # Let all up to here be safe, as if the kernel had just written back everything.
+        # Treat everything so far as durable, as if the kernel had just written it back.
         shutil.copytree(cluster.folder(leader).parent, safe)
     before = syncs.count
     wanted = commands("x", 20)
@@ -168,14 +168,14 @@ def the_power_fails_everywhere(cluster: Cluster, syncs: Syncs, safe: Path) -> li
 
 
 def test_s5_stock_library_fails(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nothing is synced before it is acknowledged, so all of it may be lost."""
+    """Nothing is synced before it is acknowledged, so everything may be lost."""
     syncs = Syncs(monkeypatch)
     with stock(tmp_path, 3) as cluster:
         assert commands("x", 20) == the_power_fails_everywhere(cluster, syncs, tmp_path / "safe")
 
 
 def test_s5_ours(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The disks of this world forget whatever was not synced, and nothing acknowledged is among it."""
+    """The simulated disks lose all unsynced data, and none of it was acknowledged."""
     with ours(tmp_path, 3) as cluster:
         assert [] == the_power_fails_everywhere(cluster, Syncs(monkeypatch), tmp_path / "safe")
         assert all(machine.disk.syncs > 0 for machine in cluster.machines.values())
@@ -192,27 +192,29 @@ def flip(path: Path, place: int) -> None:
 
 
 def place_of(path: Path, index: int) -> int:
-    """Where the payload of an entry is."""
+    """Return the offset of an entry's payload."""
     return path.read_bytes().index(b"command %d" % index)
 
 
 def rot_in_a_command(path: Path) -> None:
-    """One bit of a command."""
+    """Flip one bit of a command."""
     flip(path, place_of(path, 50))
 
 
 def rot_in_an_index(path: Path) -> None:
-    """One bit of the index before a command: in both files it is 17 bytes before, with the type byte in between."""
+    """Flip one bit of an entry's index. In both formats it is 17 bytes before the command, with the type byte
+    between.
+    """
     flip(path, place_of(path, 50) - 17)
 
 
 def rot_in_the_head(path: Path) -> None:
-    """The first byte of the file."""
+    """Corrupt the first byte of the file."""
     flip(path, 0)
 
 
 def rot_in_a_length(path: Path) -> None:
-    """A length becomes an immense one: the four bytes where each file has it."""
+    """Overwrite the four bytes of a length field with a huge value."""
     data = bytearray(path.read_bytes())
     place = place_of(path, 50)
     marker = data.rfind(b"\xf5JR\n", 0, place)
@@ -222,12 +224,12 @@ def rot_in_a_length(path: Path) -> None:
 
 
 def empty(path: Path) -> None:
-    """No byte is left."""
+    """Truncate the file to zero bytes."""
     path.write_bytes(b"")
 
 
 def gone(path: Path) -> None:
-    """No file is left."""
+    """Delete the file."""
     path.unlink()
 
 
@@ -236,7 +238,7 @@ DAMAGES = [rot_in_a_command, rot_in_an_index, rot_in_the_head, rot_in_a_length, 
 
 @pytest.mark.parametrize("damage", DAMAGES, ids=lambda damage: damage.__name__)
 def test_s6_stock_library_fails(tmp_path: Path, damage: Callable[[Path], None]) -> None:
-    """It opens in silence: with other commands or indexes, with half of them, or with nothing at all."""
+    """The journal opens without an error, but with wrong commands or indexes, half of them, or none."""
     filled(stock_journal(tmp_path))
     damage(tmp_path / "journal")
 
@@ -245,7 +247,7 @@ def test_s6_stock_library_fails(tmp_path: Path, damage: Callable[[Path], None]) 
 
 
 def test_s6_stock_library_fails_on_an_empty_file(tmp_path: Path) -> None:
-    """It ends with an error of the memory map that names no file and no way out."""
+    """The library fails with a memory map error that names neither the file nor a remedy."""
     filled(stock_journal(tmp_path))
     empty(tmp_path / "journal")
     with pytest.raises(ValueError, match="empty file") as caught:
@@ -254,7 +256,7 @@ def test_s6_stock_library_fails_on_an_empty_file(tmp_path: Path) -> None:
 
 
 def test_s6_stock_library_fails_on_a_lost_vote(tmp_path: Path) -> None:
-    """A damaged file of term and vote is passed over, and the node may vote again."""
+    """A damaged file of term and vote is ignored, so the node may vote again."""
     filled(stock_journal(tmp_path))
     assert (1, "2") == term_and_vote(stock_journal(tmp_path))
     flip(tmp_path / "journal.meta", 0)
@@ -262,21 +264,21 @@ def test_s6_stock_library_fails_on_a_lost_vote(tmp_path: Path) -> None:
 
 
 def term_and_vote(journal: FileJournal | Journal) -> tuple[int, str | None]:
-    """What a journal says of both."""
+    """Return the term and vote stored in a journal."""
     found = journal.getCurrentTerm(), journal.getVotedForNodeId()
     journal._destroy()
     return found
 
 
 def rot_in_the_vote(path: Path) -> None:
-    """Ours keeps term and vote in the first records of the same file."""
+    """Corrupt the term and vote, which our journal keeps in its first records."""
     data = path.read_bytes()
     flip(path, data.index(b"\xf5JR\n", 4) + 22)
 
 
 @pytest.mark.parametrize("damage", [*DAMAGES, empty, rot_in_the_vote], ids=lambda damage: damage.__name__)
 def test_s6_ours(tmp_path: Path, damage: Callable[[Path], None]) -> None:
-    """Each is refused, by the file's name and with what to do."""
+    """Every kind of damage is refused with the file name and the remedy."""
     filled(our_journal(tmp_path, create=True))
     assert entries(1, COUNT) == held(our_journal(tmp_path))
     damage(tmp_path / "journal")
@@ -292,7 +294,7 @@ def test_s6_ours(tmp_path: Path, damage: Callable[[Path], None]) -> None:
 
 
 def all_are_killed_after_a_compaction(cluster: Cluster) -> int:
-    """How many of a hundred acknowledged commands are left on the best node, five seconds later."""
+    """Return how many of a hundred acknowledged commands the best node has five seconds later."""
     leader = cluster.lead()
     wanted = commands("x", COUNT)
     cluster.commit(leader, *wanted)
@@ -307,19 +309,19 @@ def all_are_killed_after_a_compaction(cluster: Cluster) -> int:
 
 
 def test_s7_stock_library_fails(tmp_path: Path) -> None:
-    """With a journal and no dump, which it accepts, the compaction threw away what no file has."""
+    """The library accepts a journal without a dump file, and compaction then discards entries that no file has."""
     with stock(tmp_path, 3, compaction_entries=25, fullDumpFile=None) as cluster:
         assert all_are_killed_after_a_compaction(cluster) < COUNT
 
 
 def test_s7_ours(tmp_path: Path) -> None:
-    """There is no such setting; all of it is there again."""
+    """Our wrapper has no such setting, and recovers all commands."""
     with ours(tmp_path, 3, compaction_entries=25) as cluster:
         assert COUNT == all_are_killed_after_a_compaction(cluster)
 
 
 def test_s7_a_damaged_dump_stock_library_fails(tmp_path: Path) -> None:
-    """A dump that cannot be loaded is a line in the log: the node starts with an empty state, and leads."""
+    """A dump that cannot be loaded is only logged. The node starts with an empty state and becomes the leader."""
     with stock(tmp_path, 3, compaction_entries=25) as cluster:
         leader = cluster.lead()
         cluster.commit(leader, *commands("x", COUNT))
@@ -335,7 +337,7 @@ def test_s7_a_damaged_dump_stock_library_fails(tmp_path: Path) -> None:
 
 
 def test_s7_a_damaged_dump_ours(tmp_path: Path) -> None:
-    """The node does not start, and says what to do; the two others go on with all of it."""
+    """The node refuses to start and gives the remedy. The other two continue with all commands."""
     with ours(tmp_path, 3, compaction_entries=25) as cluster:
         leader = cluster.lead()
         cluster.commit(leader, *commands("x", COUNT))

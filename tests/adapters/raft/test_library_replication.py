@@ -1,7 +1,7 @@
-"""What the stock library does wrong when it replicates (S1, S2, S3, S9, S12), and that ours does not.
+"""PySyncObj defects in log replication (S1, S2, S3, S9, S12), and how our wrapper avoids them.
 
-Each story is told twice: by the library as it is shipped, where the test states the loss, and between guard and
-journal, where the test states the promise.
+Each scenario runs twice. With the stock library, the test asserts the defect. With our guard and journal, it asserts
+the guarantee.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ from tests.adapters.raft.stock import DUMP_NAME
 
 
 def others(cluster: Cluster, *nodes: int) -> list[int]:
-    """The founders but these."""
+    """Return the initial members except these."""
     return sorted(cluster.founders - set(nodes))
 
 
 def lost(cluster: Cluster, wanted: list[bytes]) -> list[bytes]:
-    """Those that were acknowledged and that the leader has not."""
+    """Return the acknowledged commands that the leader does not have."""
     held = cluster.history(cluster.lead())
     return [command for command in acknowledged(cluster, wanted) if command not in held]
 
@@ -34,7 +34,7 @@ def lost(cluster: Cluster, wanted: list[bytes]) -> list[bytes]:
 
 
 def an_isolated_leader_returns_to_a_compacted_log(cluster: Cluster) -> list[bytes]:
-    """What the isolated leader alone held and acknowledged all the same."""
+    """Return the commands that the isolated leader acknowledged although no other node had them."""
     old = cluster.lead()
     cluster.commit(old, *commands("before", 5))
     cluster.isolate(old)
@@ -54,7 +54,9 @@ def an_isolated_leader_returns_to_a_compacted_log(cluster: Cluster) -> list[byte
 
 
 def test_s1_stock_library_fails(tmp_path: Path) -> None:
-    """A piece of a snapshot moves the commit index over its own tail: ten commands are acknowledged, and gone."""
+    """A snapshot chunk moves the commit index over the node's unmatched entries. Ten commands are acknowledged and
+    lost.
+    """
     with stock(tmp_path, 3, compaction_entries=25) as cluster:
         assert commands("alone", 10) == an_isolated_leader_returns_to_a_compacted_log(cluster)
 
@@ -69,7 +71,7 @@ def test_s1_ours(tmp_path: Path) -> None:
 
 
 def both_followers_die_between_snapshot_and_trim(cluster: Cluster) -> list[bytes]:
-    """What was acknowledged and is lost although a majority came back from its disks."""
+    """Return the acknowledged commands that are lost although a majority restarted from its disks."""
     leader = cluster.lead()
     cluster.commit(leader, *commands("first", 50))
     cluster.run(1.0)
@@ -78,7 +80,7 @@ def both_followers_die_between_snapshot_and_trim(cluster: Cluster) -> list[bytes
         cluster.propose(leader, command)
     cluster.settle(lambda: len(acknowledged(cluster, second)) == len(second))
     for follower in others(cluster, leader):
-        # The followers hold all of it, and write a snapshot of what they know to be committed.
+        # The followers have all entries, and write a snapshot of those they know to be committed.
         assert cluster.log_last(follower) == cluster.log_last(leader)
         first = cluster.log_first(follower)
         cluster.compact(follower)
@@ -93,14 +95,14 @@ def both_followers_die_between_snapshot_and_trim(cluster: Cluster) -> list[bytes
 
 
 def snapshot_file(cluster: Cluster, node_id: int) -> Path:
-    """Where a node's snapshot is."""
+    """Return the path of a node's snapshot."""
     if isinstance(cluster, StockCluster):
         return cluster.folder(node_id) / DUMP_NAME
     return cluster.machines[node_id].folder / SNAPSHOT_NAME
 
 
 def test_s2_stock_library_fails(tmp_path: Path) -> None:
-    """Both throw their whole journals away, and with them what they had acknowledged."""
+    """Both followers discard their whole journals, including acknowledged entries."""
     with stock(tmp_path, 3) as cluster:
         gone = both_followers_die_between_snapshot_and_trim(cluster)
     assert len(gone) >= 25
@@ -108,7 +110,7 @@ def test_s2_stock_library_fails(tmp_path: Path) -> None:
 
 
 def test_s2_ours(tmp_path: Path) -> None:
-    """Journal and snapshot are made to fit, and nothing is lost."""
+    """The journal and the snapshot are reconciled, and nothing is lost."""
     with ours(tmp_path, 3) as cluster:
         assert [] == both_followers_die_between_snapshot_and_trim(cluster)
 
@@ -117,7 +119,7 @@ def test_s2_ours(tmp_path: Path) -> None:
 
 
 def a_leader_dies_while_it_sends_again(cluster: Cluster) -> tuple[int, list[bytes]]:
-    """By how much the follower's log became shorter, and what was acknowledged and is lost."""
+    """Return by how many entries the follower's log shrank, and the acknowledged commands that are lost."""
     leader = cluster.lead()
     follower, absent = others(cluster, leader)
     cluster.commit(leader, *commands("before", 5))
@@ -139,7 +141,7 @@ def a_leader_dies_while_it_sends_again(cluster: Cluster) -> tuple[int, list[byte
 
 
 def reset_when_noticed(cluster: Cluster, leader: int, follower: int) -> None:
-    """The connection is made anew; two appends are under way on it before the first answer is back."""
+    """Reset the connection, so that two appends are in flight before the first reply returns."""
     appends = 0
 
     def count(sender: int, receiver: int, frame: Any) -> bool:
@@ -156,7 +158,7 @@ def reset_when_noticed(cluster: Cluster, leader: int, follower: int) -> None:
 
 
 def test_s3_stock_library_fails(tmp_path: Path) -> None:
-    """Entries that match are cut off by an append that is sent again; the leader dies, and they are lost."""
+    """A resent append truncates matching entries. The leader then crashes, and they are lost."""
     with stock(tmp_path, 3) as cluster:
         shorter, gone = a_leader_dies_while_it_sends_again(cluster)
     assert shorter > 0
@@ -164,7 +166,7 @@ def test_s3_stock_library_fails(tmp_path: Path) -> None:
 
 
 def test_s3_ours(tmp_path: Path) -> None:
-    """What is held is left alone."""
+    """Entries that the follower already has are kept."""
     with ours(tmp_path, 3) as cluster:
         assert (0, []) == a_leader_dies_while_it_sends_again(cluster)
 
@@ -173,7 +175,7 @@ def test_s3_ours(tmp_path: Path) -> None:
 
 
 def an_answer_to_a_former_leadership_arrives(cluster: Cluster) -> list[bytes]:
-    """What the leader acknowledges although no other node has it."""
+    """Return the commands that the leader acknowledges although no other node has them."""
     leader = cluster.lead()
     cluster.commit(leader, b"x")
     cluster.run(0.5)
@@ -188,7 +190,7 @@ def an_answer_to_a_former_leadership_arrives(cluster: Cluster) -> list[bytes]:
 
 
 def late(cluster: Cluster, peer: int, leader: int) -> None:
-    """An answer of a peer to the same node's leadership of an earlier term, in which the log was longer."""
+    """Deliver a peer's reply from an earlier term of the same leader, in which the log was longer."""
     term, index = cluster.term(leader) - 1, cluster.log_last(leader) + 1
     if isinstance(cluster, StockCluster):
         cluster.inject(peer, leader, {"type": "next_node_idx", "next_node_idx": index, "reset": False, "success": True})
@@ -197,13 +199,13 @@ def late(cluster: Cluster, peer: int, leader: int) -> None:
 
 
 def test_s9_stock_library_fails(tmp_path: Path) -> None:
-    """The answer names no term, so it counts, and a write is acknowledged that is on one node."""
+    """The reply has no term and is counted, so a write that is on only one node is acknowledged."""
     with stock(tmp_path, 3) as cluster:
         assert [b"alone"] == an_answer_to_a_former_leadership_arrives(cluster)
 
 
 def test_s9_ours(tmp_path: Path) -> None:
-    """The answer names its term and is dropped."""
+    """The reply carries its term and is dropped."""
     with ours(tmp_path, 3) as cluster:
         assert [] == an_answer_to_a_former_leadership_arrives(cluster)
 
@@ -212,7 +214,7 @@ def test_s9_ours(tmp_path: Path) -> None:
 
 
 def a_peer_lags_while_a_snapshot_is_written(cluster: Cluster, slow: Callable[[], None] = lambda: None) -> int:
-    """How many messages the leader sends it within half a second."""
+    """Return how many messages the leader sends to the peer within half a second."""
     leader = cluster.lead()
     lagging = others(cluster, leader)[0]
     cluster.isolate(lagging)
@@ -238,7 +240,7 @@ def a_peer_lags_while_a_snapshot_is_written(cluster: Cluster, slow: Callable[[],
 
 
 class Writer:
-    """The library's hooks for an own dump of one node, as a user with a large state has them."""
+    """The library's hooks for a custom dump of one node, as a user with a large state would write them."""
 
     slow = False
     """Whether dumps take longer than the test."""
@@ -256,7 +258,7 @@ class Writer:
         return pickle.loads(Path(path).read_bytes())
 
     def check(self) -> int:
-        """How far the dump is."""
+        """Return the progress of the dump."""
         if not self._writing:
             return int(SERIALIZER_STATE.NOT_SERIALIZING)
         if self.slow:
@@ -266,7 +268,7 @@ class Writer:
 
 
 def test_s12_stock_library_fails(tmp_path: Path) -> None:
-    """It spins, and sends thousands of empty pieces."""
+    """The leader spins and sends thousands of empty chunks."""
     writers: list[Writer] = []
 
     def hooks(node_id: int) -> Mapping[str, Any]:
@@ -282,16 +284,16 @@ def test_s12_stock_library_fails(tmp_path: Path) -> None:
 
 
 def test_s12_ours(tmp_path: Path) -> None:
-    """A heartbeat at a time, and the pieces of the snapshot."""
+    """The leader sends only heartbeats and the chunks of the snapshot."""
     with ours(tmp_path, 3, compaction_entries=25) as cluster:
         assert a_peer_lags_while_a_snapshot_is_written(cluster) < 50
 
 
-# --- an answer that points beyond the log ----------------------------------------------------------------------------
+# --- A reply that points beyond the log -------------------------------------------------------------------------------
 
 
 def a_peer_points_beyond_the_leaders_log(cluster: Cluster) -> list[bool]:
-    """For each append that follows to that peer, whether it names the entry before it."""
+    """Return, for each later append to that peer, whether it names its previous entry."""
     leader = cluster.lead()
     peer = others(cluster, leader)[0]
     cluster.commit(leader, b"x")
@@ -301,7 +303,7 @@ def a_peer_points_beyond_the_leaders_log(cluster: Cluster) -> list[bool]:
     def watch(sender: int, receiver: int, frame: Any) -> bool:
         if (sender, receiver, message_kind(frame)) == (leader, peer, "append_entries"):
             named.append(previous_index(frame) is not None)
-        # The peer's own answers are under way all the time and would mend it.
+        # The peer's own replies are constantly in flight and would correct the index.
         return (sender, receiver) != (peer, leader)
 
     cluster.tap = watch
@@ -329,7 +331,7 @@ def previous_index(frame: bytes | Mapping[str, Any]) -> int | None:
 
 
 def test_beyond_the_log_stock_library_fails(tmp_path: Path) -> None:
-    """It sends appends without a place for as long as the answer stands."""
+    """The leader sends appends without a previous index for as long as the reply stands."""
     with stock(tmp_path, 3) as cluster:
         named = a_peer_points_beyond_the_leaders_log(cluster)
     assert len(named) >= 5
@@ -337,7 +339,7 @@ def test_beyond_the_log_stock_library_fails(tmp_path: Path) -> None:
 
 
 def test_beyond_the_log_ours(tmp_path: Path) -> None:
-    """The answer is clamped to the end of the log."""
+    """The index in the reply is clamped to the end of the log."""
     with ours(tmp_path, 3) as cluster:
         named = a_peer_points_beyond_the_leaders_log(cluster)
     assert len(named) >= 5

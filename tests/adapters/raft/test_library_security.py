@@ -1,4 +1,4 @@
-"""What the stock library does with strangers: its real transport on a real socket of this machine, and ours.
+"""PySyncObj defects with unauthenticated peers, tested on its real transport, and how our transport avoids them.
 
 Everything listens on the loopback address only.
 """
@@ -28,12 +28,12 @@ executed: list[str] = []
 
 
 def execute(what: str) -> None:
-    """What a stranger has the node do."""
+    """Record that an unauthenticated peer made the node run code."""
     executed.append(what)
 
 
 class Evil:
-    """Whoever unpickles this calls :func:`execute`."""
+    """An object that calls :func:`execute` when it is unpickled."""
 
     def __init__(self, what: str) -> None:
         self._what = what
@@ -44,7 +44,7 @@ class Evil:
 
 @contextmanager
 def listening() -> Iterator[tuple[Any, socket.socket]]:
-    """A node of the library with its defaults but for the address, and a stranger's connection to it."""
+    """Start a stock node with its defaults except for the address, and open an unauthenticated connection to it."""
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
         port = probe.getsockname()[1]
@@ -67,7 +67,7 @@ def library_frame(message: object) -> bytes:
 
 
 def test_unpickles_before_authentication_stock_library_fails() -> None:
-    """The first bytes of a stranger are unpickled, and run."""
+    """The first bytes from an unauthenticated peer are unpickled and executed."""
     executed.clear()
     with listening() as (node, stranger):
         stranger.sendall(library_frame(Evil("stock")))
@@ -79,7 +79,7 @@ def test_unpickles_before_authentication_stock_library_fails() -> None:
 
 
 def test_unpickles_before_authentication_ours(tmp_path: Path) -> None:
-    """Neither the stream nor the log unpickles, not even from a member: what does not fit is counted and dropped."""
+    """Neither the stream nor the log unpickles, even from a member. Invalid data is counted and dropped."""
     executed.clear()
     evil = pickle.dumps(Evil("ours"), protocol=2)
     with pytest.raises(ClusterError):
@@ -104,7 +104,7 @@ def test_unpickles_before_authentication_ours(tmp_path: Path) -> None:
 
 
 def test_buffers_without_end_stock_library_fails() -> None:
-    """A stranger that announces a gigabyte is listened to: all that it sends is taken and kept."""
+    """An unauthenticated peer that announces a gigabyte has all its data accepted and buffered."""
     sent = 0
     piece = bytes(64 * 1024)
     with listening() as (node, stranger):
@@ -121,7 +121,7 @@ def test_buffers_without_end_stock_library_fails() -> None:
 
 
 def test_buffers_without_end_ours() -> None:
-    """The five bytes that announce it end the connection."""
+    """The five bytes that announce the size close the connection."""
     decoder = FrameDecoder(bytes_max=ANONYMOUS_FRAME_BYTES_MAX)
     with pytest.raises(ClusterError) as caught:
         decoder.feed(struct.pack(">IB", 2**30, FrameKind.JOIN_REQUEST))
@@ -129,7 +129,7 @@ def test_buffers_without_end_ours() -> None:
 
 
 def test_strangers_administer_stock_library_fails() -> None:
-    """Whoever connects asks for the status, and gets it; the same door changes members."""
+    """Anyone who connects can query the status. The same interface changes the members."""
     answer = b""
     with listening() as (node, stranger):
         stranger.setblocking(False)
@@ -147,14 +147,14 @@ def test_strangers_administer_stock_library_fails() -> None:
 
 
 def test_strangers_administer_ours() -> None:
-    """A stranger may ask for the authority's certificate and to join with a token, and nothing else."""
+    """An unauthenticated peer may only request the CA certificate and join with a token."""
     assert {FrameKind.AUTHORITY_REQUEST, FrameKind.JOIN_REQUEST} == ANONYMOUS_KINDS
     with pytest.raises(ClusterError):
         FrameDecoder().feed(library_frame(["status"]))
 
 
 def test_listens_everywhere_stock_library_fails(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Without an address to bind to it takes all of them, whatever its own address is."""
+    """Without a bind address, the library listens on all addresses regardless of its own."""
     hosts: list[str] = []
 
     class Server:
@@ -162,10 +162,10 @@ def test_listens_everywhere_stock_library_fails(monkeypatch: pytest.MonkeyPatch)
             hosts.append(host)
 
         def bind(self) -> None:
-            """Nothing is bound: the address is all that is asked here."""
+            """Bind nothing, because the test only checks the address."""
 
         def unbind(self) -> None:
-            """Nothing was bound."""
+            """Do nothing, because nothing was bound."""
 
     monkeypatch.setattr(library_transport, "TcpServer", Server)
     SyncObj("127.0.0.1:4321", ["127.0.0.1:1"], SyncObjConf(autoTick=False)).destroy()
@@ -173,7 +173,7 @@ def test_listens_everywhere_stock_library_fails(monkeypatch: pytest.MonkeyPatch)
 
 
 def test_listens_everywhere_ours(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The log opens no socket at all: its frames go over the streams, which listen where the node file says."""
+    """The log opens no socket. Its frames use the streams, which listen where the configuration file says."""
     opened: list[object] = []
     monkeypatch.setattr(socket, "socket", lambda *words, **named: opened.append(words))
     with ours(tmp_path, 3) as cluster:

@@ -1,4 +1,4 @@
-"""Nodes whose files are those of an earlier moment: restored from a backup, or with a snapshot of their machine."""
+"""Raft nodes that were reverted to an earlier state, from a backup or a VM snapshot."""
 
 from __future__ import annotations
 
@@ -15,15 +15,17 @@ FORGETFUL = PriorProgress(reverted=True)
 
 
 def admit(world: World, node_id: int) -> None:
-    """What the coordinator does for a node that asks: it writes that in the log."""
+    """Commit the node's admission, as the coordinator does."""
     state = world.machines[node_id].state
     assert state is not None
     world.commit(world.lead(), state.admission)
 
 
 def acknowledged_by_two(world: World) -> tuple[int, int, int]:
-    """One node is off, two have acknowledged something, and one of these has lost it. All are off; the answer names
-    who has it, who was off, and who has forgotten it."""
+    """Commit on two nodes while the third is off, then revert one of the two and stop all.
+
+    Returns the node that has the commands, the node that was off, and the reverted node.
+    """
     leader = world.lead()
     off, forgetful = others(world, leader)
     world.commit(leader, b"known to all")
@@ -37,8 +39,8 @@ def acknowledged_by_two(world: World) -> tuple[int, int, int]:
     return leader, off, forgetful
 
 
-def test_nothing_is_lost_if_a_node_knows_that_it_has_forgotten(make_world: MakeWorld) -> None:
-    """The two that lack it wait for the one that has it."""
+def test_nothing_is_lost_if_a_node_knows_it_was_reverted(make_world: MakeWorld) -> None:
+    """The two nodes that lack the commands wait for the one that has them."""
     world = make_world(3)
     knows, off, forgetful = acknowledged_by_two(world)
     world.boot(off)
@@ -52,8 +54,8 @@ def test_nothing_is_lost_if_a_node_knows_that_it_has_forgotten(make_world: MakeW
     assert not world.node(forgetful).reverted
 
 
-def test_it_would_be_lost_if_it_voted(make_world: MakeWorld) -> None:
-    """The same without that knowledge: the test above can fail."""
+def test_commands_are_lost_if_the_reverted_node_votes(make_world: MakeWorld) -> None:
+    """Negative control: without knowing that it was reverted, the node causes data loss."""
     world = make_world(3)
     _, off, forgetful = acknowledged_by_two(world)
     world.boot(off)
@@ -64,8 +66,8 @@ def test_it_would_be_lost_if_it_voted(make_world: MakeWorld) -> None:
 
 
 @pytest.mark.parametrize("size", [2, 3, 4, 5])
-def test_when_everybody_is_there_nothing_can_be_missing_that_there_is(make_world: MakeWorld, size: int) -> None:
-    """Most nodes have forgotten, or all of them: they wait for the last one, and go on with the newest log of all."""
+def test_cluster_recovers_once_all_members_are_present(make_world: MakeWorld, size: int) -> None:
+    """If most or all nodes were reverted, they wait for the last member and continue with the newest log."""
     world = make_world(size)
     leader = world.lead()
     forgetful = others(world, leader)
@@ -90,8 +92,8 @@ def test_when_everybody_is_there_nothing_can_be_missing_that_there_is(make_world
     assert commands("x", 10)[-1] in world.history(forgetful[0])
 
 
-def test_a_cluster_that_was_put_back_as_a_whole_goes_on(make_world: MakeWorld) -> None:
-    """From copies of nearly the same moment: with the newest of them, which is all that there is."""
+def test_cluster_reverted_as_a_whole_recovers(make_world: MakeWorld) -> None:
+    """The backups are from nearly the same moment, and the cluster continues with the newest one."""
     world = make_world(3)
     leader = world.lead()
     copies = {}
@@ -116,8 +118,8 @@ def test_a_cluster_that_was_put_back_as_a_whole_goes_on(make_world: MakeWorld) -
 
 
 @pytest.mark.parametrize("compaction", [1_000, 25])
-def test_its_vote_counts_again_when_it_was_admitted(make_world: MakeWorld, compaction: int) -> None:
-    """It follows the log, by appends or a snapshot, but a majority needs the others; after its admission it counts."""
+def test_vote_of_a_reverted_node_counts_again_after_admission(make_world: MakeWorld, compaction: int) -> None:
+    """The node catches up by appends or a snapshot, but counts towards a majority only after its admission."""
     world = make_world(3, settings=RaftSettings(compaction_entries=compaction))
     leader = world.lead()
     forgetful, other = others(world, leader)
@@ -147,8 +149,10 @@ def test_its_vote_counts_again_when_it_was_admitted(make_world: MakeWorld, compa
     world.converge()
 
 
-def test_others_remind_a_node_of_what_it_had(make_world: MakeWorld) -> None:
-    """Nobody else can know it where a whole machine was put back. Who has all of that has forgotten nothing."""
+def test_reminder_from_peers_reveals_a_reverted_node(make_world: MakeWorld) -> None:
+    """Only peers can detect that a whole machine was reverted. A node that has all the reported entries is
+    unaffected.
+    """
     world = make_world(3)
     leader = world.lead()
     forgetful, other = others(world, leader)
@@ -179,8 +183,8 @@ def test_others_remind_a_node_of_what_it_had(make_world: MakeWorld) -> None:
     assert not world.node(forgetful).reverted
 
 
-def test_a_vote_that_was_forgotten_is_not_given_twice(make_world: MakeWorld) -> None:
-    """In the term in which it remembers everything again it votes no more, not even after another start."""
+def test_reverted_node_does_not_vote_twice(make_world: MakeWorld) -> None:
+    """The node does not vote in the term in which it recovers, even after another restart."""
     world = make_world(3)
     leader = world.lead()
     forgetful = others(world, leader)[0]
@@ -197,9 +201,11 @@ def test_a_vote_that_was_forgotten_is_not_given_twice(make_world: MakeWorld) -> 
 
 
 @pytest.mark.parametrize("compaction", [1_000, 25])
-def test_who_remembers_more_than_the_majority_is_told(make_world: MakeWorld, compaction: int) -> None:
-    """Two have forgotten, nobody could know, and they have gone on. The third one ends with the reason instead of
-    taking other entries for its own or waiting for ever; without its files it follows the others."""
+def test_node_ahead_of_a_reverted_majority_stops(make_world: MakeWorld, compaction: int) -> None:
+    """Two nodes were reverted undetectably and continued. The third stops with the reason.
+
+    It neither mistakes their entries for its own nor waits for ever. With its files removed, it follows the others.
+    """
     world = make_world(3, settings=RaftSettings(compaction_entries=compaction))
     world.wall_s = 1.7e9
     leader = world.lead()
@@ -236,9 +242,8 @@ def test_who_remembers_more_than_the_majority_is_told(make_world: MakeWorld, com
     assert (world.machines[leader].folder / JOURNAL_NAME).exists()
 
 
-def test_terms_are_not_held_twice(make_world: MakeWorld) -> None:
-    """They are at least the seconds of the clock, so who has forgotten one does not repeat it; a wrong clock does no
-    harm."""
+def test_terms_are_not_reused(make_world: MakeWorld) -> None:
+    """Terms are at least the wall-clock seconds, so a reverted node does not repeat one. A wrong clock does no harm."""
     world = make_world(3)
     world.wall_s = 1.7e9
     leader = world.lead()

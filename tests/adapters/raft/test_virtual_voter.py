@@ -1,4 +1,4 @@
-"""Members of the log without a machine: the guard speaks for them, and nothing is lost by that."""
+"""Virtual voters: the guard answers for Raft members without a machine, and no acknowledged entry is lost."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def decision(world: World, dropped: int) -> WitnessDecision:
 
 
 def change(world: World, member: int, *, adding: bool) -> Outcome:
-    """Have the leader change the members, and wait for the outcome."""
+    """Make the leader change the members, and wait for the outcome."""
     outcomes: list[Outcome] = []
     leader = world.node(world.lead())
     (leader.add_member if adding else leader.remove_member)(member, outcomes.append)
@@ -39,8 +39,8 @@ def with_stand_in(make_world: MakeWorld, size: int, stand_in: int, seed: int = 1
 
 
 @pytest.mark.parametrize("leads", [True, False])
-def test_of_two_one_goes_on_once_it_knows_the_decision(make_world: MakeWorld, leads: bool) -> None:
-    """Before that it commits nothing; whichever of the two is lost."""
+def test_one_of_two_nodes_continues_once_it_knows_the_decision(make_world: MakeWorld, leads: bool) -> None:
+    """The survivor commits nothing before that, whichever of the two nodes fails."""
     world = with_stand_in(make_world, 2, W)
     leader = world.lead()
     lost = leader if leads else 3 - leader
@@ -59,8 +59,8 @@ def test_of_two_one_goes_on_once_it_knows_the_decision(make_world: MakeWorld, le
     world.settle(lambda: world.history(lost) == world.history(left))
 
 
-def test_the_dropped_one_does_not_go_on_by_itself(make_world: MakeWorld) -> None:
-    """The other one is lost, and may know more."""
+def test_node_whose_vote_was_dropped_cannot_continue_alone(make_world: MakeWorld) -> None:
+    """The other node has failed and may have more entries."""
     world = with_stand_in(make_world, 2, W)
     world.node(2).use_decision(decision(world, 2))
     world.crash(1)
@@ -69,7 +69,7 @@ def test_the_dropped_one_does_not_go_on_by_itself(make_world: MakeWorld) -> None
     assert world.holder() is None
 
 
-def test_of_four_half_goes_on_and_less_does_not(make_world: MakeWorld) -> None:
+def test_half_of_four_nodes_continue_but_fewer_do_not(make_world: MakeWorld) -> None:
     world = with_stand_in(make_world, 4, W)
     world.crash(3)
     world.crash(4)
@@ -82,7 +82,7 @@ def test_of_four_half_goes_on_and_less_does_not(make_world: MakeWorld) -> None:
     assert world.holder() is None
 
 
-def test_a_decision_for_another_version_or_other_members_counts_for_nothing(make_world: MakeWorld) -> None:
+def test_decision_for_another_version_or_other_members_is_ignored(make_world: MakeWorld) -> None:
     world = with_stand_in(make_world, 2, W)
     world.crash(2)
     for wrong in (
@@ -94,8 +94,8 @@ def test_a_decision_for_another_version_or_other_members_counts_for_nothing(make
         assert world.holder() is None
 
 
-def test_the_lost_one_leaves_the_log_and_then_the_stand_in(make_world: MakeWorld) -> None:
-    """Afterwards the log has one member, and comes up alone."""
+def test_failed_node_and_then_the_virtual_voter_are_removed(make_world: MakeWorld) -> None:
+    """Afterwards the log has one member, which starts alone."""
     world = with_stand_in(make_world, 2, W)
     world.crash(2)
     assert change_refused_after_decision(world)
@@ -110,7 +110,7 @@ def test_the_lost_one_leaves_the_log_and_then_the_stand_in(make_world: MakeWorld
 
 
 def change_refused_after_decision(world: World) -> bool:
-    """Nobody else comes or goes while the stand-in is there."""
+    """Return whether other membership changes are refused while the virtual voter is a member."""
     world.node(1).use_decision(decision(world, 2))
     world.lead()
     refused = change(world, int(dropped_vote_voter(NodeId(2))), adding=True)
@@ -118,7 +118,7 @@ def change_refused_after_decision(world: World) -> bool:
 
 
 def test_a_dropped_vote_is_not_needed(make_world: MakeWorld) -> None:
-    """Of two nodes one votes: it goes on without the other one, which stops without it."""
+    """Only one of two nodes has a vote. It continues without the other, but the other stops without it."""
     world = with_stand_in(make_world, 2, int(dropped_vote_voter(NodeId(2))))
     world.crash(2)
     world.lead()
@@ -130,7 +130,7 @@ def test_a_dropped_vote_is_not_needed(make_world: MakeWorld) -> None:
     assert world.holder() is None
 
 
-def test_a_stand_in_survives_a_snapshot_and_a_start(make_world: MakeWorld) -> None:
+def test_virtual_voter_survives_a_snapshot_and_a_restart(make_world: MakeWorld) -> None:
     world = make_world(2, settings=SMALL_LOG)
     world.lead()
     assert change(world, W, adding=True).kind is OutcomeKind.COMMITTED
@@ -146,8 +146,8 @@ def test_a_stand_in_survives_a_snapshot_and_a_start(make_world: MakeWorld) -> No
 
 
 @pytest.mark.parametrize("seed", range(2))
-def test_nothing_acknowledged_is_lost_in_a_storm(make_world: MakeWorld, seed: int) -> None:
-    """Two and four nodes of which some know the decision, others not; the checkers of the world look on."""
+def test_nothing_acknowledged_is_lost_under_random_faults(make_world: MakeWorld, seed: int) -> None:
+    """Clusters of two and four nodes in which only some know the decision. All invariants are checked throughout."""
     size = 2 if seed % 2 else 4
     world = make_world(size, seed=seed, settings=SMALL_LOG)
     world.lead()

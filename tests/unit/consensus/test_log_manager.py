@@ -1,4 +1,4 @@
-"""The logs of a node while they change: what reaches which of them, and what is kept until the next one is open."""
+"""The log manager during a quorum change: routing of frames, and requests that wait for the new log."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ DISK = Quorum(kind=QuorumKind.DISK, device="/dev/sdb", disk="0" * 15 + "1", sect
 
 
 class Engine:
-    """A log that writes down what it is told."""
+    """A log engine that records its calls."""
 
     trouble = ""
     applied_index = 5
@@ -62,7 +62,7 @@ class Engine:
         self.told.append(("timing", timing.profile))
 
     def use_quorum(self, quorum: Quorum) -> None:
-        """Told in every change."""
+        """Ignore the call, which every log change makes."""
 
     def forget_leader(self, node: int) -> None:
         self.told.append(("forget", node))
@@ -84,7 +84,7 @@ class Engine:
 
 
 class Room:
-    """A node in the log of the first generation, connected to node 2."""
+    """A node that uses the log of the first generation and is connected to node 2."""
 
     def __init__(self) -> None:
         self.first, self.next = Engine(FrameKind.RAFT), Engine(FrameKind.DISK_LOG)
@@ -125,7 +125,7 @@ class Room:
         self.logs.change(SwitchLog(quorum=DISK, index=9, config=config(DISK), initial_snapshot=b""))
 
     def open(self) -> None:
-        """The next log may be opened now; returns when it is."""
+        """Allow the next log to open, and wait until it has."""
         self.gate.set()
         changing = self.logs._changing
         if changing is not None:
@@ -156,7 +156,7 @@ def room(monkeypatch: pytest.MonkeyPatch) -> Iterator[Room]:
     made.logs.stop()
 
 
-def test_frames_reach_the_log_of_their_generation_alone(room: Room) -> None:
+def test_frames_reach_only_the_log_of_their_generation(room: Room) -> None:
     room.logs.receive(2, FrameKind.LATER_LOG, later_frame(1, b"mine"))
     room.logs.receive(2, FrameKind.RAFT, b"of the first log")
     room.logs.receive(3, FrameKind.LATER_LOG, later_frame(2, b"of the next"))
@@ -166,7 +166,7 @@ def test_frames_reach_the_log_of_their_generation_alone(room: Room) -> None:
     assert room.words() == [GenerationNotice(generation=1)], "who is ahead is told so"
 
 
-def test_what_the_core_wants_meanwhile_reaches_the_next_log(room: Room) -> None:
+def test_requests_during_the_change_reach_the_next_log(room: Room) -> None:
     room.change()
     outcomes: list[Outcome] = []
     room.logs.propose(b"x", 1.0, outcomes.append)
@@ -185,7 +185,7 @@ def test_what_the_core_wants_meanwhile_reaches_the_next_log(room: Room) -> None:
     assert ("timing", "lan") not in room.first.told
 
 
-def test_the_log_that_was_left_goes_on_for_a_moment(room: Room, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_old_log_keeps_running_briefly(room: Room, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "LINGER_S", 0.3)
     room.change()
     room.open()
@@ -200,7 +200,7 @@ def test_the_log_that_was_left_goes_on_for_a_moment(room: Room, monkeypatch: pyt
     assert ("frame", 2, b"too late") not in room.first.told
 
 
-def test_a_log_that_cannot_be_begun_ends_the_process(room: Room) -> None:
+def test_failure_to_open_the_new_log_is_fatal(room: Room) -> None:
     room.fails = ClusterError("device-lost", "no space left")
     room.change()
     room.gate.set()
@@ -208,8 +208,8 @@ def test_a_log_that_cannot_be_begun_ends_the_process(room: Room) -> None:
     assert "no space left" in room.deaths[0]
 
 
-def test_the_core_does_not_wait_while_a_configuration_is_written_down(room: Room, monkeypatch) -> None:
-    """All members do that at the same moment, and with thousands of resources they lost their quorum by it."""
+def test_core_does_not_wait_while_a_configuration_is_encoded(room: Room, monkeypatch) -> None:
+    """All members encode it at the same moment. With thousands of resources, waiting would lose the quorum."""
     returned, encode = threading.Event(), codec.encode_config
     monkeypatch.setattr(codec, "encode_config", lambda config: returned.wait(LIMIT_S) and encode(config))
 
@@ -223,7 +223,7 @@ def test_the_core_does_not_wait_while_a_configuration_is_written_down(room: Room
     wait_until(lambda: [node for node, *_ in room.sent] == [2, 3])
 
 
-def test_who_is_behind_is_told_and_follows(room: Room) -> None:
+def test_node_that_is_behind_is_notified_and_follows(room: Room) -> None:
     image = initial_snapshot(
         cluster_id=CLUSTER, members=frozenset({1, 2}), index=4, image=codec.encode_config(config(MAJORITY))
     )
@@ -234,7 +234,7 @@ def test_who_is_behind_is_told_and_follows(room: Room) -> None:
     room.logs.send_change_notice(SendQuorumChange(node=NodeId(2), index=9, config=config(MAJORITY)))
     wait_until(lambda: len(room.words()) == 1)
 
-    # The other way round: this node is behind.
+    # The opposite case: this node is behind.
     for piece in split_state(generation=2, index=9, snapshot=False, data=codec.encode_config(config(DISK))):
         room.logs.receive(2, FrameKind.QUORUM, codec.encode_value(piece))
     newer = Quorum(generation=3)
@@ -249,7 +249,7 @@ def test_who_is_behind_is_told_and_follows(room: Room) -> None:
     ]
 
 
-def test_what_cannot_be_read_changes_nothing(room: Room) -> None:
+def test_malformed_messages_change_nothing(room: Room) -> None:
     foreign = initial_snapshot(cluster_id="x" * 32, members=frozenset({1}), index=12, image=b"")
     broken = split_state(generation=3, index=0, snapshot=True, data=encode_snapshot(foreign))[0]
     for payload in (b"", b"\x01junk", codec.encode_value(broken)):

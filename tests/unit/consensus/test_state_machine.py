@@ -1,4 +1,4 @@
-"""The state machine behind the log, fed with entries that it should not meet."""
+"""The replicated state machine with malformed entries and entries of newer releases."""
 
 from __future__ import annotations
 
@@ -38,8 +38,8 @@ def test_a_malformed_entry_changes_nothing_and_is_counted() -> None:
     assert [event.index for event in told] == [1]
 
 
-def test_an_entry_of_a_newer_release_ends_the_log_instead_of_being_skipped() -> None:
-    """Whoever skipped it would have another state than the others from then on."""
+def test_entry_of_a_newer_release_stops_the_log() -> None:
+    """A node that skipped the entry would diverge from the others."""
     state = ReplicatedState(lambda _: None)
     state.apply(1, founding())
 

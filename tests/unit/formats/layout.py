@@ -1,7 +1,7 @@
 """The layout of stored and sent values as lines of text, without any name of a Python class.
 
 Run as a program with a release on PYTHONPATH, it prints the layout of that release's Raft log. The files
-``level-N.txt`` were made so, and never change.
+``level-N.txt`` were generated this way and never change.
 """
 
 from __future__ import annotations

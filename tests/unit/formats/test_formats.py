@@ -1,4 +1,4 @@
-"""Released formats stay as they are: what each functional level accepts, and what a restart in place hands over."""
+"""Released formats must not change: what each functional level accepts, and what a hot restart hands over."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ PLACES = {
 
 
 def is_declared_newer(line, level):
-    """Whether forms.py keeps this out of what is written at that level."""
+    """Whether format_versions.py keeps this out of what is written at that level."""
     path, _, kind = line.partition(": ")
     tag, field, *_ = *path.split("."), ""
     if tag.startswith("property resourcetype "):

@@ -1,4 +1,4 @@
-"""Who changed what, and why: as ``apply`` tells it from functional level 1 on, and how it travels."""
+"""Audit trail: the author, reason and changed values in events from functional level 1 on, and their encoding."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ SHOP = TypeDeclaration(
 
 
 def cluster(level: int = 1) -> Config:
-    """With a group and a resource in it that has a secret."""
+    """Return a cluster with a group and a resource that has a secret."""
     world = World().do(replace(FOUND, level=level, types=(SHOP,) if level else ()))
     world.do(CreateGroup(group=SQL, name="SQL"))
     if level:
@@ -57,7 +57,7 @@ def proposal(update: Update, author: Author = ALICE) -> Proposal:
     return Proposal(request=RequestId("of-alice"), proposer=NodeId(1), at_ms=5, update=update, author=author)
 
 
-def test_a_record_says_who_and_why_and_the_values() -> None:
+def test_event_has_author_reason_and_values() -> None:
     update = SetResourceProperties(resource=APP, common={"RestartThreshold": 0}, private={"Path": "/b"})
     (record,) = asked(cluster(), update).records
 
@@ -72,7 +72,7 @@ def test_a_record_says_who_and_why_and_the_values() -> None:
     )
 
 
-def test_secrets_are_masked_and_long_texts_cut() -> None:
+def test_secrets_are_masked_and_long_texts_truncated() -> None:
     update = SetResourceProperties(resource=APP, private={"Password": "hunter2", "Path": "x" * 50_000})
     (record,) = asked(cluster(), update).records
 
@@ -83,7 +83,7 @@ def test_secrets_are_masked_and_long_texts_cut() -> None:
     assert "hunter" not in repr(record)
 
 
-def test_what_is_deleted_is_told_whole() -> None:
+def test_deletion_records_all_former_values() -> None:
     (record,) = asked(cluster(), DeleteResource(resource=APP)).records
 
     former = {each.name: each.old for each in record.changes}
@@ -91,7 +91,7 @@ def test_what_is_deleted_is_told_whole() -> None:
     assert {each.new for each in record.changes} == {None}
 
 
-def test_of_a_network_nothing_need_be_stored_before() -> None:
+def test_first_change_of_a_default_network_is_recorded() -> None:
     update = SetNetworkProperties(network=NetworkId("network-1"), common={"Description": "for clients"})
     (record,) = asked(cluster(), update).records
 
@@ -107,7 +107,7 @@ def test_a_resource_that_sets_its_own_values_has_no_author() -> None:
     assert [each.new for each in record.changes] == ["/c"]
 
 
-def test_a_whole_batch_is_made_only_if_nothing_is_refused() -> None:
+def test_atomic_batch_is_applied_only_if_nothing_is_refused() -> None:
     config = cluster()
     good = Rename(kind="group", id=SQL, name="DB")
     bad = Rename(kind="group", id=GroupId("nothing"), name="X")
@@ -117,13 +117,13 @@ def test_a_whole_batch_is_made_only_if_nothing_is_refused() -> None:
     assert refused.records == ()
     assert refused.config.groups is config.groups
 
-    # As the first release did it.
+    # A plain batch keeps the accepted updates, as in release 0.1.0.
     assert asked(config, Batch(updates=(good, bad))).config.groups[SQL].name == "DB"
 
 
 @pytest.mark.parametrize("author", [NOBODY, ALICE])
-def test_at_level_0_all_is_as_it_was(author: Author) -> None:
-    """Nothing of it is written, and nothing is told that the first release did not tell."""
+def test_level_0_has_no_audit_details(author: Author) -> None:
+    """No author is written, and events have no details that release 0.1.0 lacks."""
     config = cluster(level=0)
     assert author_at_level(config, author) == NOBODY
     assert author_at_level(cluster(), author) == author
@@ -134,7 +134,7 @@ def test_at_level_0_all_is_as_it_was(author: Author) -> None:
     assert (record.author, record.changes) == (NOBODY, ())
 
 
-def test_the_author_is_written_in_the_form_that_has_one() -> None:
+def test_author_needs_format_13() -> None:
     update = Rename(kind="group", id=SQL, name="DB")
 
     assert format_of_proposal(proposal(update, NOBODY)) == format_of(update) == 1

@@ -1,4 +1,4 @@
-"""What nodes of the release before can read, and what the level of the cluster allows."""
+"""Format versions: what nodes of older releases can read, and what each functional level allows."""
 
 from __future__ import annotations
 
@@ -39,19 +39,19 @@ FIELDS_AT_FAB5760 = {
     Witness: "path token opened",
     Timing: "profile heartbeat_interval_ms lease_ms release_budget_ms raft_heartbeat_ms raft_election_ms drift_ppm",
 }
-"""What the configuration was made of when fab5760 wrote it."""
+"""The fields of the configuration in release 0.1.0."""
 
 
 @pytest.mark.parametrize("cls", FIELDS_AT_FAB5760, ids=lambda cls: cls.__name__)
-def test_whatever_came_later_is_listed(cls: type) -> None:
-    """Else a node of the older release would come to another digest, or refuse what was stored."""
+def test_every_later_field_is_listed(cls: type) -> None:
+    """Otherwise a node of the older release would compute another digest or refuse the stored data."""
     known = FIELDS_AT_FAB5760[cls].split()
     later = {each.name for each in fields(cls)} - set(known)
     assert set(LATER_FIELDS.get(cls.__name__, ())) == later
     assert set(known) <= {each.name for each in fields(cls)}, "a field that is gone loses what was stored in it"
 
 
-def test_later_fields_are_left_out_while_they_say_nothing() -> None:
+def test_later_fields_are_omitted_while_they_have_their_default() -> None:
     old = World().do(FOUND).config
     assert old is not None
     assert b"level" not in codec.encode_config(old)
@@ -63,7 +63,7 @@ def test_later_fields_are_left_out_while_they_say_nothing() -> None:
     assert codec.config_digest(new) != codec.config_digest(old)
 
 
-def test_a_cluster_of_the_older_release_writes_nothing_newer() -> None:
+def test_level_0_allows_no_newer_format() -> None:
     group = CreateGroup(group=GroupId("g"), name="G")
     old = World().do(FOUND).config
 
@@ -73,7 +73,7 @@ def test_a_cluster_of_the_older_release_writes_nothing_newer() -> None:
     assert not allowed_at_level(old, Batch(updates=(group, newest)))
 
 
-def test_raising_the_level_is_written_so_that_only_who_knows_it_goes_on() -> None:
+def test_set_level_is_written_in_the_format_of_the_new_level() -> None:
     assert [format_of(SetLevel(level=level)) for level in range(LEVEL_MAX + 1)] == list(FORMAT_OF_LEVEL)
     assert LEVEL_MAX + 1 == len(FORMAT_OF_LEVEL) <= LEVEL_ON_THE_WIRE_MAX + 1
 

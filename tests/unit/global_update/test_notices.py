@@ -1,4 +1,4 @@
-"""Warnings, events and failed reloads on their way from a monitor into the configuration."""
+"""Warnings, events and failed reloads, from the monitor to the configuration."""
 
 from dataclasses import replace
 
@@ -21,7 +21,7 @@ def at_level(level):
 
 
 def drain(world, queue, *notices):
-    """Propose all that waits; the names of the events."""
+    """Propose all queued notices, and return the names of the resulting events."""
     names = []
     for notice in notices:
         queue.add(notice, world.config)
@@ -62,11 +62,11 @@ def test_a_warning_is_one_event_and_ends_with_the_next_start():
     assert world.resource(APP).active_warnings == ("slower",)
     queue.starting([APP], world.config)
     drain(world, queue)
-    drain(world, NoticeQueue(N2), SLOW)  # It does not own the group.
+    drain(world, NoticeQueue(N2), SLOW)  # NODE2 does not own the group.
     assert world.resource(APP).active_warnings == ()
 
 
-def test_a_talkative_resource_cannot_flood_the_log():
+def test_resource_notices_are_rate_limited():
     reported, now_ms = [], 0
     notices = NoticeLimiter(APP, reported.append, lambda *_: None, lambda: now_ms)
     for number in range(100):

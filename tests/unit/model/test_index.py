@@ -1,4 +1,4 @@
-"""Indexes save scans and change no answer."""
+"""Cached indexes avoid scans and never change a result."""
 
 from __future__ import annotations
 
@@ -30,8 +30,8 @@ resources = st.builds(
 
 @settings(max_examples=50)
 @given(st.lists(st.lists(resources, max_size=4), max_size=8), st.booleans())
-def test_every_answer_is_that_of_a_scan(steps: list[list[Resource]], asked_before: bool) -> None:
-    """Added, exchanged, renamed, moved to another group: whether or not an index was at hand before."""
+def test_lookups_match_a_full_scan(steps: list[list[Resource]], asked_before: bool) -> None:
+    """Resources are added, replaced, renamed and moved between groups, with and without a cached index."""
     config = EMPTY
     for changed in steps:
         if asked_before:
@@ -50,7 +50,7 @@ def test_every_answer_is_that_of_a_scan(steps: list[list[Resource]], asked_befor
 
 
 def test_a_renamed_group_is_found_under_its_new_name_only() -> None:
-    """An index is not carried over a change of names."""
+    """An index is not derived across a rename."""
     index.index_of(EMPTY.groups)
     renamed = with_groups(EMPTY, [replace(GROUPS[0], name="Other")])
 
@@ -80,8 +80,8 @@ def test_a_batch_scans_once() -> None:
     assert scan.call_count <= 2, "one scan for the groups and one for the resources, at the beginning"
 
 
-def test_a_long_batch_elsewhere_costs_no_scan() -> None:
-    """Though it pushes out the index of the configuration that everybody else still works with."""
+def test_evicted_index_is_reused_without_a_scan() -> None:
+    """A long batch evicts the index of the configuration that other threads still use."""
     config = with_resources(EMPTY, [Resource(id=ResourceId("r"), name="R", type="Generic Script", group=GROUPS[0].id)])
     index.index_of(config.resources)
     ahead = config

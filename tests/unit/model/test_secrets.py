@@ -1,4 +1,4 @@
-"""Recognition of secrets by name and form, and their removal from texts."""
+"""Detection of secrets by name and by pattern, and their removal from texts."""
 
 from __future__ import annotations
 

@@ -1,17 +1,17 @@
-"""The entries of the log as the library encodes them: made, checked and read without unpickling anything.
+"""Raft log entries in PySyncObj's encoding: built, validated and read without unpickling.
 
-The library keeps a command as one type byte and a pickle, and unpickles it when it applies it. So nothing may enter
-our log that we could not have written ourselves: a received entry is parsed by hand and then compared, byte for byte,
-with the encoding this node would have produced. What passes is known to be harmless, whoever sent it.
+The library stores a command as one type byte and a pickle, and unpickles it when applying it. So the log must contain
+only entries that this node could have written itself. A received entry is parsed by hand and compared byte for byte
+with this node's own encoding of it. An entry that passes is harmless, whoever sent it.
 
-====  ===========  =====================================================
-type  meaning      payload
-====  ===========  =====================================================
-0     command      ``(method id, (text,))``, the text being Latin-1 bytes
-1     no operation none
-2     membership   ``["add" | "rem", node, node]``
-3     code version never used, refused
-====  ===========  =====================================================
+  ====  ============  =====================================================
+  type  meaning       payload
+  ====  ============  =====================================================
+  0     command       ``(method id, (text,))``, the text being Latin-1 bytes
+  1     no-op         none
+  2     membership    ``["add" | "rem", node, node]``
+  3     code version  never used, refused
+  ====  ============  =====================================================
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from dataclasses import dataclass
 import pysyncobj.pickle as library_pickle
 
 Entry = tuple[bytes, int, int]
-"""Command bytes, index, term: the library's own shape, which it compares with ``==``."""
+"""Command bytes, index and term. This is the library's own layout, which it compares with ``==``."""
 
 NO_OPERATION = b"\x01"
 _COMMAND = 0
@@ -34,7 +34,7 @@ _MEMBERSHIP_HEAD = re.compile(
 
 
 class PeerArgument:
-    """Stands for a node inside a membership entry; its pickle is a plain text, so that no class of ours is named."""
+    """A node inside a membership entry. It pickles as a plain string, so the entry names none of our classes."""
 
     def __init__(self, node: str) -> None:
         self._node = node
@@ -53,22 +53,24 @@ class MembershipChange:
 
 
 def command_text(command: bytes) -> str:
-    """The argument handed to the library: protocol 2 has no bytes, and Latin-1 maps each byte to one character."""
+    """Convert a command to the library's argument. Pickle protocol 2 has no bytes, and Latin-1 maps each byte to a
+    character.
+    """
     return command.decode("latin-1")
 
 
 def command_entry_bytes(command: bytes) -> bytes:
-    """The encoding of a command as the library makes it."""
+    """Encode a command exactly as the library does."""
     return bytes([_COMMAND]) + bytes(library_pickle.dumps((0, (command_text(command),))))
 
 
 def is_command(entry: Entry) -> bool:
-    """Whether it holds a command; the entry has passed :func:`entry_problem` before."""
+    """Return whether the entry holds a command. It must have passed :func:`entry_problem`."""
     return entry[0][0] == _COMMAND
 
 
 def command_of(entry: Entry) -> bytes | None:
-    """The command that an entry holds, if it holds one; the entry has passed :func:`entry_problem` before."""
+    """Return the entry's command, or None. The entry must have passed :func:`entry_problem`."""
     match = _COMMAND_HEAD.match(entry[0])
     if match is None:
         return None
@@ -77,15 +79,15 @@ def command_of(entry: Entry) -> bytes | None:
 
 
 def membership_entry_bytes(*, adding: bool, node_id: int) -> bytes:
-    """The encoding of a membership change as the library makes it."""
-    # One text object in both places: the pickler refers back to what it has seen, and the library's does the same.
+    """Encode a membership change exactly as the library does."""
+    # Use one string object in both places, as the library does, because the pickler emits back-references.
     node = str(node_id)
     request = ["add" if adding else "rem", node, PeerArgument(node)]
     return bytes([_MEMBERSHIP]) + bytes(library_pickle.dumps(request))
 
 
 def membership_change(entry: Entry) -> MembershipChange | None:
-    """The membership change an entry holds, if it holds one; the entry has passed :func:`entry_problem` before."""
+    """Return the entry's membership change, or None. The entry must have passed :func:`entry_problem`."""
     if entry[0][:1] != b"\x02":
         return None
     match = _MEMBERSHIP_HEAD.match(entry[0])
@@ -94,7 +96,7 @@ def membership_change(entry: Entry) -> MembershipChange | None:
 
 
 def entry_problem(command: bytes, *, command_bytes_max: int) -> str | None:
-    """Why these bytes must not enter the log; None when they may."""
+    """Return why these bytes must not enter the log, or None if they may."""
     if command == NO_OPERATION:
         return None
     match command[:1]:
@@ -109,12 +111,12 @@ def entry_problem(command: bytes, *, command_bytes_max: int) -> str | None:
 def _command_problem(command: bytes, command_bytes_max: int) -> str | None:
     match = _COMMAND_HEAD.match(command)
     if match is None:
-        return "a command entry is not in the expected form"
+        return "a command entry is not in the expected format"
     try:
         text = command[match.end() : match.end() + int.from_bytes(match[1], "little")].decode()
         payload = text.encode("latin-1")
     except UnicodeError:
-        return "a command entry holds text that is not ours"
+        return "a command entry contains invalid text"
     if len(payload) > command_bytes_max:
         return f"a command of {len(payload)} bytes exceeds the limit of {command_bytes_max}"
     return None if command_entry_bytes(payload) == command else "a command entry has unexpected bytes"
@@ -123,6 +125,6 @@ def _command_problem(command: bytes, command_bytes_max: int) -> str | None:
 def _membership_problem(command: bytes) -> str | None:
     match = _MEMBERSHIP_HEAD.match(command)
     if match is None:
-        return "a membership entry is not in the expected form"
+        return "a membership entry is not in the expected format"
     expected = membership_entry_bytes(adding=match[1] == b"add", node_id=int(match[2]))
     return None if expected == command else "a membership entry has unexpected bytes"

@@ -1,4 +1,4 @@
-"""With what a node begins its part of a log: the names of its files, and the first snapshot of a later generation."""
+"""Initial state of a node's Raft log: the file names, and the first snapshot of a later generation."""
 
 from __future__ import annotations
 
@@ -9,15 +9,20 @@ from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, encode_sn
 from clussvc.consensus.raft.persistence.storage import Storage
 
 FIRST_ENTRIES = ((NO_OPERATION, 2, 1), (NO_OPERATION, 3, 1))
-"""Before everything that a log of a later generation holds; equal on all nodes. A node that joins begins with entry 1,
-so it is behind all of it and gets the snapshot first, without which commands mean nothing."""
+"""The entries that precede every log of a later generation, identical on all nodes.
+
+A joining node starts at entry 1. It is therefore behind these entries and first receives the snapshot, without which it
+could not apply commands.
+"""
 JOURNAL_NAME = "raft.journal"
 SNAPSHOT_NAME = "raft.snapshot"
 
 
 def initial_snapshot(*, cluster_id: str, members: frozenset[int], index: int, image: bytes) -> Snapshot:
-    """With what every voter begins the log of a later generation: the state after the last command of the one before.
-    ``members``: the voters of that moment."""
+    """Build the snapshot with which every voter starts a new log generation.
+
+    ``image`` is the state after the last command of the previous log, and ``members`` are the voters at that point.
+    """
     previous, last = FIRST_ENTRIES
     return Snapshot(
         cluster_id=cluster_id,
@@ -32,8 +37,10 @@ def initial_snapshot(*, cluster_id: str, members: frozenset[int], index: int, im
 def store_initial_snapshot(
     directory: Path, storage: Storage, snapshot: Snapshot, *, node_id: int
 ) -> tuple[frozenset[int], bool]:
-    """Make it durable that this node begins the log in the empty ``folder`` with a snapshot, and say which members the
-    log has for it and whether it begins so. One that is no member of it begins with nothing, as a node that joins."""
+    """Durably store the initial snapshot in the empty ``directory``. Returns the members and whether it was stored.
+
+    A node that is not a member of the snapshot starts empty, like a joining node.
+    """
     members = frozenset(snapshot.members)
     if node_id not in members:
         return members | {node_id}, False

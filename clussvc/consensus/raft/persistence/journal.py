@@ -1,19 +1,18 @@
-"""The journal: term, vote and entries of one node's log, in one append-only file.
+"""The Raft journal: one node's term, vote and log entries in an append-only file.
 
-A record is ``marker, length, CRC32C, durable offset, type, payload``. The *durable offset* says how much of the file
-was already on stable storage when the record was made. That is what tells an interrupted write from rot: a bad record
-at the end of the file is a torn write and is cut off, since nobody was promised anything; but when a later valid record
-says that the bad place had been durable, promises were lost with it and the journal refuses to open.
+A record is ``marker, length, CRC32C, durable offset, type, payload``. The *durable offset* is how much of the file was
+on stable storage when the record was created. It distinguishes a torn write from corruption. A bad record at the end of
+the file is a torn write and is truncated, because it was never acknowledged. If a later record shows that the bad one
+had been durable, acknowledged data is lost and the journal refuses to open.
 
-Records are collected in memory; :meth:`Journal.sync` writes and syncs them, and the guard calls it before any message
-leaves the node (group commit). Dropping the head of the log writes a new file and renames it, so a crash leaves the
-old or the new file, never a mixture.
+Records are buffered in memory. :meth:`Journal.sync` writes and syncs them, and the guard calls it before sending any
+message (group commit). Compaction writes a new file and renames it, so a crash leaves either the old or the new file.
 
-Invariants, each an end of the process when broken: indexes have no gaps, terms never go back, nothing at or below the
-known commit index is cut off, and the log is emptied only while a snapshot is installed.
+Violating one of these invariants terminates the process: indexes have no gaps, terms never decrease, nothing at or
+below the known commit index is truncated, and the log is cleared only while a snapshot is being installed.
 
-Residual risk, as with other write-ahead logs: when the last synced records themselves are lost (a disk that lied about
-its cache) and nothing valid follows, that looks like a torn write.
+As with other write-ahead logs, one risk remains. If the last synced records are lost (a disk that ignores cache
+flushes) and nothing valid follows them, the loss looks like a torn write.
 """
 
 from __future__ import annotations
@@ -51,10 +50,10 @@ class _Kind(IntEnum):
 
 
 class JournalIdentity(msgspec.Struct, frozen=True, kw_only=True):
-    """Whose journal this is, and with which members the node began.
+    """The cluster and node that a journal belongs to, and the node's initial members.
 
-    ``joining`` marks a node that was added to a running cluster: its first members are hearsay until the log or a
-    snapshot has told it otherwise.
+    ``joining`` marks a node that was added to a running cluster. Its initial members are unconfirmed until the log or a
+    snapshot supplies them.
     """
 
     cluster_id: str
@@ -70,7 +69,7 @@ class _TermRecord(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Journal:
-    """The library's journal interface (camel-case methods) and ours. Not thread-safe; one thread owns it."""
+    """Implements the library's journal interface (camel-case methods) and our own. Not thread-safe."""
 
     def __init__(self, path: Path, identity: JournalIdentity, storage: Storage, *, create: bool) -> None:
         """Open the journal, or create it when ``create`` is set and there is none.
@@ -121,13 +120,13 @@ class Journal:
         self._changes.clear()
 
     def deleteEntriesFrom(self, entryFrom: int) -> None:
-        """Cut the entries from a position (not an index) to the end."""
+        """Truncate the entries from a list position (not a log index) to the end."""
         if entryFrom >= len(self._entries):
             return
         self._truncate_from(self._entries[entryFrom][1])
 
     def deleteEntriesTo(self, entryTo: int) -> None:
-        """Drop the entries before a position (not an index), atomically."""
+        """Atomically drop the entries before a list position (not a log index)."""
         assert 0 <= entryTo <= max(0, len(self._entries) - 2), (
             f"journal {self._path}: trim at {entryTo} leaves no entries"
         )
@@ -145,15 +144,15 @@ class Journal:
         return len(self._entries)
 
     def setRaftCommitIndex(self, raftCommitIndex: int) -> None:
-        """The commit index is not stored (the leader tells it anew); it only moves the fuse."""
+        """Raise the truncation floor. The commit index is not stored, because the leader sends it again."""
         self.raise_floor(raftCommitIndex)
 
     def getRaftCommitIndex(self) -> int:
-        """Always 1: what is committed is learned from the leader, never remembered beyond the log."""
+        """Return 1. After a restart, the commit index is learned from the leader."""
         return 1
 
     def setCurrentTerm(self, term: int, votedForNodeId: str | None) -> None:
-        """Record term and vote; durable with the next sync, which precedes every message."""
+        """Record the term and vote. They become durable with the next sync, which precedes every message."""
         assert term >= self._term, f"journal {self._path}: term goes back from {self._term} to {term}"
         if (term, votedForNodeId) != (self._term, self._voted_for):
             assert not (term == self._term and self._voted_for), f"journal {self._path}: second vote in term {term}"
@@ -161,15 +160,15 @@ class Journal:
             self._term, self._voted_for = term, votedForNodeId
 
     def getCurrentTerm(self) -> int:
-        """The newest term seen."""
+        """Return the newest term seen."""
         return self._term
 
     def getVotedForNodeId(self) -> str | None:
-        """Whom this node voted for in the current term."""
+        """Return the node that this node voted for in the current term."""
         return self._voted_for
 
     def onOneSecondTimer(self) -> None:
-        """Nothing to do: all is synced before it is promised."""
+        """Do nothing, because everything is synced before it is acknowledged."""
 
     def _destroy(self) -> None:
         self.close()
@@ -193,7 +192,7 @@ class Journal:
 
     @property
     def size_bytes(self) -> int:
-        """Size of the file once everything is written."""
+        """The size of the file including buffered records."""
         return self._size + self._unwritten_bytes
 
     @property
@@ -202,22 +201,24 @@ class Journal:
         return self._changes
 
     def term_at(self, index: int) -> int | None:
-        """Term of the entry at an index; None when the journal does not hold it."""
+        """Return the term of the entry at an index, or None if the journal does not contain it."""
         position = index - self.first_index
         return self._entries[position][2] if self._entries and 0 <= position < len(self._entries) else None
 
     def first_of_term(self, index: int) -> int:
-        """Index of the first held entry with the same term as the held entry at ``index``."""
+        """Return the index of the first stored entry with the same term as the stored entry at ``index``."""
         term = self.term_at(index)
         assert term is not None
         return self.first_index + bisect_left(self._entries, term, key=lambda entry: entry[2])
 
     def raise_floor(self, index: int) -> None:
-        """Nothing at or below ``index`` may be cut off any more."""
+        """Forbid truncating entries at or below ``index``."""
         self._floor = max(self._floor, index)
 
     def sync(self) -> bool:
-        """Write what was collected and wait until it is durable; False when nothing was. OSError is final."""
+        """Write the buffered records and wait until they are durable. Returns False if there were none. OSError is
+        fatal.
+        """
         assert not self._failed, f"journal {self._path}: used after a failed write"
         if not self._unwritten:
             return False
@@ -233,7 +234,7 @@ class Journal:
         return True
 
     def rewrite(self, entries: Sequence[Entry]) -> None:
-        """Replace the file by one that holds identity, term, vote and these entries; atomic and durable."""
+        """Atomically and durably replace the file with the identity, term, vote and these entries."""
         kept = list(entries)
         records = [self._identity_record(0)]
         size = len(records[0])
@@ -254,7 +255,7 @@ class Journal:
             self._take(entry)
 
     def close(self) -> None:
-        """Release the file. What was not synced was promised to nobody."""
+        """Close the file. Unsynced records are dropped; they were never acknowledged."""
         if not self._closed:
             self._closed = True
             self._file.close()
@@ -299,13 +300,13 @@ class Journal:
         while (record := _read_record(data, offset)) is not None:
             kind, payload, durable, end = record
             if not newest <= durable <= offset:
-                # A whole record is missing before it, or it is a copy of an older one.
+                # A whole record before this one is missing, or this is a copy of an older record.
                 raise self._damaged(f"the record at byte {offset} is not where it was written")
             newest = durable
             try:
                 self._replay(kind, payload, expected, first=offset == 0)
             except (struct.error, msgspec.MsgspecError, ValueError) as error:
-                raise self._damaged(f"the record at byte {offset} makes no sense ({error})") from error
+                raise self._damaged(f"the record at byte {offset} is invalid ({error})") from error
             offset = end
         if offset == 0:
             raise self._damaged("it does not begin with an identity")
@@ -348,29 +349,30 @@ class Journal:
         self.identity = found
 
     def _refuse_lost_records(self, data: bytes, cut: int) -> None:
-        """Decide whether what follows the last good record is a torn write (cut it) or rot (refuse)."""
+        """Raise if the data after the last good record is corruption rather than a torn write."""
         offset = cut + 1
         while (offset := data.find(_MARKER, offset)) >= 0:
             record = _read_record(data, offset)
-            # A head is enough, whether its record is whole or not: those of a torn write all say that nothing beyond
-            # its beginning was durable, and half a head says less than a whole one.
+            # A header is enough, even if its record is incomplete. Headers from a torn write never show a durable
+            # offset beyond the start of that write, and a partly written header shows a smaller offset than a complete
+            # one.
             if _durable_by_head(data, offset) > cut:
-                raise self._damaged(f"the record at byte {cut} is unreadable, and it had been written safely before")
+                raise self._damaged(f"the record at byte {cut} is unreadable although it had been synced")
             offset = offset + 1 if record is None else record[3]
 
     def _damaged(self, why: str) -> ClusterError:
         return ClusterError("journal-damaged", f"The journal {self._path} is damaged: {why}. {_REMEDY}")
 
 
-_REMEDY = f"A node without its journal must not vote under its old identity: {REJOIN_REMEDY}"
+_REMEDY = f"A node without its journal must not vote under its old identity. {REJOIN_REMEDY}"
 
 
 def reconcile(journal: Journal, snapshot: Snapshot | None, snapshot_path: Path) -> None:
-    """Make journal and snapshot belong together before the library sees them.
+    """Make the journal consistent with the snapshot before the library opens them.
 
-    A crash can fall between the rename of a snapshot and the trim of the journal, or into the installation of a
-    received one; both are completed here. Raises ClusterError ``snapshot-missing`` or ``journal-snapshot-mismatch``
-    when the two cannot come from one history.
+    A crash may interrupt compaction between renaming the snapshot and trimming the journal, or the installation of a
+    received snapshot. Both are completed here. Raises ClusterError ``snapshot-missing`` or
+    ``journal-snapshot-mismatch`` if the two files cannot come from the same history.
     """
     if snapshot is None:
         if journal.first_index > 1:
@@ -391,8 +393,8 @@ def reconcile(journal: Journal, snapshot: Snapshot | None, snapshot_path: Path) 
         if position:
             journal.rewrite(journal[position:])
         return
-    # The snapshot was installed from the leader and the process died before the journal followed: its entries are
-    # committed, whatever the journal holds is not known to be. Term and vote stay.
+    # The snapshot came from the leader, and the process died before the journal was updated. The snapshot's entries are
+    # committed, but the journal's may not be. The term and vote are kept.
     if journal.getCurrentTerm() < snapshot.last[2]:
         journal.setCurrentTerm(snapshot.last[2], None)
     journal.rewrite([snapshot.previous, snapshot.last])
@@ -405,7 +407,7 @@ def _record(kind: _Kind, payload: bytes, durable: int) -> bytes:
 
 
 def _read_record(data: bytes, offset: int) -> tuple[_Kind, bytes, int, int] | None:
-    """Kind, payload, durable offset and end of the valid record at ``offset``; None when there is none."""
+    """Return the kind, payload, durable offset and end of the valid record at ``offset``, or None."""
     if offset + _FRAME.size > len(data):
         return None
     marker, length, checksum, durable, kind = _FRAME.unpack_from(data, offset)
@@ -419,7 +421,7 @@ def _read_record(data: bytes, offset: int) -> tuple[_Kind, bytes, int, int] | No
 
 
 def _durable_by_head(data: bytes, offset: int) -> int:
-    """The durable offset in the head of a record, which need not be whole; 0 when there is no such head."""
+    """Return the durable offset from the header of a possibly incomplete record, or 0 if there is no header."""
     if offset + _FRAME.size > len(data):
         return 0
     _, _, _, durable, kind = _FRAME.unpack_from(data, offset)

@@ -1,9 +1,8 @@
-"""The snapshot: an image of the replicated state with the place in the log it belongs to.
+"""Raft snapshot format: an image of the replicated state with its position in the log.
 
-One value, one encoding, used alike on disk and on the wire: magic, CRC32C and length, then a MessagePack map. A file
-that does not check out is never used in part; it is refused by name. Writing is left to the caller, since the library
-decides when (it renames the file itself); :class:`~clussvc.consensus.raft.persistence.storage.Storage` says what is
-durable.
+Disk and wire use the same encoding: magic, CRC32C and length, followed by a MessagePack map. A file that fails a check
+is never used in part; the error names it. The caller writes the file, because the library decides when and renames it
+itself. :class:`~clussvc.consensus.raft.persistence.storage.Storage` defines what is durable.
 """
 
 from __future__ import annotations
@@ -18,17 +17,18 @@ from clussvc.model.errors import ClusterError
 from clussvc.native import crc32c
 
 REJOIN_REMEDY = (
-    "start it with --resetquorumlog and give 'cluster /quorum /renewlog' on another node. If that cannot be, evict"
-    " the node from the cluster ('cluster node NAME /evict' on another node), clean it up on its own machine ('cluster"
-    " node /forcecleanup'), and let it join anew."
+    "Start it with --resetquorumlog and run 'cluster /quorum /renewlog' on another node. If that is not possible, "
+    "evict the node from the cluster ('cluster node NAME /evict' on another node), clean it up on its own machine "
+    "('cluster node /forcecleanup'), and add it again."
 )
-"""The way out for a node whose part of the log is lost; it must not vote under its old identity."""
+"""The remedy for a node that has lost its Raft log. It must not vote under its old identity."""
 
 WRONG_DIRECTORY_REMEDY = (
-    "Point the node to its own data folder ('data' in its node file). If that is lost, evict the node ('cluster node"
-    " NAME /evict' on another), clean it up on its own machine ('cluster node /forcecleanup'), and let it join anew."
+    "Set 'data' in the node's configuration file to its own data directory. If that is lost, evict the node "
+    "('cluster node NAME /evict' on another node), clean it up on its own machine ('cluster node /forcecleanup'), "
+    "and add it again."
 )
-"""The way out for a node that finds the files of another one."""
+"""The remedy for a node that finds the files of another node."""
 
 SNAPSHOT_BYTES_MAX = 256 * 1024 * 1024
 _MAGIC = b"CLSNAP\x00\x01"
@@ -36,10 +36,10 @@ _HEAD = struct.Struct("<8sIQ")
 
 
 class Snapshot(msgspec.Struct, frozen=True, kw_only=True):
-    """State after ``last``; ``previous`` is the entry before it, which the library wants to keep as well.
+    """The state after the entry ``last``. The library also needs ``previous``, the entry before it.
 
-    ``members`` are exactly those in force at ``last``, never those of a change that is still undecided. ``applied`` is
-    the number of commands applied up to there.
+    ``members`` are those in effect at ``last``, never those of an uncommitted change. ``applied`` is the number of
+    commands applied up to that entry.
     """
 
     cluster_id: str
@@ -60,7 +60,7 @@ _DECODER = msgspec.msgpack.Decoder(Snapshot)
 
 
 def encode_snapshot(snapshot: Snapshot) -> bytes:
-    """The one encoding of a snapshot."""
+    """Encode a snapshot."""
     body = _ENCODER.encode(snapshot)
     if len(body) > SNAPSHOT_BYTES_MAX:
         raise ClusterError(
@@ -71,13 +71,13 @@ def encode_snapshot(snapshot: Snapshot) -> bytes:
 
 
 def decode_snapshot(data: bytes, *, cluster_id: str, source: Path | str) -> Snapshot:
-    """Check and read a snapshot.
+    """Verify and decode a snapshot.
 
-    Raises ClusterError ``snapshot-damaged`` or ``snapshot-foreign``; the message names ``source`` and the way out.
+    Raises ClusterError ``snapshot-damaged`` or ``snapshot-foreign``. The message names ``source`` and the remedy.
     """
-    remedy = f"The node cannot go on without it: {REJOIN_REMEDY}"
+    remedy = f"The node cannot continue without it. {REJOIN_REMEDY}"
     if len(data) < _HEAD.size:
-        raise ClusterError("snapshot-damaged", f"The snapshot {source} is cut off after {len(data)} bytes. {remedy}")
+        raise ClusterError("snapshot-damaged", f"The snapshot {source} is truncated after {len(data)} bytes. {remedy}")
     magic, checksum, length = _HEAD.unpack_from(data)
     body = data[_HEAD.size :]
     if magic != _MAGIC:
@@ -87,7 +87,7 @@ def decode_snapshot(data: bytes, *, cluster_id: str, source: Path | str) -> Snap
     try:
         snapshot = _DECODER.decode(body)
     except (msgspec.MsgspecError, ValueError, RecursionError) as error:
-        # Text that is not UTF-8 is told by a UnicodeDecodeError, which is a ValueError.
+        # Invalid UTF-8 raises UnicodeDecodeError, which is a ValueError.
         raise ClusterError("snapshot-damaged", f"The snapshot {source} cannot be read: {error}. {remedy}") from error
     if snapshot.cluster_id != cluster_id:
         raise ClusterError(
@@ -96,5 +96,7 @@ def decode_snapshot(data: bytes, *, cluster_id: str, source: Path | str) -> Snap
             f"{WRONG_DIRECTORY_REMEDY}",
         )
     if snapshot.last[1] != snapshot.previous[1] + 1 or snapshot.previous[1] < 1:
-        raise ClusterError("snapshot-damaged", f"The snapshot {source} names entries that do not follow. {remedy}")
+        raise ClusterError(
+            "snapshot-damaged", f"The snapshot {source} names entries that are not consecutive. {remedy}"
+        )
     return snapshot

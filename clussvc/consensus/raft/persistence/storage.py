@@ -1,8 +1,8 @@
-"""The few file operations that the journal and the snapshots are made of, in one place.
+"""File operations for the Raft journal and snapshots.
 
-Everything that must survive a loss of power goes through this object, so that a test can lose unsynced bytes, tear a
-write or fail a disk where it likes. Nothing here retries: after a failed ``fdatasync`` the kernel may have dropped the
-dirty pages, so an error is final for the process (see "fsyncgate", PostgreSQL wiki).
+Everything that must survive a power loss goes through this interface, so tests can drop unsynced bytes, tear a write or
+fail the disk at any point. Nothing is retried: after a failed ``fdatasync`` the kernel may have dropped the dirty
+pages, so an error is fatal for the process (see "fsyncgate" in the PostgreSQL wiki).
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from typing import Protocol
 
 
 class AppendFile(Protocol):
-    """A file that only grows at its end."""
+    """An append-only file."""
 
     def write(self, data: bytes) -> None:
         """Append all of ``data``; raises OSError."""
@@ -23,30 +23,34 @@ class AppendFile(Protocol):
         """Return when everything written is on stable storage; raises OSError."""
 
     def close(self) -> None:
-        """Release the file without syncing."""
+        """Close the file without syncing."""
 
 
 class Storage(Protocol):
-    """What may be done to files; every method raises OSError when the disk does not obey."""
+    """The file operations. Every method raises OSError if the disk fails."""
 
     def read(self, path: Path) -> bytes | None:
-        """The whole file; None when there is none."""
+        """Return the whole file, or None if it does not exist."""
 
     def append_to(self, path: Path, size: int) -> AppendFile:
-        """Open an existing file for appending after cutting it to ``size`` bytes, which are on stable storage when this
-        returns, whoever wrote them: a process may have died between its write and its sync."""
+        """Truncate an existing file to ``size`` bytes, sync it, and open it for appending.
+
+        The sync is needed because an earlier process may have died between a write and its sync.
+        """
 
     def write_synced(self, path: Path, data: bytes) -> None:
-        """Write a whole file (replacing it in place) and sync its content; its name is not yet durable."""
+        """Overwrite a file in place and sync its content. Its directory entry is not yet durable."""
 
     def replace(self, path: Path, data: bytes) -> None:
-        """Give ``path`` the content ``data`` atomically and durably: new file, sync, rename, sync of the folder."""
+        """Replace the content of ``path`` atomically and durably: write a new file, sync, rename, and sync the
+        directory.
+        """
 
     def sync_file(self, path: Path) -> None:
         """Make the content of an existing file durable."""
 
     def sync_directory(self, folder: Path) -> None:
-        """Make the names in a folder durable."""
+        """Make the entries of a directory durable."""
 
 
 class DiskAppendFile:
@@ -70,7 +74,7 @@ class DiskAppendFile:
     def sync(self) -> None:
         os.fdatasync(self._descriptor)
         if not os.fstat(self._descriptor).st_nlink:
-            raise OSError(errno.ENOENT, "the file was deleted while it was in use, and what is written to it is lost")
+            raise OSError(errno.ENOENT, "the file was deleted while in use, so anything written to it is lost")
 
     def close(self) -> None:
         if self._descriptor >= 0:
@@ -79,7 +83,7 @@ class DiskAppendFile:
 
 
 class DiskStorage:
-    """The real thing."""
+    """Storage on the real file system."""
 
     def read(self, path: Path) -> bytes | None:
         try:
@@ -101,8 +105,8 @@ class DiskStorage:
             os.close(descriptor)
 
     def replace(self, path: Path, data: bytes) -> None:
-        # The folder is synced first as well: names that others renamed in it (the library renames its snapshot without
-        # any sync) must be durable before a file that relies on them is.
+        # Sync the directory first as well. The library renames its snapshot without a sync, and that rename must be
+        # durable before a file that depends on it.
         self.sync_directory(path.parent)
         fresh = path.with_name(path.name + ".new")
         self.write_synced(fresh, data)

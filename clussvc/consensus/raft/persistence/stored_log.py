@@ -1,7 +1,7 @@
-"""What a node's part of the replicated log holds, read without taking part in it; and another log begun like that.
+"""Offline access to a node's Raft log: read it, or initialise a new one, without joining the cluster.
 
-All entries count, whether they were known to be committed or not: who reads the log like this wants to lose nothing of
-it (docs/decisions/forced-start.md), or to show what there is.
+All entries are included, whether or not they are known to be committed. Forced quorum must lose none of them
+(docs/decisions/forced-start.md), and diagnostics show everything.
 """
 
 from __future__ import annotations
@@ -19,23 +19,23 @@ from clussvc.consensus.raft.persistence.storage import DiskStorage, Storage
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StoredLog:
-    """The state of the snapshot and what follows it."""
+    """The snapshot and the commands after it."""
 
     term: int
-    """Of the last entry."""
+    """The term of the last entry."""
     index: int
-    """Of the last entry; the library counts no-operations and changes of its members as well."""
+    """The index of the last entry. The library also counts no-ops and membership changes."""
     applied: int
-    """Commands that the image contains; 0 without one."""
+    """The number of commands that the image contains; 0 if there is no image."""
     image: bytes
     commands: tuple[bytes, ...]
-    """Those that follow, in order."""
+    """The commands after the image, in order."""
 
 
 def read_stored_log(directory: Path, *, cluster_id: str, node_id: int, storage: Storage | None = None) -> StoredLog:
-    """Read it. A write at the end that was torn by a crash is cut off, as at any start.
+    """Read the log. A torn write at its end is truncated, as at every start.
 
-    Raises ClusterError as RaftNode does for files that are missing, damaged or another node's.
+    Raises ClusterError like RaftNode if files are missing, damaged or belong to another node.
     """
     storage = storage if storage is not None else DiskStorage()
     path = directory / SNAPSHOT_NAME
@@ -61,8 +61,10 @@ def read_stored_log(directory: Path, *, cluster_id: str, node_id: int, storage: 
 
 
 def initialize_offline(directory: Path, snapshot: Snapshot, *, node_id: int, storage: Storage | None = None) -> None:
-    """Make the beginning of a log of a later generation durable in a folder of its own, in place of what is there; the
-    node is one of its members, and takes part in it when it is started next."""
+    """Durably initialise a new log generation in ``directory``, replacing its content.
+
+    The node must be a member of the snapshot. It joins the log at its next start.
+    """
     storage = storage if storage is not None else DiskStorage()
     shutil.rmtree(directory, ignore_errors=True)
     directory.mkdir(mode=0o700, parents=True)

@@ -1,8 +1,8 @@
-"""When a node asks for an election, whom it votes for, and to which leader it keeps.
+"""Raft leader election: the election timer, pre-votes, votes and leader stickiness.
 
-The library has neither pre-votes nor stickiness, so the guard has its own timer: who hears no leader asks the others
-whether they would vote for it, and the library campaigns only when a majority would. Who hears a leader, or has heard
-one a moment ago, neither votes nor encourages anyone; the leases of leaders rest on that.
+PySyncObj has neither pre-votes nor stickiness, so the guard has its own timer. A node that has no leader asks the
+others whether they would vote for it, and the library campaigns only if a majority would. A node that has recently
+heard from a leader grants neither votes nor pre-votes. Leader leases depend on that.
 """
 
 from __future__ import annotations
@@ -18,17 +18,19 @@ from clussvc.consensus.raft.protocol.vote_safety import VoteSafety
 
 FAST_ELECTION_FIRST = 0.03
 FAST_ELECTION_STEP = 0.1
-"""Parts of the shortest election timeout: how long the first waits of those that know that their leader is gone, so
-that the others know it too, and each next one after it."""
+"""Delays, as fractions of the minimum election timeout, for nodes that know their leader is gone.
+
+The first node waits FAST_ELECTION_FIRST so that the others learn of it too. Each further node waits one step longer.
+"""
 
 TERM_S_MAX = 2**40
-"""A clock on the wall that is beyond is not believed."""
+"""A wall-clock time beyond this is ignored as implausible."""
 
-_ANOTHER_ROUND = "pre-vote of another round, or nobody's"
+_ANOTHER_ROUND = "pre-vote of another round or a non-member"
 
 
 class Elections:
-    """As one node takes part in them."""
+    """The election state of one node."""
 
     def __init__(
         self,
@@ -41,7 +43,7 @@ class Elections:
         joining: bool,
         time_out: Callable[[RaftPeer | None], None],
     ) -> None:
-        """``time_out``: the word of a leader to the library that it may campaign at once."""
+        """``time_out`` makes the library campaign immediately, as if the given leader had told it to."""
         self._link = link
         self._promises = promises
         self._leadership = leadership
@@ -51,21 +53,21 @@ class Elections:
         self._time_out = time_out
         self._leader: int | None = None
         self._leader_term = 0
-        # A node that has just started cannot know whom it answered a moment before it went down; it therefore behaves
-        # as if it had heard a leader now, or a lease counted on it could be broken.
+        # A restarted node does not know which leader it answered just before it went down. It acts as if it had just
+        # heard from a leader, because a leader's lease may still depend on it.
         self._leader_seen_s = link.now_s()
         self.deadline_s = 0.0
-        """When an election is asked for, unless a leader is heard."""
+        """When to start a pre-vote, unless a leader is heard from first."""
         self._round = 0
         self._supporters: set[int] = set()
         self._voters: tuple[int, set[int]] = (0, set())
         self.started = 0
         self.reset_timer()
 
-    # --- leaders ----------------------------------------------------------------------------------------------------
+    # --- The current leader -------------------------------------------------------------------------------------------
 
     def leader(self) -> int | None:
-        """Who leads, as far as this node has heard lately."""
+        """Return the leader that this node has recently heard from, or None."""
         link = self._link
         if link.role == LEADER:
             return link.node_id
@@ -73,14 +75,14 @@ class Elections:
         return self._leader if fresh and self._leader_term == link.term else None
 
     def leader_seen(self, leader: int, term: int) -> None:
-        """A leader has spoken."""
+        """Record a message from the leader."""
         self._leader_seen_s = self._link.now_s()
         self._leader, self._leader_term = leader, term
         self.cancel()
         self.reset_timer()
 
     def role_changed(self, old: int, new: int) -> None:
-        """That of the library."""
+        """Handle a change of the library's role."""
         link = self._link
         if new == LEADER:
             self._leader, self._leader_term = link.node_id, link.term
@@ -93,34 +95,36 @@ class Elections:
             self.reset_timer()
 
     def peer_lost(self, node_id: int) -> None:
-        """A node cannot be reached any more."""
+        """Handle the loss of the connection to a node."""
         if node_id == self._leader and self._link.role != LEADER:
-            # Probably its process is gone, and nobody has to wait longer than the others keep to it.
+            # The leader's process has probably exited, so wait only until the other nodes' stickiness expires.
             self._schedule_fast_election(self._leader_seen_s + self._link.settings.election_timeout_s)
 
     def forget_leader(self, node_id: int) -> None:
-        """The process of that node is certainly over. If it led, nobody has to keep to it: its lease died with it."""
+        """Handle the certain exit of a node's process. If it was the leader, its lease is gone and stickiness ends."""
         if node_id == self._leader and self._link.role != LEADER:
             self._leader_seen_s = float("-inf")
             self._schedule_fast_election(self._link.now_s())
 
     def _has_live_leader(self) -> bool:
-        """Whether this node keeps to a leader that lives: then it neither votes nor encourages anyone."""
+        """Return whether this node has a live leader. If so, it grants neither votes nor pre-votes."""
         link = self._link
         if link.role == LEADER:
             return self._leadership.has_support()
         return link.now_s() - self._leader_seen_s < link.settings.election_timeout_s and bool(link.other_members)
 
-    # --- the timer --------------------------------------------------------------------------------------------------
+    # --- The election timer -------------------------------------------------------------------------------------------
 
     def reset_timer(self) -> None:
-        """Wait for a leader anew."""
+        """Restart the election timer with a random timeout."""
         shortest = self._link.settings.election_timeout_s
         self.deadline_s = self._link.now_s() + self._rng.uniform(shortest, 2 * shortest)
 
     def _schedule_fast_election(self, from_s: float) -> None:
-        """Ask for an election soon after that moment, each node at its turn: all know of it at nearly the same time,
-        and two that ask together may get in each other's way."""
+        """Schedule a pre-vote shortly after ``from_s``, staggered by node number.
+
+        All nodes learn of the loss at nearly the same time, and simultaneous candidates could split the vote.
+        """
         link = self._link
         turn = sum(1 for other in link.other_members - {self._leader} if other < link.node_id)
         pause = min(FAST_ELECTION_FIRST + turn * FAST_ELECTION_STEP, 1.0)
@@ -128,14 +132,14 @@ class Elections:
         self.deadline_s = min(self.deadline_s, soon)
 
     def start_pre_vote(self) -> None:
-        """No leader was heard in time: ask who would vote for this node."""
+        """Start a pre-vote because the election timer has expired."""
         link = self._link
         self.reset_timer()
         others = link.other_members
         if not link.all_others or (self._must_wait_for_the_log() and not self._promises.reverted):
             return
         self._round += 1
-        # Who has forgotten only tells the others how far its log goes.
+        # A reverted node only announces its log position and does not collect votes.
         self._supporters = set() if self._promises.reverted else {link.node_id}
         request = wire.PreVote(self._round, link.term + 1, link.journal.last_term, link.journal.last_index)
         for peer in sorted(others):
@@ -144,26 +148,28 @@ class Elections:
             self._campaign()
 
     def _must_wait_for_the_log(self) -> bool:
-        """A node that was added to a running cluster knows its members by hearsay until the log has named itself."""
+        """Return whether this is a joining node whose member list is unconfirmed, because its log does not
+        list it yet.
+        """
         changes, me = self._link.journal.changes, self._link.node_id
         if self._joining and any(change.adding and change.node_id == me for change in changes):
             self._joining = False
         return self._joining
 
     def log_replaced(self, members: frozenset[int]) -> None:
-        """A snapshot with these members is in force."""
+        """Handle the installation of a snapshot with these members."""
         if self._link.node_id in members:
             self._joining = False
 
-    # --- pre-votes --------------------------------------------------------------------------------------------------
+    # --- Pre-votes ----------------------------------------------------------------------------------------------------
 
     def receive_pre_vote(self, sender: int, message: wire.PreVote) -> None:
-        """Another node asks whether this one would vote for it."""
+        """Answer a pre-vote request."""
         link, journal = self._link, self._link.journal
         position = message.last_term, message.last_index
         if self._promises.reverted and sender in link.other_members:
             self._promises.record_position(sender, position)
-            # It may have voted in any election that somebody knows of.
+            # Before it was reverted, this node may have voted in any term that a peer knows of.
             if message.term - 1 > link.term:
                 self.adopt_term(sender, message.term - 1)
             self._promises.recover_if_caught_up()
@@ -173,7 +179,7 @@ class Elections:
         link.queue_message(sender, wire.PreVoteReply(message.round, link.term, granted))
 
     def receive_pre_vote_reply(self, sender: int, message: wire.PreVoteReply) -> None:
-        """Another node would vote for this one, or would not."""
+        """Count a reply to this node's pre-vote request."""
         link = self._link
         if message.term > link.term:
             self.adopt_term(sender, message.term)
@@ -189,7 +195,7 @@ class Elections:
         if self._leadership.is_majority(self._supporters):
             self._campaign()
 
-    # --- votes ------------------------------------------------------------------------------------------------------
+    # --- Votes --------------------------------------------------------------------------------------------------------
 
     def _campaign(self) -> None:
         link = self._link
@@ -199,27 +205,29 @@ class Elections:
         self.started += 1
         for peer in sorted(link.other_members & link.reachable | link.virtual_voters):
             link.open(peer)
-        # The library's own timer need not have run out. It takes this word from whom it holds for the leader only.
+        # The library's own timer may not have expired. It accepts timeout_now only from the node it regards as the
+        # leader.
         for leader in (None, self._leader):
             self._time_out(link.peer(leader) if leader is not None else None)
 
     def cancel(self) -> None:
-        """End an election that is under way."""
+        """Cancel the election in progress."""
         self._supporters = set()
         self._link.close_all()
 
     def raise_term(self) -> None:
-        """Have the next election be held in a term that there certainly was not yet, as long as clocks are right.
+        """Raise the term to the wall-clock time, so that the next election uses a new term as long as clocks are
+        correct.
 
-        Terms grow by themselves. But where a majority has forgotten, and nobody could know it, a term might be held
-        twice, and entries of both be taken for the same ones.
+        Terms normally only grow. But if a majority was reverted undetectably, a term could be used twice, and different
+        entries could be taken as identical.
         """
         now_s = int(self._wall_s())
         if self._link.term + 1 < now_s < TERM_S_MAX:
             self.adopt_term(self._link.node_id, now_s - 1)
 
     def adopt_term(self, sender: int, term: int) -> None:
-        """Step down to a newer term by a vote request that can never be granted."""
+        """Make the library step down to a newer term, by sending it a vote request that it can never grant."""
         link = self._link
         if term > link.term:
             link.deliver(sender, {"type": "request_vote", "term": term, "last_log_term": -1, "last_log_index": -1})
@@ -228,15 +236,15 @@ class Elections:
             link.drops["term that is known already"] += 1
 
     def receive_vote_request(self, sender: int, message: wire.VoteRequest) -> None:
-        """Another node wants this one's vote."""
+        """Pass a vote request to the library if this node may vote."""
         link, promises = self._link, self._promises
         if message.term < link.term:
             link.drops["message of an older term"] += 1
             link.queue_message(sender, wire.NewerTerm(link.term))
         elif self._has_live_leader():
-            link.drops["vote asked while a leader is heard"] += 1
+            link.drops["vote request while a leader is known"] += 1
         elif not promises.may_vote_in(message.term) or not promises.may_vote_for(message.last_term, message.last_index):
-            link.drops["vote asked of a node that has forgotten"] += 1
+            link.drops["vote request to a reverted node"] += 1
         else:
             link.deliver(
                 sender,
@@ -249,11 +257,11 @@ class Elections:
             )
 
     def receive_vote(self, sender: int, message: wire.VoteReply) -> None:
-        """Another node has voted for this one. The library counts votes, so each voter is let through once."""
+        """Pass a vote to the library. It counts votes rather than voters, so each voter is passed only once."""
         link = self._link
         wanted = link.role == CANDIDATE and message.term == link.term and not self._promises.reverted
         if not wanted or sender not in link.other_members:
-            link.drops["vote of another term, or nobody's"] += 1
+            link.drops["vote of another term or a non-member"] += 1
             return
         if self._voters[0] != message.term:
             self._voters = (message.term, set())
@@ -265,5 +273,5 @@ class Elections:
 
     @property
     def voters(self) -> set[int]:
-        """Who has voted for this node in the present term, itself included."""
+        """The nodes that have voted for this node in the current term, including itself."""
         return {self._link.node_id} | (self._voters[1] if self._voters[0] == self._link.term else set())

@@ -1,7 +1,8 @@
-"""What a leader sends, made into what the library cannot do harm with, and the answers to it.
+"""Raft follower: rewrites the leader's messages so that PySyncObj handles them safely, and sends the replies.
 
-Entries that are held already are trimmed from an append, since the library would cut off what follows them; nothing is
-committed beyond what the append has verified; and an append that does not fit is answered with where to go on.
+Entries that the follower already has are trimmed from an append, because the library would truncate everything after
+them. Nothing is committed beyond what the append has verified. An append that does not match is answered with the index
+to continue from.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from clussvc.consensus.raft.protocol.vote_safety import NO_LEASE_ECHO, VoteSafet
 
 @dataclass(slots=True)
 class _ReplyContext:
-    """How the library's answer to the append in hand is to be worded."""
+    """The values needed to rewrite the library's reply to the current append."""
 
     echo: float
     verified: int | None = None
@@ -29,7 +30,7 @@ class _ReplyContext:
 
 
 class Follower:
-    """One node towards its leader."""
+    """The follower role of one node."""
 
     def __init__(
         self,
@@ -45,17 +46,17 @@ class Follower:
         self._reply: _ReplyContext | None = None
         self.last_refusal = ""
 
-    # --- what the leader sends --------------------------------------------------------------------------------------
+    # --- Messages from the leader -------------------------------------------------------------------------------------
 
     def receive(self, sender: int, message: wire.Append | wire.Alive | wire.Chunk) -> None:
-        """Raises RaftFatal when another node leads in this one's own term."""
+        """Handle a message from the leader. Raises RaftFatal if both nodes are leaders in the same term."""
         link = self._link
         if message.term < link.term:
             link.drops["message of an older term"] += 1
             link.queue_message(sender, wire.NewerTerm(link.term))
             return
         if link.role == LEADER and message.term == link.term:
-            raise RaftFatal(f"node {sender} also leads in term {message.term}")
+            raise RaftFatal(f"node {sender} is also the leader in term {message.term}")
         entries = wire.plain_entries(message) if isinstance(message, wire.Append) else []
         if self._has_invalid_entry(sender, entries):
             return
@@ -75,7 +76,7 @@ class Follower:
             self._reply = None
 
     def _has_invalid_entry(self, sender: int, entries: list[Entry]) -> bool:
-        """Whether there is an entry that must not enter the log."""
+        """Return whether any of the entries must not enter the log."""
         for command, index, _ in entries:
             problem = entry_problem(command, command_bytes_max=self._link.settings.command_bytes_max)
             if problem is not None:
@@ -95,10 +96,10 @@ class Follower:
         verified = prev + len(entries)
         first = journal.first_index
         if prev < first:
-            # All up to our first entry is committed and part of our snapshot.
+            # Everything up to our first entry is committed and contained in our snapshot.
             newer = next((index for _, index, term in entries[: first - prev] if term > link.term_of(first)), None)
             if newer is not None:
-                raise CommittedEntryLost(f"node {sender} has another entry {newer} than was committed here")
+                raise CommittedEntryLost(f"node {sender} has a different entry {newer} from the one committed here")
             entries = entries[first - prev :] if verified > first else []
             prev, prev_term = first, link.term_of(first)
             if verified > first and message.entries[first - (message.prev_index or 0) - 1][2] != prev_term:
@@ -116,7 +117,7 @@ class Follower:
         link.deliver(sender, _append(message.term, commit, prev, link.term_of(prev), entries))
 
     def _count_present(self, sender: int, entries: list[Entry]) -> int:
-        """How many of the entries, from the first one on, this node has already."""
+        """Return how many of the leading entries this node already has."""
         for held, (_, index, term) in enumerate(entries):
             mine = self._link.journal.term_at(index)
             if mine != term:
@@ -126,7 +127,7 @@ class Follower:
         return len(entries)
 
     def _reject(self, sender: int, message: wire.Append, prev: int, prev_term: int) -> None:
-        """The entry before the append is missing or another one: say where to go on, change nothing."""
+        """Reject an append whose previous entry is missing or differs. Change nothing, and hint where to continue."""
         assert self._reply is not None
         journal, settled = self._link.journal, self._link.settled
         if journal.term_at(prev) is None:
@@ -138,7 +139,7 @@ class Follower:
         self._link.deliver(sender, _append(message.term, 0, prev, prev_term, []))
 
     def _deliver_alive(self, sender: int, term: int) -> None:
-        """Tell the library of term and leader, and of nothing else: without entries it neither cuts nor commits."""
+        """Pass only the term and the leader to the library. Without entries, it neither truncates nor commits."""
         self._link.deliver(
             sender, {"type": "append_entries", "term": term, "commit_index": 0, "entries": [], "serialized": None}
         )
@@ -148,17 +149,17 @@ class Follower:
         if chunk.index <= link.settled and chunk.index_term > (
             journal.term_at(chunk.index) or link.term_of(journal.first_index)
         ):
-            raise CommittedEntryLost(f"node {sender} has another entry {chunk.index} than was committed here")
+            raise CommittedEntryLost(f"node {sender} has a different entry {chunk.index} from the one committed here")
         if chunk.index <= link.settled or journal.term_at(chunk.index) == chunk.index_term:
-            # We have all of it: to load it would turn the state back.
+            # We already have everything in this snapshot. Installing it would roll the state back.
             self._answer(sender, chunk.index + 1, reset=True, success=True, echo=chunk.stamp)
             return
         self.installer.collect(sender, chunk, echo=NO_LEASE_ECHO if self._promises.reverted else chunk.stamp)
 
-    # --- the answers ------------------------------------------------------------------------------------------------
+    # --- Replies ------------------------------------------------------------------------------------------------------
 
     def send_reply(self, peer: int, message: Mapping[str, Any]) -> None:
-        """What the library says to the append in hand."""
+        """Rewrite and send the library's reply to the current append."""
         context = self._reply
         assert context is not None, "the library answered an append that nobody sent"
         next_index, success, reset = message["next_node_idx"], message["success"], message["reset"]
@@ -172,8 +173,8 @@ class Follower:
         if self._promises.reverted:
             success, reset, echo = False, reset or self._link.installing, NO_LEASE_ECHO
             if not reset:
-                # A leader goes on behind the entries that it has sent by itself, and an answer would keep it in office
-                # even if nobody else follows it.
+                # The leader advances past the entries it has sent without a reply. A reply would keep it in office even
+                # if no other node follows it.
                 return
         self._link.queue_message(peer, wire.AppendReply(self._link.term, next_index, reset, success, echo))
 

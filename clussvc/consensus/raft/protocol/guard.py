@@ -1,25 +1,25 @@
-"""The guard: the library's transport object, and what makes the library's protocol right.
+"""The guard: the transport object given to PySyncObj, which corrects the library's Raft protocol.
 
-The library speaks only to this object, and this object speaks only to other guards. On the way in, messages are
-rewritten until the library can only do the right thing with them; on the way out they wait until the journal is synced.
+The library talks only to the guard, and the guard talks only to other guards. Incoming messages are rewritten so that
+the library can only handle them correctly. Outgoing messages wait until the journal is synced.
 
-What it guards against (each has a test of the same name):
+The guard works around these library defects, each of which has a test of the same name:
 
-===  ======================================================================  =========================================
-S1   a snapshot chunk moves the commit index over unmatched entries          chunks stay here; commit only what matched
-S3   an append truncates entries that match                                  held entries are trimmed from the append
-S9   replies carry no term                                                   ours do; another term is dropped
-S10  a late answer completes another command                                 own forwarding, named by boot and request
-S11  votes are counted, voters are not                                       one vote per voter, members only
-S12  a lagging peer is flooded while a snapshot is written                   own transfer with a window
-–    no pre-vote, no stickiness, no lease                                    own election timer, pre-vote, echoed stamps
-===  ======================================================================  =========================================
+  ===  ==============================================================  ===========================================
+  S1   a snapshot chunk moves the commit index over unmatched entries  chunks stay here; commit only what matched
+  S3   an append truncates entries that match                          existing entries are trimmed from appends
+  S9   replies carry no term                                           ours do, and other terms are dropped
+  S10  a late answer completes another command                         own forwarding, keyed by boot and request
+  S11  votes are counted, voters are not                               one vote per voter, members only
+  S12  a lagging peer is flooded while a snapshot is written           own transfer with a window
+  –    no pre-vote, no stickiness, no lease                            own election timer, pre-vote, echoed stamps
+  ===  ==============================================================  ===========================================
 
-Here the parts are put together: ``link`` is what they share, and grants the library its connections; ``elections`` and
-``promises`` say when this node asks for votes and whom it gives its own; ``leadership`` and ``transfers`` are its side
-while it leads, ``follower`` and ``installing`` while another one does.
+This module connects the parts. ``link`` is their shared state and controls which peers the library sees as connected.
+``elections`` and ``vote_safety`` decide when to request and grant votes. ``leader`` and ``snapshot_sender`` implement
+the leader role, and ``follower`` and ``snapshot_receiver`` the follower role.
 
-Invariant: no byte leaves the node before everything it could promise is on stable storage (:meth:`Guard.flush`).
+Invariant: no message leaves the node before everything that it acknowledges is on stable storage (:meth:`Guard.flush`).
 """
 
 from __future__ import annotations
@@ -45,11 +45,11 @@ from clussvc.consensus.raft.values import RaftSettings
 from clussvc.quorum.virtual_voter import WitnessDecision, is_virtual_voter
 
 BATCH_BYTES = 1280 * 1024
-"""Longer than any encoded command (two bytes a character at worst), so the library never splits one entry."""
+"""Larger than any encoded command (at most two bytes per character), so that the library never splits an entry."""
 
 
 class Guard(Transport):  # type: ignore[misc]  # The library has no types.
-    """Between one library node and the network. Single-threaded, driven by :class:`RaftNode`."""
+    """The layer between one library node and the network. It is single-threaded and driven by :class:`RaftNode`."""
 
     def __init__(
         self,
@@ -69,7 +69,7 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
         wall_s: Callable[[], float],
         seen: int,
     ) -> None:
-        """``seen``: up to this entry this node has seen the log committed in an earlier life."""
+        """``seen`` is the last entry that this node saw committed in an earlier run."""
         super().__init__(None, None, [])
         self._send_frame = send
         self._on_forward = on_forward
@@ -98,29 +98,31 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
         )
         self._follower = Follower(self._link, self._votes, self._elections, decode_snapshot)
 
-    # --- what the node asks -----------------------------------------------------------------------------------------
+    # --- Queries from RaftNode ----------------------------------------------------------------------------------------
 
     @property
     def reverted(self) -> bool:
-        """Whether the promises of this node are void."""
+        """Whether this node was reverted to an earlier state, which voids its votes and acknowledgements."""
         return self._votes.reverted
 
     def mark_reverted(self) -> None:
-        """This node has promised more than it knows of."""
+        """Mark this node as reverted: it has acknowledged more than its files contain."""
         self._votes.mark_reverted()
         if self._link.role != LEADER:
             self._elections.cancel()
 
     def mark_recovered(self) -> None:
-        """It holds again all that it can have promised. The next vote is for a later term than any before."""
+        """Mark this node as recovered: it again has everything it may have acknowledged. It next votes in a
+        new term.
+        """
         self._votes.mark_recovered()
 
     def attach(self, raft: Any) -> None:
-        """Meet the library node; before this no message may arrive."""
+        """Attach the library node. No message may arrive before this."""
         self._link.raft = raft
 
     def time_out(self, leader: RaftPeer | None = None) -> None:
-        """Have the library campaign at once, as if that leader had said so."""
+        """Make the library campaign immediately, as if that leader had told it to."""
         self._onMessageReceived(leader, {"type": "timeout_now", "term": self._link.term})
 
     def raise_term(self) -> None:
@@ -129,65 +131,65 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
 
     @property
     def installing(self) -> bool:
-        """Whether the library is loading a received snapshot at this moment."""
+        """Whether the library is currently loading a received snapshot."""
         return self._link.installing
 
     @property
     def is_leader(self) -> bool:
-        """Whether the library believes that this node leads; see :meth:`lease_until_s` for more than belief."""
+        """Whether the library regards this node as the leader. Only :meth:`lease_until_s` gives a guarantee."""
         return self._link.role == LEADER
 
     @property
     def all_others(self) -> set[int]:
-        """The other members of the log, stand-ins included."""
+        """The other members of the log, including virtual voters."""
         return self._link.all_others
 
     @property
     def decision(self) -> WitnessDecision | None:
-        """What the witness has decided, as far as this node knows."""
+        """The witness's decision, as far as this node knows."""
         return self._leadership.decision
 
     def use_decision(self, decision: WitnessDecision) -> None:
-        """The witness has decided this; it counts while the log has the stand-in of that version."""
+        """Apply the witness's decision. It is valid while the log contains the virtual voter of that version."""
         self._leadership.decision = decision
 
     def leader(self) -> int | None:
-        """Who leads, as far as this node has heard lately."""
+        """Return the leader that this node has recently heard from, or None."""
         return self._elections.leader()
 
     def lease_until_s(self) -> float:
-        """Until when no other node can have been elected; see :meth:`Leadership.lease_until_s`."""
+        """Return the time until which no other node can have been elected; see :meth:`RaftLeader.lease_until_s`."""
         return self._leadership.lease_until_s()
 
     def peer(self, node_id: int) -> RaftPeer:
-        """The library's object for a node."""
+        """Return the library's object for a node."""
         return self._link.peer(node_id)
 
     def reachable(self, node_id: int) -> bool:
-        """Whether the network below has a connection to that node."""
+        """Return whether the transport has a connection to that node."""
         return node_id in self._link.reachable
 
     @property
     def appended_s(self) -> float:
-        """When this leader has spoken to a follower last."""
+        """When this leader last sent to a follower."""
         return self._leadership.appended_s
 
     @property
     def can_commit_more(self) -> bool:
-        """Whether the library can commit what it could not when it was asked last."""
+        """Whether the library can commit more entries than at its last tick."""
         return self._leadership.can_commit_more
 
     @property
     def idle(self) -> bool:
-        """Whether no snapshot is on its way and no election under way."""
+        """Whether no snapshot transfer or election is in progress."""
         return not self._leadership.transfers and self._follower.installer.idle and not self._link.campaigning
 
     def next_wake_s(self) -> float:
-        """When the guard or the library has something to do even if nothing happens."""
+        """Return when the guard or the library next has work to do without any input."""
         link = self._link
         if link.role == LEADER:
             due = self._leadership.appended_s + link.settings.heartbeat_s
-            # Without a reachable member nothing is sent, and what is overdue must not become a busy loop.
+            # Without a reachable member nothing is sent, and the overdue heartbeat must not cause a busy loop.
             return due if due > self._stepped_s else self._stepped_s + link.settings.heartbeat_s / 4
         if link.campaigning or not link.all_others:
             return link.now_s() + 0.01
@@ -195,23 +197,23 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
 
     @property
     def drops(self) -> Counter[str]:
-        """How often something was not taken, or not let through, and why."""
+        """Counters of dropped messages, by reason."""
         return self._link.drops
 
     @property
     def elections_started(self) -> int:
-        """How often this node has campaigned."""
+        """The number of elections that this node has started."""
         return self._elections.started
 
     @property
     def last_refusal(self) -> str:
-        """The last entry that was refused, and why; empty if there was none."""
+        """The last refused entry and the reason; empty if there was none."""
         return self._follower.last_refusal
 
-    # --- the library's transport interface --------------------------------------------------------------------------
+    # --- The library's transport interface ----------------------------------------------------------------------------
 
     def send(self, node: Any, message: Mapping[str, Any]) -> bool:
-        """Queue what the library wants to say."""
+        """Translate and queue a message from the library."""
         peer = int(node.id)
         if is_virtual_voter(peer):
             return True
@@ -232,55 +234,55 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
         return True
 
     def addNode(self, node: Any) -> None:
-        """A node has become a member."""
+        """Handle the addition of a member."""
         if self._link.role == LEADER:
             self._link.open(int(node.id))
 
     def dropNode(self, node: Any) -> None:
-        """A node is no longer a member."""
+        """Handle the removal of a member."""
         self._link.close(int(node.id))
         self._leadership.drop(int(node.id))
 
     def state_changed(self, old: int, new: int) -> None:
-        """The library's role has changed; called before a new leader's first append."""
+        """Handle a change of the library's role. Called before a new leader's first append."""
         self._link.role = new
         self._leadership.reset()
         for voter in sorted(self._link.virtual_voters):
             self._link.close(voter)
         self._elections.role_changed(old, new)
 
-    # --- what the node drives ---------------------------------------------------------------------------------------
+    # --- Input from RaftNode ------------------------------------------------------------------------------------------
 
     def peer_connected(self, node_id: int) -> None:
-        """The network below can reach a node."""
+        """Handle a new transport connection to a node."""
         link = self._link
         link.reachable.add(node_id)
         if (link.role == LEADER or link.campaigning) and node_id in link.other_members:
             link.open(node_id)
 
     def peer_disconnected(self, node_id: int) -> None:
-        """The network below has lost a node."""
+        """Handle the loss of the transport connection to a node."""
         self._link.reachable.discard(node_id)
         self._link.close(node_id)
         self._leadership.transfers.drop(node_id)
         self._elections.peer_lost(node_id)
 
     def set_settings(self, settings: RaftSettings) -> None:
-        """Other times from now on; an election that is due by the former ones comes when it was due."""
-        # The library has planned its next message by the former times.
+        """Use new times from now on. An election that is already scheduled keeps its deadline."""
+        # The library has scheduled its next heartbeat with the old times.
         self._leadership.own_heartbeats_until_s = self._link.now_s() + self._link.settings.heartbeat_s
         self._link.settings = settings
 
     def forget_leader(self, node_id: int) -> None:
-        """The process of that node is certainly over; see :meth:`Elections.forget_leader`."""
+        """Handle the certain exit of a node's process; see :meth:`Elections.forget_leader`."""
         self._elections.forget_leader(node_id)
 
     def log_replaced(self, members: frozenset[int]) -> None:
-        """A snapshot with these members is in force."""
+        """Handle the installation of a snapshot with these members."""
         self._elections.log_replaced(members)
 
     def receive(self, sender: int, message: wire.Message) -> None:
-        """One message from an authenticated node, in front of the library."""
+        """Handle a message from an authenticated node before the library sees it."""
         match message:
             case wire.Append() | wire.Alive() | wire.Chunk():
                 self._follower.receive(sender, message)
@@ -306,12 +308,12 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
         if message.term > link.term:
             self._elections.adopt_term(sender, message.term)
         elif message.term < link.term or link.role != LEADER or sender not in link.other_members:
-            self.drops["reply of another term, or nobody's"] += 1
+            self.drops["reply of another term or a non-member"] += 1
         else:
             self._leadership.answered(sender, message)
 
     def timer(self) -> None:
-        """Ask for an election when no leader is heard; move snapshot transfers on."""
+        """Start a pre-vote if the election timer has expired, and advance snapshot transfers."""
         now = self._stepped_s = self._link.now_s()
         self._leadership.transfers.drive(now)
         self._follower.installer.forget_older_terms()
@@ -320,7 +322,7 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
             self._elections.start_pre_vote()
 
     def flush(self) -> None:
-        """Make the journal durable, then let everything leave. Raises OSError when the disk fails."""
+        """Sync the journal, then send all queued messages. Raises OSError if the disk fails."""
         link, journal = self._link, self._link.journal
         self._votes.recover_if_caught_up()
         journal.sync()
@@ -331,9 +333,9 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
             self._send_frame(peer, wire.encode(message))
         self._leadership.reopen()
         if link.role == CANDIDATE and link.campaigning:
-            # The vote requests have left; another try needs another pre-vote.
+            # The vote requests have been sent. Another attempt needs a new pre-vote.
             self._elections.cancel()
 
     def queue_message(self, peer: int, message: wire.Message) -> None:
-        """Queue a message of our own."""
+        """Queue a message that does not come from the library."""
         self._link.queue_message(peer, message)

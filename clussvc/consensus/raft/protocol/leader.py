@@ -1,8 +1,9 @@
-"""What a leader knows of its followers, and how long it may rely on them.
+"""Raft leader: follower progress, the leader lease and virtual voters.
 
-A member of the log may be a *stand-in*, which has no machine (:mod:`clussvc.quorum.virtual_voter`). The guard of who
-leads or campaigns speaks for it, to its own library only: it votes once a majority of an electorate has voted, and has
-matched what a majority of an electorate has matched, this node included as far as its journal is synced.
+A member of the log may be a *virtual voter*, which has no machine (:mod:`clussvc.quorum.virtual_voter`). The guard of a
+leader or candidate answers for it, to its own library only. The virtual voter votes once a majority of an electorate
+has voted. It acknowledges the entries that a majority of an electorate has, counting this node only as far as its
+journal is synced.
 """
 
 from __future__ import annotations
@@ -17,51 +18,51 @@ from clussvc.consensus.raft.protocol.snapshot_sender import SnapshotSender
 from clussvc.quorum.virtual_voter import WitnessDecision, voter_sets
 
 LEASE_SHARE = 0.9
-"""Part of the shortest election timeout that a leader may rely on; the rest covers differing clock rates."""
+"""The fraction of the minimum election timeout that a leader lease lasts. The rest covers clock drift."""
 
 
 class RaftLeader:
-    """Of one node, while it leads."""
+    """The leader role of one node."""
 
     def __init__(self, link: LibraryLink, read_snapshot: Callable[[], tuple[Snapshot, bytes] | None]) -> None:
         self._link = link
         self.transfers = SnapshotSender(link, read_snapshot)
         self.decision: WitnessDecision | None = None
-        """What the witness has decided, as far as this node knows."""
+        """The witness's decision, as far as this node knows."""
         self.appended_s = 0.0
-        """When this leader has spoken to a follower last."""
+        """When this leader last sent to a follower."""
         self.own_heartbeats_until_s = float("-inf")
-        """Until then the guard says that the leader lives, when it is time by settings that were changed."""
+        """After a change of settings, the guard sends due heartbeats itself until this time."""
         self._echoes: dict[int, float] = {}
         self._matched: dict[int, int] = {}
-        """Up to which entry each follower has confirmed this leader's log."""
+        """The last entry that each follower has acknowledged to this leader."""
         self._virtual_ack: tuple[int, float] = (0, float("-inf"))
-        """Up to which entry the stand-in has confirmed it, and when it has spoken last."""
+        """The last entry that the virtual voter has acknowledged, and the time of its last reply."""
         self._virtual_vote_term = 0
-        """In which term the stand-in has voted for this node."""
+        """The term in which the virtual voter has voted for this node."""
         self._reopen: set[int] = set()
 
     def reset(self) -> None:
-        """The role of this node has changed, and nobody has said anything yet."""
+        """Reset all follower progress after a change of role."""
         self._echoes.clear()
         self._matched.clear()
         self._virtual_ack = (0, float("-inf"))
         self.transfers.clear()
 
     def drop(self, member: int) -> None:
-        """A node is no longer a member."""
+        """Handle the removal of a member."""
         self.transfers.drop(member)
         self._echoes.pop(member, None)
 
-    # --- sending ----------------------------------------------------------------------------------------------------
+    # --- Sending ------------------------------------------------------------------------------------------------------
 
     def send_append(self, peer: int, message: Mapping[str, Any]) -> None:
-        """The library has entries for a follower, or wants it to have the snapshot."""
+        """Send the library's entries to a follower, or start a snapshot transfer if the library asks for one."""
         now = self._link.now_s()
         self.appended_s = now
         if "serialized" in message:
-            # The library would push the whole snapshot now, or spin while there is none. Break its loop by closing the
-            # peer until the next flush, and send the snapshot in our own time.
+            # The library would now push the whole snapshot, or spin while there is none. Break its loop by closing the
+            # peer until the next flush, and send the snapshot at our own pace.
             self.transfers.begin(peer)
             self._link.close(peer)
             self._reopen.add(peer)
@@ -74,7 +75,7 @@ class RaftLeader:
         self._link.queue_message(peer, wire.Append(message["term"], message["commit_index"], *previous, entries, now))
 
     def send_due_heartbeat(self, now: float) -> None:
-        """Say that the leader lives, if the library would say it too late."""
+        """Send a heartbeat if the library would send it too late."""
         link = self._link
         due = self.appended_s + link.settings.heartbeat_s <= now < self.own_heartbeats_until_s
         if link.role == LEADER and due:
@@ -83,17 +84,17 @@ class RaftLeader:
                 link.queue_message(peer, wire.Alive(link.term, now))
 
     def reopen(self) -> None:
-        """What had to leave has left; the library may go on with those that were closed for it."""
+        """After a flush, reconnect the peers that were closed to interrupt the library."""
         link = self._link
         for peer in sorted(self._reopen):
             if peer in link.other_members and peer in link.reachable and link.role == LEADER:
                 link.open(peer)
         self._reopen.clear()
 
-    # --- answers ----------------------------------------------------------------------------------------------------
+    # --- Replies ------------------------------------------------------------------------------------------------------
 
     def answered(self, sender: int, message: wire.AppendReply | wire.ChunkReply) -> None:
-        """A follower answers to what this leader has sent in this term."""
+        """Handle a follower's reply to a message that this leader sent in the current term."""
         if message.echo <= self._link.now_s():
             self._echoes[sender] = max(self._echoes.get(sender, float("-inf")), message.echo)
         if isinstance(message, wire.ChunkReply):
@@ -113,13 +114,13 @@ class RaftLeader:
             follower, {"type": "next_node_idx", "next_node_idx": next_index, "reset": reset, "success": success}
         )
 
-    # --- majorities -------------------------------------------------------------------------------------------------
+    # --- Majorities ---------------------------------------------------------------------------------------------------
 
     def lease_until_s(self) -> float:
-        """Until when no other node can have been elected: a majority heard this leader less than a lease ago.
+        """Return the time until which no other node can have been elected (the leader lease).
 
-        The majority's clocks started when they received what this node had sent at the echoed time or later, and none
-        of them votes for another within the shortest election timeout (Raft dissertation, sections 4.2.3 and 6.4.1).
+        A majority received a message that this node sent at the echoed time or later. None of them votes for another
+        node within the minimum election timeout after that (Raft dissertation, sections 4.2.3 and 6.4.1).
         """
         if self._link.role != LEADER:
             return float("-inf")
@@ -132,22 +133,24 @@ class RaftLeader:
         return best + LEASE_SHARE * self._link.settings.election_timeout_s
 
     def has_support(self) -> bool:
-        """Whether a majority has answered this leader within the shortest election timeout."""
+        """Return whether a majority has answered this leader within the minimum election timeout."""
         return self.lease_until_s() > self._link.now_s()
 
     def is_majority(self, voters: set[int]) -> bool:
-        """Whether those are a majority of an electorate."""
+        """Return whether these voters are a majority of an electorate."""
         return any(2 * len(voters & electorate) > len(electorate) for electorate in self._electorates())
 
     def _electorates(self) -> tuple[frozenset[int], ...]:
         return voter_sets(self._link.all_others | {self._link.node_id}, self.decision)
 
-    # --- stand-ins --------------------------------------------------------------------------------------------------
+    # --- Virtual voters -----------------------------------------------------------------------------------------------
 
     def drive_virtual_voters(self, synced: int, voters: set[int]) -> None:
-        """Vote, and confirm entries, for the members without a machine. What this node has done itself is synced (its
-        journal up to that entry), and what others have done was before they said so. ``voters``: who has voted for this
-        node in this term, itself included."""
+        """Vote and acknowledge entries on behalf of the virtual voters.
+
+        This node's journal is durable up to ``synced``, and other nodes sync before they reply. ``voters`` are the
+        nodes that have voted for this node in the current term, including itself.
+        """
         link = self._link
         if link.role == CANDIDATE and self._virtual_vote_term != link.term and self.is_majority(voters):
             self._virtual_vote_term = link.term
@@ -173,6 +176,6 @@ class RaftLeader:
 
     @property
     def can_commit_more(self) -> bool:
-        """Whether the library can commit what it could not when it was asked last."""
+        """Whether the library can commit more entries than at its last tick."""
         link = self._link
         return link.role == LEADER and min(self._virtual_ack[0], link.journal.last_index) > link.committed

@@ -1,7 +1,7 @@
-"""What all parts of the guard share: the library's node, what it is told, and what leaves for other guards.
+"""State shared by all parts of the guard: the library node, its connections and the outgoing messages.
 
-The library campaigns only while it believes some peer connected; so "connected" is what the guard grants: to all
-reachable members while leading or after a won pre-vote, to nobody otherwise.
+The library campaigns only while it sees a connected peer, so the guard controls which peers appear connected: all
+reachable members while this node is the leader or has won a pre-vote, and none otherwise.
 """
 
 from __future__ import annotations
@@ -21,15 +21,15 @@ FOLLOWER, CANDIDATE, LEADER = 0, 1, 2
 
 
 class RaftFatal(Exception):
-    """A broken invariant or a failed disk: the node must end. Carries the sentence for the operator."""
+    """A broken invariant or a disk failure that stops the node. The message is for the operator."""
 
 
 class CommittedEntryLost(RaftFatal):
-    """The others have forgotten what this node has seen committed, and go on without it."""
+    """The other nodes have lost an entry that this node saw committed, and continue without it."""
 
 
 class LibraryLink:
-    """Between the parts of one guard and its library node."""
+    """Connects the parts of one guard to its library node."""
 
     def __init__(
         self,
@@ -43,7 +43,9 @@ class LibraryLink:
         connect: Callable[[RaftPeer], None],
         disconnect: Callable[[RaftPeer], None],
     ) -> None:
-        """The last three are the library's: take a message, a peer is there, a peer is gone."""
+        """``deliver``, ``connect`` and ``disconnect`` are the library's callbacks for a message and for peer
+        connections.
+        """
         self.node_id = node_id
         self.settings = settings
         self.journal = journal
@@ -53,24 +55,24 @@ class LibraryLink:
         self._connect = connect
         self._disconnect = disconnect
         self.raft: Any = None
-        """The library's node; there is none before the guard was attached."""
+        """The library node; None until the guard is attached."""
         self.role = FOLLOWER
         self.campaigning = False
-        """Whether an election is under way that a pre-vote has allowed."""
+        """Whether an election is in progress after a successful pre-vote."""
         self.installing = False
-        """Whether the library is loading a received snapshot at this moment."""
+        """Whether the library is currently loading a received snapshot."""
         self.reachable: set[int] = set()
-        """Whom the network below has a connection to."""
+        """The nodes to which the transport has a connection."""
         self.drops: Counter[str] = Counter()
         self._peers: dict[int, RaftPeer] = {}
         self._opened: set[int] = set()
         self._outbox: list[tuple[int, wire.Message]] = []
 
-    # --- what the library knows -------------------------------------------------------------------------------------
+    # --- The library's state ------------------------------------------------------------------------------------------
 
     @property
     def term(self) -> int:
-        """The library's present term."""
+        """The library's current term."""
         return int(self.raft.raftCurrentTerm)
 
     @property
@@ -80,69 +82,71 @@ class LibraryLink:
 
     @property
     def settled(self) -> int:
-        """Up to here nobody can have other entries who has not forgotten."""
+        """The last entry known to be committed in this or an earlier run. Only a reverted node can differ up
+        to here.
+        """
         return max(self.committed, self._seen)
 
     @property
     def all_others(self) -> set[int]:
-        """The other members of the log, stand-ins included."""
+        """The other members of the log, including virtual voters."""
         return {int(node.id) for node in self.raft.otherNodes}
 
     @property
     def other_members(self) -> set[int]:
-        """The other nodes that count."""
+        """The other members, without virtual voters."""
         return {other for other in self.all_others if not is_virtual_voter(other)}
 
     @property
     def virtual_voters(self) -> set[int]:
-        """The members without a machine."""
+        """The members that have no machine."""
         return {other for other in self.all_others if is_virtual_voter(other)}
 
     def term_of(self, index: int) -> int:
-        """The term of an entry that the journal has."""
+        """Return the term of an entry that the journal contains."""
         term = self.journal.term_at(index)
         assert term is not None, f"entry {index} is not in the journal"
         return term
 
-    # --- what it is told --------------------------------------------------------------------------------------------
+    # --- Input to the library -----------------------------------------------------------------------------------------
 
     def peer(self, node_id: int) -> RaftPeer:
-        """The library's object for a node."""
+        """Return the library's object for a node."""
         return self._peers.setdefault(node_id, RaftPeer(node_id))
 
     def deliver(self, sender: int, message: dict[str, Any]) -> None:
-        """Hand the library a message."""
+        """Pass a message to the library."""
         self.journal.raise_floor(self.committed)
         self._deliver(self.peer(sender), message)
 
     def open(self, peer: int) -> None:
-        """Let the library believe that peer connected."""
+        """Make the peer appear connected to the library."""
         if is_virtual_voter(peer) and not self.campaigning:
-            # A leader has nothing to send to it.
+            # A leader has nothing to send to a virtual voter.
             return
         if peer not in self._opened:
             self._opened.add(peer)
             self._connect(self.peer(peer))
 
     def close(self, peer: int) -> None:
-        """Let it believe so no more."""
+        """Make the peer appear disconnected to the library."""
         if peer in self._opened:
             self._opened.discard(peer)
             self._disconnect(self.peer(peer))
 
     def close_all(self) -> None:
-        """No election is under way, and there is nobody to talk to."""
+        """End any campaign and make all peers appear disconnected."""
         self.campaigning = False
         for peer in sorted(self._opened):
             self.close(peer)
 
-    # --- what leaves ------------------------------------------------------------------------------------------------
+    # --- Outgoing messages --------------------------------------------------------------------------------------------
 
     def queue_message(self, peer: int, message: wire.Message) -> None:
-        """To leave when the journal is synced."""
+        """Queue a message to be sent after the journal is synced."""
         self._outbox.append((peer, message))
 
     def take_outbox(self) -> list[tuple[int, wire.Message]]:
-        """Everything that is to leave, and forget it."""
+        """Remove and return all queued messages."""
         outbox, self._outbox = self._outbox, []
         return outbox

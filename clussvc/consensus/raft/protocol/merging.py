@@ -1,4 +1,4 @@
-"""Joins appends to one peer that follow each other: the library sends one for each command."""
+"""Merges consecutive appends to the same peer, because the library sends one for each command."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ MERGED_BYTES_MAX = 1024 * 1024
 
 
 def merged(outbox: list[tuple[int, wire.Message]]) -> list[tuple[int, wire.Message]]:
-    """The same messages in the same order, with fewer appends."""
+    """Return equivalent messages in the same order, with fewer appends."""
     joined: list[tuple[int, wire.Message | _MergedAppend]] = []
     open_append: dict[int, _MergedAppend] = {}
     for peer, message in outbox:
@@ -23,7 +23,7 @@ def merged(outbox: list[tuple[int, wire.Message]]) -> list[tuple[int, wire.Messa
 
 
 class _MergedAppend:
-    """Several appends becoming one."""
+    """Several appends that are being merged into one."""
 
     def __init__(self, first: wire.Append) -> None:
         self._first = self._newest = first
@@ -31,7 +31,7 @@ class _MergedAppend:
         self._size = sum(len(command) + 16 for command, _, _ in first.entries)
 
     def take(self, later: wire.Append) -> bool:
-        """Join what follows directly, within bounds."""
+        """Add an append if it follows directly and fits within the limits. Returns whether it was added."""
         if later.term != self._first.term or self._first.prev_index is None or later.prev_index is None:
             return False
         last_term = self._entries[-1][2] if self._entries else self._first.prev_term
@@ -45,7 +45,7 @@ class _MergedAppend:
         return True
 
     def append(self) -> wire.Append:
-        """The one message."""
+        """Return the merged message."""
         first, newest = self._first, self._newest
         return wire.Append(
             first.term, newest.commit, first.prev_index, first.prev_term, tuple(self._entries), newest.stamp

@@ -1,6 +1,6 @@
-"""The snapshot that a leader sends to this node: collected in pieces, and given to the library as a whole.
+"""Receives a Raft snapshot from the leader in chunks, and passes it to the library as a whole.
 
-A piece tells the library of term and leader and of nothing else, so it never moves the commit index.
+A chunk gives the library only the term and the leader, so it never moves the commit index.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from clussvc.model.errors import ClusterError
 
 @dataclass(slots=True)
 class _Incoming:
-    """A snapshot on its way from the leader."""
+    """A partly received snapshot."""
 
     sender: int
     transfer: int
@@ -29,7 +29,7 @@ class _Incoming:
 
 
 class SnapshotReceiver:
-    """Of one node; it takes one snapshot at a time."""
+    """Receives one snapshot at a time."""
 
     def __init__(self, link: LibraryLink, decode_snapshot: Callable[[bytes, int], Snapshot]) -> None:
         self._link = link
@@ -38,16 +38,16 @@ class SnapshotReceiver:
 
     @property
     def idle(self) -> bool:
-        """Whether no snapshot is on its way."""
+        """Whether no snapshot is being received."""
         return self._incoming is None
 
     def forget_older_terms(self) -> None:
-        """Nobody completes what the leader of an earlier term has begun."""
+        """Discard a transfer from the leader of an earlier term, which will never be completed."""
         if self._incoming is not None and self._incoming.term < self._link.term:
             self._incoming = None
 
     def collect(self, sender: int, chunk: wire.Chunk, *, echo: float) -> None:
-        """Take a piece of what this node lacks, confirm it, and install the whole when that is all."""
+        """Store and acknowledge a chunk, and install the snapshot once it is complete."""
         incoming = self._find(sender, chunk)
         if incoming is None:
             return
@@ -64,7 +64,7 @@ class SnapshotReceiver:
             self._install(sender, chunk, b"".join(incoming.chunks[number] for number in range(incoming.total)))
 
     def _find(self, sender: int, chunk: wire.Chunk) -> _Incoming | None:
-        """The transfer to which the piece belongs, which it may begin; None if it is of no use."""
+        """Return the transfer that the chunk belongs to or starts, or None if the chunk is useless."""
         drops = self._link.drops
         if not chunk.sequence < chunk.total <= CHUNKS_MAX:
             drops["chunk out of range"] += 1

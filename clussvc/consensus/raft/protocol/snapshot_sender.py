@@ -1,4 +1,4 @@
-"""Snapshots on their way from a leader to followers: in pieces, of which only some are under way."""
+"""Sends Raft snapshots from the leader to followers, in chunks with a limited window."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from clussvc.consensus.raft.protocol.link import LibraryLink
 CHUNK_BYTES = 512 * 1024
 CHUNKS_IN_FLIGHT = 4
 CHUNKS_MAX = SNAPSHOT_BYTES_MAX // CHUNK_BYTES + 1
-"""Pieces of the longest snapshot; a transfer that announces more is not begun."""
+"""The number of chunks in the largest snapshot. A transfer that announces more is rejected."""
 
 TRANSFER_IDLE_S_MAX = 30.0
 
 
 @dataclass(slots=True)
 class _Transfer:
-    """A snapshot on its way to one peer."""
+    """A snapshot transfer to one peer."""
 
     number: int
     index: int
@@ -31,7 +31,7 @@ class _Transfer:
 
 
 class SnapshotSender:
-    """Of one leader, one for each peer at most."""
+    """The snapshot transfers of one leader, at most one for each peer."""
 
     def __init__(self, link: LibraryLink, read_snapshot: Callable[[], tuple[Snapshot, bytes] | None]) -> None:
         self._link = link
@@ -43,7 +43,7 @@ class SnapshotSender:
         return bool(self._transfers)
 
     def begin(self, peer: int) -> None:
-        """Send the newest snapshot, if there is one and none is on its way."""
+        """Start sending the newest snapshot, unless there is none or a transfer to the peer is in progress."""
         if peer in self._transfers:
             return
         found = self._read_snapshot()
@@ -57,12 +57,12 @@ class SnapshotSender:
         self._drive(peer, self._link.now_s())
 
     def drive(self, now: float) -> None:
-        """Move all of them on."""
+        """Advance all transfers."""
         for peer in list(self._transfers):
             self._drive(peer, now)
 
     def confirm(self, peer: int, reply: wire.ChunkReply) -> None:
-        """A piece has arrived."""
+        """Handle the acknowledgement of a chunk."""
         transfer = self._transfers.get(peer)
         if transfer is not None and transfer.number == reply.transfer:
             if transfer.in_flight.pop(reply.sequence, None) is not None:
@@ -70,17 +70,17 @@ class SnapshotSender:
             self._drive(peer, self._link.now_s())
 
     def reached(self, peer: int, next_index: int) -> None:
-        """The peer goes on from there; if that is behind the snapshot, it needs no more of it."""
+        """End the transfer if the peer's next index is past the snapshot."""
         transfer = self._transfers.get(peer)
         if transfer is not None and next_index > transfer.index:
             del self._transfers[peer]
 
     def drop(self, peer: int) -> None:
-        """The peer is gone."""
+        """Cancel the transfer to a peer."""
         self._transfers.pop(peer, None)
 
     def clear(self) -> None:
-        """This node has another role."""
+        """Cancel all transfers after a change of role."""
         self._transfers.clear()
 
     def _drive(self, peer: int, now: float) -> None:
@@ -92,8 +92,8 @@ class SnapshotSender:
         timeout_s = self._link.settings.election_timeout_s_max
         all_sent = transfer.next_new == len(transfer.chunks)
         if all_sent and not transfer.in_flight and now - transfer.progress_s > timeout_s:
-            # All pieces arrived, but no word of the whole: the answer was lost, or the peer has started anew. The
-            # library asks for another transfer, whose first piece tells.
+            # All chunks were acknowledged but the installation was not: the reply was lost or the peer restarted. The
+            # library requests another transfer, whose first chunk shows which.
             del self._transfers[peer]
             return
         late = [number for number, sent in transfer.in_flight.items() if now - sent > timeout_s]

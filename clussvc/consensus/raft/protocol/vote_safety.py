@@ -1,7 +1,7 @@
-"""The promises of a node that has forgotten some of them: its files are those of an earlier moment.
+"""Voting rules for a node that was reverted to an earlier state, such as a backup or VM snapshot.
 
-Its vote, its word that it holds an entry, and the leases that rest on it are void (docs/decisions/nodes-put-back.md).
-It says so in a way that every leader understands: it only answers where the leader is to go on.
+Its votes, its acknowledgements and the leases based on them are void (docs/decisions/nodes-put-back.md). It signals
+this in a way that every leader understands: its replies only give the index to continue from.
 """
 
 from __future__ import annotations
@@ -9,28 +9,30 @@ from __future__ import annotations
 from clussvc.consensus.raft.protocol.link import LibraryLink
 
 NO_LEASE_ECHO = -1e18
-"""An echo that extends no lease."""
+"""An echo timestamp that extends no lease."""
 
 
 class VoteSafety:
-    """Whether this node may make any."""
+    """Decides whether this node may vote and acknowledge entries."""
 
     def __init__(self, link: LibraryLink, *, forgotten: bool) -> None:
         self._link = link
         self.reverted = forgotten
-        """Whether the promises of this node are void."""
+        """Whether this node was reverted to an earlier state, which voids its votes and acknowledgements."""
         self._positions: dict[int, tuple[int, int]] = {}
-        """How far the logs of the others go, as they have said since this node has forgotten."""
+        """The log positions that the other members have announced since this node was marked as reverted."""
         self._spent_term = 0
-        """Up to this term it may have voted before it has forgotten that."""
+        """The highest term in which this node may have voted before it was reverted."""
 
     def mark_reverted(self) -> None:
-        """This node has promised more than it knows of."""
+        """Mark this node as reverted: it has acknowledged more than its files contain."""
         self.reverted = True
         self._positions.clear()
 
     def mark_recovered(self) -> None:
-        """It holds again all that it can have promised. The next vote is for a later term than any before."""
+        """Mark this node as recovered: it again has everything it may have acknowledged. It next votes in a
+        new term.
+        """
         journal, term = self._link.journal, self._link.term
         self.reverted = False
         self._spent_term = term
@@ -38,22 +40,26 @@ class VoteSafety:
             journal.setCurrentTerm(term, str(self._link.node_id))
 
     def record_position(self, member: int, position: tuple[int, int]) -> None:
-        """Another member has said how far its log goes."""
+        """Record the log position that another member has announced."""
         self._positions[member] = position
 
     def recover_if_caught_up(self) -> None:
-        """When every member has said how far its log goes, and this one goes as far, it has all that there is."""
+        """Recover once every member has announced its position and this node's log is at least as new as all
+        of them.
+        """
         journal = self._link.journal
         position = journal.last_term, journal.last_index
         if self.reverted and self._knows_all_positions and position >= max(self._positions.values()):
             self.mark_recovered()
 
     def may_vote_in(self, term: int) -> bool:
-        """Whether it certainly has not voted in that term."""
+        """Return whether this node has certainly not voted in that term."""
         return term > self._spent_term
 
     def may_vote_for(self, last_term: int, last_index: int) -> bool:
-        """Who has forgotten votes for nobody who might lack something that there is."""
+        """Return whether this node may vote for that log. A reverted node votes only for a log as new as every
+        member's.
+        """
         newest = max(self._positions.values(), default=(0, 0))
         return not self.reverted or (self._knows_all_positions and (last_term, last_index) >= newest)
 

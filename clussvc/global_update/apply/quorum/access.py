@@ -1,4 +1,4 @@
-"""Recording whether a node can use the quorum disk or the witness."""
+"""Handler that records whether a node can use the quorum disk or the witness."""
 
 from __future__ import annotations
 

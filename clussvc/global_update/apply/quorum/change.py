@@ -1,7 +1,7 @@
-"""The choice of the quorum, and its settings.
+"""Handler that changes the quorum model or its settings.
 
-A local quorum and a majority node set have the same log, so one becomes the other by a word. A quorum disk has another
-log, on the disk. A change to a quorum with another log is a *cut*: the last update of the log that is left.
+A local quorum and a majority node set share the Raft log, so changing between them only changes the configuration. A
+quorum disk has its own log on the disk. A change to a quorum with a different log is the *final entry* of the old log.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _DISK = re.compile(r"[0-9a-f]{16}", re.ASCII)
 
 
 def check_quorum(quorum: Quorum) -> Report | None:
-    """Whether the settings of a quorum make sense by themselves; the disk itself is looked at by those who open it."""
+    """Check the quorum settings for consistency. The disk itself is checked by the nodes that open it."""
     (min_kb, max_kb), (shortest_ms, longest_ms) = LOG_KB_RANGE, HOLD_MS_RANGE
     if not min_kb <= quorum.max_log_kb <= max_kb:
         return bad_property("the quorum", "MaxLogSize", f"{quorum.max_log_kb} KB is outside {min_kb}..{max_kb}")
@@ -45,12 +45,12 @@ def check_quorum(quorum: Quorum) -> Report | None:
 
 
 def unsettled_nodes(config: Config) -> list[str]:
-    """The names of the nodes that may act by the majority that was before the quorum disk."""
+    """Return the names of the nodes that may still use leases from the majority that preceded the quorum disk."""
     return [node.name for node in config.nodes.values() if node.unsettled]
 
 
 def set_quorum(config: Config, update: SetQuorum) -> Result:
-    """All of it, or nothing."""
+    """Change the quorum or its settings atomically."""
     if update.quorum is not None:
         return _switch_log(config, update.quorum, update.voters_version, anew=update.anew)
     before = config.quorum
@@ -78,12 +78,12 @@ def set_quorum(config: Config, update: SetQuorum) -> Result:
         return Accepted(config=config)
     messages = []
     if kind is not before.kind:
-        messages.append(f"The quorum of cluster {config.name} is a {kind.value} now.")
+        messages.append(f"The quorum of cluster {config.name} is now a {kind.value}.")
     if quorum.max_log_kb != before.max_log_kb:
-        messages.append(f"The log on the quorum disk may grow to {quorum.max_log_kb} KB now.")
+        messages.append(f"The maximum size of the log on the quorum disk is now {quorum.max_log_kb} KB.")
     if hold_ms != before.hold_ms:
         now_ms = disk_timing(PROFILES[config.timing.profile], hold_ms).hold_ms
-        messages.append(f"The owner of the quorum disk holds it for {now_ms} ms at a time now.")
+        messages.append(f"The disk lease of the quorum disk is now {now_ms} ms.")
     return Accepted(
         config=with_timing(replace(config, quorum=quorum), quorum.timing_of(config.timing.profile)),
         records=event_records("cluster.quorum", " ".join(messages), kind="cluster", thing=config.name),
@@ -91,11 +91,11 @@ def set_quorum(config: Config, update: SetQuorum) -> Result:
 
 
 def with_timing(config: Config, timing: Timing) -> Config:
-    """The configuration by another timing.
+    """Return the configuration with another timing.
 
-    Raises ``voters_version``: whoever counted silences by the former one is refused, so that no node is declared down
-    while a lease of a slower kind runs (rule R3). After a change to a faster one, a node that has not said that it has
-    read of it is judged by the slowest timing there is (``timing_version``).
+    This increments ``voters_version``, so a NodeDown based on the old timing is refused and no node is declared down
+    while a longer lease still runs (rule R3). After a change to a faster timing, the slowest existing timing applies to
+    every node that has not confirmed the change (``timing_version``).
     """
     if timing == config.timing:
         return config
@@ -104,7 +104,7 @@ def with_timing(config: Config, timing: Timing) -> Config:
     return replace(
         config,
         timing=timing,
-        # The newest change to a faster timing is this one, and not one of the quorum.
+        # This change, not a quorum change, is now the latest change to a faster timing.
         quorum=replace(config.quorum, former_silence_ms=0) if quicker else config.quorum,
         voters_version=version,
         timing_version=version if quicker else config.timing_version,
@@ -123,15 +123,20 @@ def _check_single_node(config: Config, wanted: QuorumKind) -> Report | None:
 
 
 def _witness_in_the_way(before: Quorum, wanted: QuorumKind) -> Report:
-    """What the witness has decided counts for a majority node set alone, and for its own log."""
+    """Refuse the change because there is a witness. Its decisions are valid only for a majority node set and its own
+    log.
+    """
     why = "it has a witness; remove that first (cluster /quorum /witness:none)"
     return quorum_cannot_become(before.kind.value, wanted.value, why)
 
 
 def _switch_log(config: Config, wanted: Quorum, voters_version: int, *, anew: bool) -> Result:
-    """The last update of the present log. What follows it there is ignored by everybody; the log of the next generation
-    begins with the state after it (docs/decisions/change-of-quorum.md). ``anew``: only for the sake of that
-    (docs/decisions/forced-start.md)."""
+    """Apply the final entry of the current log.
+
+    All nodes ignore later entries of that log. The next generation's log starts from the resulting state
+    (docs/decisions/change-of-quorum.md). ``anew`` starts a new log without changing the quorum model
+    (docs/decisions/forced-start.md).
+    """
     before = config.quorum
     if wanted.generation != before.generation + 1 or voters_version != config.voters_version:
         return quorum_changed()
@@ -151,7 +156,7 @@ def _switch_log(config: Config, wanted: Quorum, voters_version: int, *, anew: bo
     version = config.voters_version + 1
     quicker = timing.faster_than(config.timing)
     settling = before.replicated and wanted.on_disk
-    # Somebody may hold the disk, or a lease, by a slower profile that was in force before.
+    # A node may still have a disk lease or a node lease from an earlier, slower profile.
     hold_ms = before.longest_hold_ms(config.timing.profile, any_profile=bool(config.timing_version))
     changed = replace(
         config,
@@ -165,10 +170,10 @@ def _switch_log(config: Config, wanted: Quorum, voters_version: int, *, anew: bo
         nodes = {node.id: replace(node, unsettled=node.up) for node in config.nodes.values()}
         changed = replace(changed, nodes=nodes)
     where = f" ({wanted.device})" if wanted.on_disk else ""
-    message = f"The quorum of cluster {config.name} is a {wanted.kind.value}{where} now."
-    because = f"an administrator has changed it; it was a {before.kind.value} before"
+    message = f"The quorum of cluster {config.name} is now a {wanted.kind.value}{where}."
+    because = f"an administrator changed it from a {before.kind.value}"
     if anew:
-        message, because = f"The log of cluster {config.name} begins anew.", "an administrator wants it to"
+        message, because = f"Cluster {config.name} has started a new Raft log.", "an administrator renewed the log"
     return Accepted(
         config=changed,
         records=event_records("cluster.quorum", message, kind="cluster", thing=config.name, because=because),
@@ -176,7 +181,7 @@ def _switch_log(config: Config, wanted: Quorum, voters_version: int, *, anew: bo
 
 
 def _check_majority_up(config: Config, wanted: Quorum) -> Report | None:
-    """Whether a majority of the voters is up; without one the change itself would take the quorum from everybody."""
+    """Check that a majority of the voters is up. Otherwise the change itself would lose quorum."""
     if not wanted.replicated:
         return None
     up = [voter for voter in config.voters if config.nodes[voter].up]

@@ -1,7 +1,6 @@
-"""The state with which a cluster goes on by force: a log of a later generation, and other voters
-(docs/decisions/forced-start.md).
+"""Forced quorum: the configuration with a new log generation and new voters (docs/decisions/forced-start.md).
 
-This is no update: it is applied to nothing that a log holds, but by a start that an administrator has forced.
+This is not an update in any log. It is applied when an administrator starts the service with forced quorum.
 """
 
 from __future__ import annotations
@@ -15,10 +14,10 @@ from clussvc.model.quorum import Quorum, QuorumKind
 
 
 def with_forced_quorum(config: Config, *, voters: frozenset[NodeId], generation: int) -> Config:
-    """A majority node set of these voters, or still a local quorum of the one node.
+    """Return the configuration with a majority node set of these voters. A single node's local quorum stays local.
 
-    Nobody is declared down here, and no group is released: that is decided in the new log as always, by the silences
-    that its voters hear, for as long as nodes may act that have not read of the change.
+    No node is declared down and no group is released here. The new log decides that in the usual way from missed
+    heartbeats, and waits as long as a node that has not learned of the change may still act.
     """
     before = config.quorum
     assert voters
@@ -38,7 +37,7 @@ def with_forced_quorum(config: Config, *, voters: frozenset[NodeId], generation:
         quorum=quorum,
         timing=timing,
         voters_version=version,
-        # Whoever has not said that it has read of this may act by slower times of the quorum before.
+        # A node that has not confirmed this version may still use the slower timing of the previous quorum.
         timing_version=version,
         nodes={node.id: replace(node, voter=node.id in voters, unsettled=False) for node in config.nodes.values()},
     )

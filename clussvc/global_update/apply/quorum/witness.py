@@ -1,8 +1,8 @@
-"""The file share witness: chosen by administrators, opened and closed by the coordinator
-(docs/decisions/tie-breakers.md).
+"""Handlers for the file share witness (docs/decisions/tie-breakers.md).
 
-Open means that the witness may drop one vote of the present version of the voters. Every change of the version closes
-it, so that no two nodes that act are ever further apart than one step between sets whose majorities meet.
+Administrators choose the witness, and the coordinator opens and closes it. While it is *open*, it may drop one vote of
+the current ``voters_version``. Every change of that version closes it. So the voter sets of any two acting nodes are at
+most one step apart, and their majorities overlap.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _TOKEN = re.compile(r"[0-9a-f]{16}", re.ASCII)
 
 
 def set_witness(config: Config, update: SetWitness) -> Result:
-    """Another witness, or none. What the former one has decided counts no more."""
+    """Set or remove the witness. Decisions of the previous witness become void."""
     if update.path and config.quorum.kind is not QuorumKind.MAJORITY:
         return witness_refused(f"the quorum is a {config.quorum.kind.value}, and only a majority node set counts votes")
     if len(update.path) > WITNESS_PATH_LENGTH_MAX or (update.path and not update.path.startswith("/")):
@@ -36,9 +36,9 @@ def set_witness(config: Config, update: SetWitness) -> Result:
         return quorum_change_unfinished(unsettled)
     witness = Witness(path=update.path, token=update.token) if update.path else Witness()
     message = (
-        f"The witness of cluster {config.name} is the file share {update.path} now."
+        f"The witness of cluster {config.name} is now the file share {update.path}."
         if update.path
-        else f"Cluster {config.name} has no witness any more."
+        else f"Cluster {config.name} no longer has a witness."
     )
     return Accepted(
         config=replace(config, witness=witness, voters_version=config.voters_version + 1),
@@ -47,14 +47,14 @@ def set_witness(config: Config, update: SetWitness) -> Result:
 
 
 def open_witness(config: Config, update: OpenWitness) -> Result:
-    """The coordinator has seen that every node that is up uses this version of the voters."""
+    """Open the witness. The coordinator has verified that every up node uses this ``voters_version``."""
     if update.voters_version != config.voters_version:
         return voters_changed()
     if not config.witness.configured or len(config.voters) % 2:
         return stale("there is no witness, or the votes are an odd number")
     if config.witness_open:
         return Accepted(config=config)
-    message = f"With {len(config.voters)} votes the witness may break a tie from now on."
+    message = f"With {len(config.voters)} votes, the witness may now break a tie."
     return Accepted(
         config=replace(config, witness=replace(config.witness, opened=config.voters_version)),
         records=event_records("cluster.witness-open", message, kind="cluster", thing=config.name),
@@ -62,12 +62,12 @@ def open_witness(config: Config, update: OpenWitness) -> Result:
 
 
 def close_witness(config: Config, update: CloseWitness) -> Result:
-    """The voters are to change, or the log; the same voters get another version, which is closed."""
+    """Close the witness before the voters or the log change, by giving the same voters a new version."""
     if update.voters_version != config.voters_version:
         return voters_changed()
     if not config.witness_open:
         return stale("the witness is closed")
-    message = "The witness may break no tie for now, since the voters are about to change."
+    message = "The witness cannot break a tie for now, because the voters are about to change."
     return Accepted(
         config=replace(config, voters_version=config.voters_version + 1),
         records=event_records("cluster.witness-closed", message, kind="cluster", thing=config.name),
@@ -75,7 +75,9 @@ def close_witness(config: Config, update: CloseWitness) -> Result:
 
 
 def drop_vote(config: Config, update: DropVote) -> Result:
-    """Whoever proposes it has read the decision of the witness, which is the same for everybody."""
+    """Remove the vote that the witness has dropped. The proposer has read that decision, which is the same for all
+    nodes.
+    """
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
@@ -86,8 +88,8 @@ def drop_vote(config: Config, update: DropVote) -> Result:
     if len(config.voters) == 1:
         return last_node(node.name)
     changed = replace(with_node(config, replace(node, voter=False)), voters_version=config.voters_version + 1)
-    message = f"Node {node.name} has no vote any more; the votes are {len(changed.voters)} now."
-    because = "half of the voters was not heard, and the witness decided for the other half"
+    message = f"Node {node.name} no longer has a vote; the number of votes is {len(changed.voters)}."
+    because = "half of the voters were unreachable, and the witness decided for the other half"
     return Accepted(
         config=changed,
         records=event_records(

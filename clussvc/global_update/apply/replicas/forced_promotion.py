@@ -19,7 +19,7 @@ from clussvc.model.states import MoveCause, ResourceState
 
 
 def uses_scores(config: Config, primary: Resource) -> bool:
-    """Whether the copies that the resource promotes are OCF agents."""
+    """Return whether the replicas that the resource promotes are OCF agents."""
     return any(replica.type == OCF_TYPE for replica in replicas_of(config, primary))
 
 
@@ -33,17 +33,20 @@ def force_promotion(config: Config, primary: Resource, node: Node) -> Result:
         return bad_argument(f"{primary.name!r} is meant to be offline. Bring it online first, then force a node.")
     online = (replica for replica in replicas_of(config, primary) if replica.state is ResourceState.ONLINE)
     if all(config.groups[replica.group].owned != node.id for replica in online):
-        return bad_argument(f"{primary.name!r} cannot be forced to {node.name}: no copy of it is online there.")
+        return bad_argument(f"{primary.name!r} cannot be forced to {node.name}: no replica is online there.")
     forced = with_resources(config, [replace(primary, in_step=(node.id,), term=primary.term + 1)])
     if (bad := check_can_own(forced, group, node.id)) is not None:
         return bad
     # The move is needed on the same node as well: it interrupts a Leadership that is waiting for a score.
-    moving = with_pending_move(group, node.id, MoveCause.OWNERS_CHANGED, f"an administrator forced {node.name} to lead")
+    moving = with_pending_move(
+        group, node.id, MoveCause.OWNERS_CHANGED, f"an administrator forced {node.name} to become the primary"
+    )
     return Accepted(
         config=with_groups(forced, [moving]),
         records=event_records(
             "copies.forced",
-            f"{node.name} may lead {primary.name} whatever its promotion score, although its data may be stale.",
+            f"{node.name} may become the primary of {primary.name} regardless of its promotion score, although its "
+            "data may be stale.",
             kind="resource",
             thing=primary.name,
             because=BY_ADMINISTRATOR,

@@ -1,7 +1,8 @@
-"""The record of a replicated database after a forced start, which may have continued from an old configuration.
+"""The WAL history of a replicated database after forced quorum, which may have continued from an old configuration.
 
-The in-sync set and the WAL position may then be outdated. So every node that can have a replica must report where its
-WAL ends, and the recorded position rises to the newest report, before a replica is promoted without /forceleader.
+The synchronous set and the WAL position may then be outdated. Before a replica is promoted without /forceleader, every
+node that can have a replica must therefore report the end of its WAL. The recorded position advances to the newest
+report.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ def await_positions(config: Config) -> Config:
 
 
 def prefer_missing_nodes(config: Config, listed: frozenset[NodeId]) -> Config:
-    """Below level 2: if the primary was not on a listed node, only the unlisted in-sync nodes stay in sync."""
+    """Below level 2: if the primary was not on a listed node, keep only the unlisted nodes in the synchronous set."""
     marked = []
     for primary in config.resources.values():
         missing = tuple(node for node in primary.in_step if node not in listed)
@@ -50,7 +51,7 @@ def _replica_nodes(config: Config, primary: Resource) -> tuple[str, ...]:
 
 
 def with_report(history: WalHistory | None, node: str, end: WalPosition | None) -> WalHistory | None:
-    """The history after the replica on ``node`` has reported the end of its WAL."""
+    """Return the history after the replica on ``node`` has reported the end of its WAL."""
     if history is None or end is None or node not in history.awaited:
         return history
     history = replace(history, awaited=tuple(each for each in history.awaited if each != node))
@@ -63,7 +64,7 @@ def with_report(history: WalHistory | None, node: str, end: WalPosition | None) 
 
 
 def without_waiting(history: WalHistory | None) -> WalHistory | None:
-    """The history after an administrator has chosen the primary."""
+    """Return the history after an administrator has chosen the primary."""
     if history is None:
         return None
     leap = TIMELINE_LEAP if history.awaited else 0

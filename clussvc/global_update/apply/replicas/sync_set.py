@@ -1,7 +1,7 @@
-"""Which nodes may lead a service of which each has a copy (docs/decisions/copies-with-one-leader.md).
+"""Handlers for the synchronous set: the replicas that may be promoted (docs/decisions/copies-with-one-leader.md).
 
-The leader's word counts only as long as it owns the group, and within its present *term*: what it said in an earlier
-one may arrive late, when it is true no more.
+An update from the primary is accepted only while it owns the group, and only in its current *term*. An update from an
+earlier term may arrive late, when it is no longer true.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ NOT_CAUGHT_UP: Final = "has not caught up with the present leader"
 
 
 def set_sync_set(config: Config, update: SetSyncSet) -> Result:
-    """The leader begins a term, or says which copies are in step with it."""
+    """Start a new term of the primary, or record which replicas are in sync with it."""
     resource = find_resource(config, update.resource)
     if isinstance(resource, Report):
         return resource
@@ -49,7 +49,7 @@ def set_sync_set(config: Config, update: SetSyncSet) -> Result:
     if not update.nodes and config.level >= 2 and uses_scores(config, resource):
         return Accepted(
             config=with_resources(config, [replace(resource, in_step=())])
-        )  # A forced promotion is used up.
+        )  # The forced promotion has been used.
     nodes = tuple(sorted(set(update.nodes) & config.nodes.keys()))
     if update.node not in nodes:
         return bad_argument(f"Who leads {resource.name!r} is in step with itself.")
@@ -60,7 +60,7 @@ def set_sync_set(config: Config, update: SetSyncSet) -> Result:
     if nodes == resource.in_step:
         return Accepted(config=config)
     lost = [config.node_name(node) for node in resource.in_step if node not in nodes]
-    message = f"In step with {resource.name}, and able to lead it: {_names(config, nodes)}."
+    message = f"In sync with {resource.name} and eligible for promotion: {_names(config, nodes)}."
     return Accepted(
         config=with_resources(config, [replace(resource, in_step=nodes)]),
         records=event_records(
@@ -68,7 +68,7 @@ def set_sync_set(config: Config, update: SetSyncSet) -> Result:
             message,
             kind="resource",
             thing=resource.name,
-            because=f"no commit waits for {', '.join(lost)} any more" if lost else "its copy has caught up",
+            because=f"commits no longer wait for {', '.join(lost)}" if lost else "its replica has caught up",
             severity=Severity.WARNING if lost else Severity.INFORMATION,
             node=config.node_name(update.node),
         ),
@@ -76,7 +76,7 @@ def set_sync_set(config: Config, update: SetSyncSet) -> Result:
 
 
 def report_replica_status(config: Config, update: ReportReplicaStatus) -> Result:
-    """They are kept with what leads, so that they are known of nodes that are down, too."""
+    """Store the replica status on the primary resource, so that it remains known for nodes that are down."""
     reporter = find_resource(config, update.resource)
     if isinstance(reporter, Report):
         return reporter
@@ -93,7 +93,7 @@ def report_replica_status(config: Config, update: ReportReplicaStatus) -> Result
 
 
 def _advanced(leader: Resource, update: ReportReplicaStatus) -> WalHistory | None:
-    """The history with the reported position. A late report never moves the position back."""
+    """Return the history with the reported position. A late report never moves the position back."""
     history, new = leader.history or WalHistory(), update.position
     if new is None or update.term != leader.term:
         return leader.history
@@ -109,7 +109,10 @@ def _advanced(leader: Resource, update: ReportReplicaStatus) -> WalHistory | Non
 
 
 def force_primary(config: Config, update: ForcePrimary) -> Result:
-    """An administrator takes a copy that may lack commits. Only while nobody leads, or two histories would begin."""
+    """Force the promotion of a replica that may lack commits.
+
+    This is allowed only while there is no primary, because two primaries would diverge (split brain).
+    """
     resource = find_resource(config, update.resource)
     if isinstance(resource, Report):
         return resource
@@ -126,17 +129,18 @@ def force_primary(config: Config, update: ForcePrimary) -> Result:
         return bad_argument(f"{resource.name!r} is on {config.node_name(leader)}: move the group to change its leader.")
     if leader is not None and not _is_idle(config, resource, node.id):
         return bad_argument(
-            f"{resource.name!r} is on {config.node_name(leader)}: move the group to change its leader, or take it"
-            " offline first to force one."
+            f"{resource.name!r} is on {config.node_name(leader)}. Move the group to change the primary, or take it "
+            "offline first to force one."
         )
     if leader not in (None, node.id):
-        because = f"{node.name} was forced to lead"
+        because = f"{node.name} was forced to become the primary"
         config = with_groups(config, [with_pending_move(group, node.id, MoveCause.ADMIN, because)])
     resource = replace(resource, history=without_waiting(resource.history))
-    # An in-sync node that has not had its turn yet loses nothing unless its data went back, so it is still checked.
+    # An in-sync node that has not been tried yet loses no commits unless its data was reverted, so its position is
+    # still checked.
     if resource.history is not None and (leader is not None or node.id not in resource.in_step):
         resource = replace(resource, history=replace(resource.history, position=None))
-    message = f"{node.name} may lead {resource.name}, though commits may be missing there."
+    message = f"{node.name} may become the primary of {resource.name}, although commits may be missing there."
     return Accepted(
         config=with_resources(config, [replace(resource, in_step=(node.id,), term=resource.term + 1)]),
         records=event_records(
@@ -152,7 +156,7 @@ def force_primary(config: Config, update: ForcePrimary) -> Result:
 
 
 def _is_idle(config: Config, resource: Resource, forced: NodeId) -> bool:
-    """Whether the owner of the group is no primary, and is not about to become one in place of ``forced``."""
+    """Return whether the group's owner is not a primary and is not about to become one instead of ``forced``."""
     group = config.groups[resource.group]
     if group.owned == forced:
         return resource.state is not ResourceState.ONLINE

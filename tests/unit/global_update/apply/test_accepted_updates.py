@@ -1,4 +1,4 @@
-"""What each accepted update does."""
+"""The effect of each accepted update."""
 
 from __future__ import annotations
 
@@ -71,8 +71,8 @@ def events(world: World) -> list[tuple[str, int]]:
     return [(record.name, record.event_id) for record in world.records]
 
 
-def test_founding() -> None:
-    """One voter that is not up, the built-in group without an owner, and the request's id as the cluster's."""
+def test_create_cluster() -> None:
+    """A new cluster has one voter that is not up, an unowned built-in group, and the request id as its id."""
     world = World()
     world.send(FOUND, request="unique")
     assert world.config is not None
@@ -83,7 +83,7 @@ def test_founding() -> None:
 
 
 def test_a_request_takes_effect_once(world: World) -> None:
-    """The same request id gets the same answer, changes nothing and leaves no record, accepted or refused."""
+    """A repeated request id gets the same result, changes nothing and adds no event, whether accepted or refused."""
     create = CreateGroup(group=GroupId("new"), name="new")
     world.send(create, request="once")
     once = world.config
@@ -95,8 +95,8 @@ def test_a_request_takes_effect_once(world: World) -> None:
     assert not world.node(N1).paused
 
 
-def test_memory_of_requests_is_bounded() -> None:
-    """The oldest request is forgotten first."""
+def test_recent_requests_are_bounded() -> None:
+    """The oldest request is dropped first."""
     world = World().do(FOUND)
     for number in range(RECENT_REQUESTS_MAX + 5):
         world.send(ResumeNode(node=N1), request=f"r{number}")
@@ -107,7 +107,7 @@ def test_memory_of_requests_is_bounded() -> None:
 
 
 def test_batch_keeps_what_is_accepted(world: World) -> None:
-    """Each update stands for itself; the answer is the first refusal; records come in order."""
+    """Each update is applied individually. The result is the first refusal, and events are in order."""
     applied = world.send(
         Batch(updates=(PauseNode(node=N1), ResumeNode(node=N2), DeleteGroup(group=SQL), PauseNode(node=N3)))
     )
@@ -119,7 +119,7 @@ def test_batch_keeps_what_is_accepted(world: World) -> None:
 
 
 def test_records_are_bounded(world: World) -> None:
-    """An entry has a thousand places; the last record counts the rest."""
+    """An entry has at most 1,000 records. The last one gives the number omitted."""
     pair = (PauseNode(node=N1), ResumeNode(node=N1))
     applied = world.send(Batch(updates=pair * 600))
     assert 1_000 == len(applied.records)
@@ -127,7 +127,7 @@ def test_records_are_bounded(world: World) -> None:
 
 
 def test_online_and_offline_of_a_group(world: World) -> None:
-    """Online wants all resources and gives each another try; offline takes the wish back."""
+    """Online sets the desired state of all resources and retries each. Offline clears the desired state."""
     world.do(OnlineGroup(group=SQL))
     assert world.group(SQL).persistent_state
     assert [(True, 1), (True, 1)] == [
@@ -139,8 +139,8 @@ def test_online_and_offline_of_a_group(world: World) -> None:
     assert not world.resource(APP).persistent_state
 
 
-def test_online_elsewhere_is_a_move_by_hand(world: World) -> None:
-    """With another node the owner has to let go first; with the same node nothing moves."""
+def test_online_on_another_node_is_a_manual_move(world: World) -> None:
+    """For another node, the owner must release the group first. For the current owner, nothing moves."""
     world.do(OnlineGroup(group=SQL, to=N1))
     assert world.group(SQL).move is None
     world.do(OnlineGroup(group=SQL, to=N2))
@@ -151,7 +151,7 @@ def test_online_elsewhere_is_a_move_by_hand(world: World) -> None:
 
 
 def test_one_resource_brings_its_providers(world: World) -> None:
-    """Online goes down to the providers, offline up to the dependents."""
+    """Online includes the providers, and offline includes the dependents."""
     world.do(OnlineResource(resource=APP))
     assert (True, True) == (world.resource(DISK).persistent_state, world.group(SQL).persistent_state)
     world.do(OfflineResource(resource=DISK))
@@ -160,7 +160,7 @@ def test_one_resource_brings_its_providers(world: World) -> None:
 
 
 def test_a_move_goes_through_a_release(world: World) -> None:
-    """Move, release, assign: the epoch rises, states begin anew, the record says from where to where and why."""
+    """After move, release and assign, the epoch is incremented, states are reset, and the event names both nodes."""
     world.report(APP, ON).do(by_hand(2))
     assert world.group(SQL).owned == N1
     world.do(GroupReleased(group=SQL, epoch=1, node=N1, because="stopped"))
@@ -175,15 +175,14 @@ def test_a_move_goes_through_a_release(world: World) -> None:
     assert "NODE1 to NODE2" in world.records[0].message
 
 
-def test_a_move_to_the_owner_is_nothing(world: World) -> None:
-    """Accepted without an effect and without a record."""
+def test_move_to_the_current_owner_does_nothing(world: World) -> None:
     world.do(by_hand(1))
     assert () == world.records
     assert world.group(SQL).move is None
 
 
-def test_a_group_without_an_owner_remembers_the_wish(world: World) -> None:
-    """The planner honours it at the next assignment."""
+def test_unowned_group_keeps_the_move_target(world: World) -> None:
+    """The planner uses the target at the next assignment."""
     world.do(MoveGroup(group=CORE, to=N3, cause=MoveCause.ADMIN, because="x"))
     move = world.group(CORE).move
     assert move is not None
@@ -194,8 +193,8 @@ def test_a_group_without_an_owner_remembers_the_wish(world: World) -> None:
     assert (N2, MoveCause.FIRST_PLACEMENT) == (first.to, first.cause)
 
 
-def test_failover_is_asked_granted_and_counted(world: World) -> None:
-    """The move answers the wish and is remembered with its time; the memory is bounded."""
+def test_failover_is_requested_granted_and_counted(world: World) -> None:
+    """The move answers the request and is counted with its time. The failover history is bounded."""
     world.do(RequestFailover(group=SQL, epoch=1, resource=APP, because="dead", at_ms=7))
     wish = world.group(SQL).failover
     assert wish is not None
@@ -214,8 +213,8 @@ def test_failover_is_asked_granted_and_counted(world: World) -> None:
     assert (*full[1:], 999) == world.group(SQL).failovers
 
 
-def test_failover_is_denied_and_the_halt_ends_with_online(world: World) -> None:
-    """A halted group is kept offline until somebody brings it, or a resource of it, online."""
+def test_halted_group_resumes_when_brought_online(world: World) -> None:
+    """A denied failover can halt the group until it or one of its resources is brought online."""
     for ending in (OnlineGroup(group=SQL), OnlineResource(resource=DISK)):
         world.do(RequestFailover(group=SQL, epoch=1, resource=APP, because="dead", at_ms=7))
         world.do(DenyFailover(group=SQL, epoch=1, because="too often", halt=True))
@@ -225,8 +224,8 @@ def test_failover_is_denied_and_the_halt_ends_with_online(world: World) -> None:
         assert not world.group(SQL).halted
 
 
-def test_a_death_releases_everything(world: World) -> None:
-    """Groups of the dead are free, their resources offline, and only a wish for another node survives."""
+def test_node_down_releases_its_groups(world: World) -> None:
+    """The groups are released, their resources are offline, and only a move to another node stays pending."""
     world.report(APP, ON).do(by_hand(2))
     world.do(NodeDown(node=N1, incarnation=1, voters_version=3, because="silence"))
     assert (NodeState.DOWN, "silence") == (world.node(N1).state, world.node(N1).down_because)
@@ -239,8 +238,8 @@ def test_a_death_releases_everything(world: World) -> None:
     assert [("node.down", 1135)] == events(world)
 
 
-def test_an_admission_releases_everything(world: World) -> None:
-    """The new incarnation holds nothing; its groups may come back in place, also when it is paused."""
+def test_readmission_releases_the_nodes_groups(world: World) -> None:
+    """The new incarnation owns nothing. It may get its groups back, even if it is paused."""
     world.do(PauseNode(node=N1)).up(N1)
     assert (2, NodeState.PAUSED) == (world.node(N1).incarnation, world.node(N1).state)
     assert (None, N1) == (world.group(SQL).owned, world.group(SQL).owner)
@@ -249,8 +248,8 @@ def test_an_admission_releases_everything(world: World) -> None:
     assert [("group.placed", 0)] == events(world)
 
 
-def test_a_stop_hands_over_and_says_farewell(world: World) -> None:
-    """The groups are to leave; the farewell needs no majority; what is wanted stays wanted."""
+def test_clean_stop_hands_over_the_groups(world: World) -> None:
+    """The groups start to move, reporting the stop needs no majority, and desired states are kept."""
     world.do(OnlineGroup(group=SQL), StopNode(node=N1))
     move = world.group(SQL).move
     assert move is not None
@@ -265,8 +264,8 @@ def test_a_stop_hands_over_and_says_farewell(world: World) -> None:
     assert not world.node(N1).stopping
 
 
-def test_eviction_leaves_no_trace(world: World) -> None:
-    """Lists, wishes and last owners forget the node, and its number is not given again."""
+def test_eviction_removes_all_references_to_the_node(world: World) -> None:
+    """The node disappears from owner lists, move targets and last owners, and its number is not reused."""
     world.do(
         SetPreferredOwners(group=SQL, nodes=(N2, N1)),
         RemovePossibleOwner(resource=SITE, node=N3),
@@ -287,8 +286,7 @@ def test_eviction_leaves_no_trace(world: World) -> None:
     assert [("node.evicted", 1011)] == events(world)
 
 
-def test_a_node_that_comes_back_is_not_evicted_by_an_old_wish(world: World) -> None:
-    """The wish was for a node that is down; admission ends it."""
+def test_readmission_cancels_a_pending_eviction(world: World) -> None:
     world.do(ConfirmNodeDown(node=N2), EvictNode(node=N2))
     assert world.config is not None
     node = world.config.nodes[N2]
@@ -298,8 +296,8 @@ def test_a_node_that_comes_back_is_not_evicted_by_an_old_wish(world: World) -> N
     assert not world.config.nodes[N2].evicting
 
 
-def test_a_vote_that_holds_the_quorum_is_not_taken(world: World) -> None:
-    """N2 is down, and N3 is declared down but still speaks: with the votes of N1 and N2 alone there is no majority."""
+def test_vote_needed_for_quorum_is_not_removed(world: World) -> None:
+    """N2 is down, and N3 is declared down but may still grant leases. N1 and N2 alone would have no majority."""
     world.do(ConfirmNodeDown(node=N3), EvictNode(node=N3), ConfirmNodeDown(node=N2))
     assert world.config is not None
     refused = world.send(SetVoter(node=N3, voter=False, voters_version=world.config.voters_version)).refusal
@@ -314,8 +312,8 @@ def test_a_vote_that_holds_the_quorum_is_not_taken(world: World) -> None:
     assert SetVoter(node=N3, voter=False, voters_version=world.config.voters_version) == next_eviction(world.config)
 
 
-def test_reports_tell_transitions(world: World) -> None:
-    """Resources and their groups; late lines about other owners' groups are ignored."""
+def test_state_reports_produce_events(world: World) -> None:
+    """Resources and groups get events. Late reports about groups of other owners are ignored."""
     world.do(
         ReportStates(
             node=N1,
@@ -334,8 +332,8 @@ def test_reports_tell_transitions(world: World) -> None:
     assert () == world.records
 
 
-def test_a_failure_is_told_though_no_state_shows_it(world: World) -> None:
-    """A quick restart left the state as it was; the group may even have left, or the resource been deleted."""
+def test_failure_event_without_a_state_change(world: World) -> None:
+    """A quick restart leaves the state unchanged. The group may even have moved, or the resource been deleted."""
     world.report(APP, ON)
     failure = ResourceFailure(resource=APP, detail="no answer", because="1 of 3 restarts used", count=2, ago_ms=4_100)
     lost = ResourceFailure(resource=ResourceId("gone"), detail="x")
@@ -347,8 +345,7 @@ def test_a_failure_is_told_though_no_state_shows_it(world: World) -> None:
     assert ON is world.resource(APP).state
 
 
-def test_what_sets_the_same_value_is_nothing_to_remember(world: World) -> None:
-    """A script sets its properties at every start; the first time tells that it did, and nobody else."""
+def test_setting_the_same_value_adds_no_event(world: World) -> None:
     update = SetResourceProperties(
         resource=APP, private={"CommandLine": "x"}, because="the resource itself set it on NODE1"
     )
@@ -360,7 +357,7 @@ def test_what_sets_the_same_value_is_nothing_to_remember(world: World) -> None:
 
 
 def test_possible_owners(world: World) -> None:
-    """From all nodes to a list and back; a resource in use drives its group away."""
+    """Owners can be removed and added back. Removing the node of a resource in use moves its group."""
     world.do(RemovePossibleOwner(resource=APP, node=N1))
     assert ((N2, N3), None) == (world.resource(APP).possible_owners, world.group(SQL).move)
     world.do(AddPossibleOwner(resource=APP, node=N1))
@@ -371,16 +368,14 @@ def test_possible_owners(world: World) -> None:
     assert MoveCause.OWNERS_CHANGED is move.cause
 
 
-def test_a_resource_moves_with_what_is_tied_to_it(world: World) -> None:
-    """The whole component changes its group; states stay, since the owner is the same."""
+def test_resource_moves_with_its_dependencies_and_keeps_its_state(world: World) -> None:
     world.report(APP, ON).do(MoveResource(resource=DISK, group=WEB))
     assert [WEB, WEB] == [world.resource(each).group for each in (DISK, APP)]
     assert ON is world.resource(APP).state
     world.do(DeleteGroup(group=SQL))
 
 
-def test_dependencies_come_and_go(world: World) -> None:
-    """The inverse restores, and then a delete is allowed."""
+def test_dependencies_can_be_removed_and_added(world: World) -> None:
     world.do(RemoveDependency(resource=APP, provider=DISK), DeleteResource(resource=DISK))
     assert world.config is not None
     assert DISK not in world.config.resources
@@ -388,14 +383,13 @@ def test_dependencies_come_and_go(world: World) -> None:
     assert (APP,) == world.resource(SITE).depends_on
 
 
-def test_fail_raises_the_ticket(world: World) -> None:
-    """The owner sees the change of the number."""
+def test_fail_increments_the_fail_ticket(world: World) -> None:
     world.report(APP, ON).do(FailResource(resource=APP))
     assert 1 == world.resource(APP).fail_ticket
 
 
 def test_properties_are_stored(world: World) -> None:
-    """Each kind of object, common and private, with resets."""
+    """Common and private properties are stored and reset for each kind of object."""
     world.do(
         SetGroupProperties(group=SQL, common={"failoverperiod": "0x5", "AutoFailbackType": 1}, private={"Note": "x"}),
         SetResourceProperties(resource=APP, common={"RestartThreshold": 7}, private={"commandline": "true"}),
@@ -415,16 +409,16 @@ def test_properties_are_stored(world: World) -> None:
     assert (6, {}) == (world.group(SQL).failover_period_h, world.group(SQL).private)
 
 
-def test_slower_timings_void_counted_silences(world: World) -> None:
-    """Whoever counted by the faster profile is refused, so nobody is declared down within a longer lease."""
+def test_slower_timing_refuses_node_down_based_on_the_old_one(world: World) -> None:
+    """No node may be declared down by the faster profile while a longer lease is running."""
     world.do(SetClusterProperties(common={"TimingProfile": "wan"}))
     refusal = world.send(NodeDown(node=N1, incarnation=1, voters_version=3, because="silence")).refusal
     assert refusal is not None
     assert "voters-changed" == refusal.code
 
 
-def test_faster_timings_say_from_which_version_on_nodes_are_judged_by_them(world: World) -> None:
-    """Slower ones leave that as it is, since they are judged by later; entries of earlier releases are refused."""
+def test_faster_timing_sets_the_timing_version(world: World) -> None:
+    """A slower timing leaves it unchanged. A faster one in an entry from an earlier release is refused."""
 
     def change(profile: str, *, quicker: bool = True) -> tuple[str, int, int]:
         world.send(SetClusterProperties(common={"TimingProfile": profile}, quicker=quicker))
@@ -442,7 +436,7 @@ def test_faster_timings_say_from_which_version_on_nodes_are_judged_by_them(world
 
 
 def test_names_may_change_their_case(world: World) -> None:
-    """Every kind can be renamed; an object does not stand in its own way."""
+    """Every kind of object can be renamed, and an object does not conflict with its own name."""
     world.do(
         Rename(kind="cluster", id="", name="OTHER"),
         Rename(kind="node", id="1", name="node1"),
@@ -459,7 +453,7 @@ def test_names_may_change_their_case(world: World) -> None:
 
 
 def test_arguments_are_never_changed(world: World) -> None:
-    """Applying twice to one configuration gives the same, and the configuration stays what it was."""
+    """Applying a proposal twice to one configuration gives equal results and leaves that configuration unchanged."""
     before = world.config
     assert before is not None
     twin = replace(before)

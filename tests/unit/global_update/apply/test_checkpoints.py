@@ -1,4 +1,4 @@
-"""Files that follow resources, as the log has them."""
+"""Checkpoints in the replicated configuration."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ CONF, KEY = "/etc/shop.conf", "/etc/shop.key"
 
 @pytest.fixture
 def config() -> Config:
-    """NODE1 owns the group of R, which two paths follow."""
+    """NODE1 owns the group of R, which has two checkpoints."""
     made = cluster(node(1), node(2), group("WEB", 1), resource("r", "WEB"), resource("s", "WEB"))
     return done(set_checkpoints(replace(made, level=1), SetCheckpoints(resource=R, add=(CONF, KEY))))
 
@@ -38,8 +38,8 @@ def saved(config: Config, path: str, content: str, by: NodeId = N1) -> Accepted 
     return save_checkpoint(config, SaveCheckpoint(checkpoint=checkpoint_id(R, path), node=by, content=content))
 
 
-def test_another_node_is_told_what_was_saved(config: Config) -> None:
-    """Who saved it has it, or something newer."""
+def test_saved_content_is_sent_only_to_other_nodes(config: Config) -> None:
+    """The node that saved the content already has it or a newer version."""
     config = done(saved(config, CONF, "new"))
 
     assert [("new", 1), ("", 0)] == [(each.content, each.version) for each in checkpoint_specs(config, R, N2)]
@@ -47,22 +47,22 @@ def test_another_node_is_told_what_was_saved(config: Config) -> None:
     assert () == checkpoint_specs(config, ResourceId("s"), N1)
 
 
-def test_only_the_owner_knows(config: Config) -> None:
-    """What others say is late, and so is a word on what follows no more."""
+def test_only_the_owner_can_save(config: Config) -> None:
+    """Saves from other nodes and saves of removed checkpoints are late and ignored."""
     assert config is done(saved(config, CONF, "late", by=N2))
     without = done(set_checkpoints(config, SetCheckpoints(resource=R, remove=(CONF,))))
     assert without is done(saved(without, CONF, "late"))
 
 
 def test_adding_again_keeps_what_was_saved(config: Config) -> None:
-    """A key that was stored readable is not kept so."""
+    """Below level 2, content that was stored unencrypted is dropped when the checkpoint becomes secret."""
     config = done(saved(config, KEY, "readable"))
     assert config is done(set_checkpoints(config, SetCheckpoints(resource=R, add=(KEY,))))
     hidden = done(set_checkpoints(config, SetCheckpoints(resource=R, add=(KEY,), secret=True)))
     assert "" == hidden.checkpoints[checkpoint_id(R, KEY)].content
 
 
-def test_they_go_with_their_resource(config: Config) -> None:
+def test_checkpoints_are_deleted_with_their_resource(config: Config) -> None:
     assert {} == done(delete_resource(config, DeleteResource(resource=R))).checkpoints
 
 
@@ -74,7 +74,7 @@ def test_they_go_with_their_resource(config: Config) -> None:
         ("CHECKPOINT_BYTES_SUM_MAX", "all resources together may have 10"),
     ],
 )
-def test_there_are_limits(config: Config, monkeypatch: pytest.MonkeyPatch, limit: str, words: str) -> None:
+def test_size_limits(config: Config, monkeypatch: pytest.MonkeyPatch, limit: str, words: str) -> None:
     config = done(saved(config, KEY, "12345"))
     monkeypatch.setattr(checkpoints, limit, 10)
     done(saved(config, CONF, "12345"))
@@ -94,18 +94,18 @@ def test_there_are_limits(config: Config, monkeypatch: pytest.MonkeyPatch, limit
         ("/etc/../shadow", "below"),
     ],
 )
-def test_paths_that_follow_nothing(config: Config, path: str, words: str) -> None:
+def test_invalid_paths_are_refused(config: Config, path: str, words: str) -> None:
     refused = set_checkpoints(config, SetCheckpoints(resource=R, add=(path,)))
     assert isinstance(refused, Report) and words in refused.message
 
 
-def test_older_nodes_could_not_read_them(config: Config) -> None:
+def test_checkpoints_need_level_1(config: Config) -> None:
     refused = set_checkpoints(replace(config, level=0), SetCheckpoints(resource=R, add=("/etc/other",)))
     assert isinstance(refused, Report) and "cluster /upgrade" in refused.message
 
 
 @pytest.mark.parametrize(("level", "kib"), [(1, 192), (2, 256)])
-def test_the_monitor_is_told_the_limit_that_the_log_enforces(config: Config, level: int, kib: int) -> None:
+def test_monitor_gets_the_limit_that_apply_enforces(config: Config, level: int, kib: int) -> None:
     """From level 2 on the compressed bytes count, and not their base64 text."""
     config = replace(config, level=level)
     assert set(size_limits(config).values()) == {kib << 10}

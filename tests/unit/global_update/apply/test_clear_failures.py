@@ -1,4 +1,4 @@
-"""What ends the count of a group's failures; below functional level 1 as in earlier releases."""
+"""Resetting a group's fail count. Below functional level 1, the behaviour of release 0.1.0 is kept."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.unit.global_update.world import APP, DISK, N2, SQL, World
 
 
 def failing(world: World, level: int) -> World:
-    """A group with a past that asks for another failover."""
+    """Give the group earlier failovers and a pending failover request."""
     if level:
         world.do(SetLevel(level=level))
     assert world.config is not None
@@ -34,8 +34,8 @@ def past(group: Group) -> tuple[object, ...]:
     return group.failovers, group.network_failovers, group.failover is not None
 
 
-def test_by_command(world: World) -> None:
-    """Everything is forgotten, and who is wanted online gets another try; nobody else."""
+def test_clear_failures_resets_the_counts(world: World) -> None:
+    """All counts are reset, and only resources that should be online are retried."""
     failing(world, 1)
     wanted = replace(world.resource(APP), persistent_state=True)
     unwanted = replace(world.resource(DISK), persistent_state=False)
@@ -64,7 +64,9 @@ def test_by_command(world: World) -> None:
     ],
     ids=["a provider", "a time limit", "by the resource itself", "as at fab5760"],
 )
-def test_by_a_mended_property(world: World, level: int, update: Update, kept: bool) -> None:
+def test_property_change_by_an_administrator_resets_the_counts(
+    world: World, level: int, update: Update, kept: bool
+) -> None:
     failing(world, level)
     before = past(world.group(SQL))
     world.do(update)
@@ -73,7 +75,7 @@ def test_by_a_mended_property(world: World, level: int, update: Update, kept: bo
 
 
 @pytest.mark.parametrize(("level", "own", "of_networks"), [(0, (1, 2, 9), ()), (1, (1, 2), (3, 9))])
-def test_lost_networks_are_counted_apart(
+def test_network_failovers_are_counted_separately(
     world: World, level: int, own: tuple[int, ...], of_networks: tuple[int, ...]
 ) -> None:
     failing(world, level)

@@ -1,4 +1,4 @@
-"""Properties that are set only if others are as expected: compare-and-set in the order of the log."""
+"""Compare-and-set of properties, evaluated in log order."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ Values = dict[str, PropertyValue | None]
 
 @pytest.fixture
 def world() -> World:
-    """The group SQL with two properties of each sort."""
+    """The group SQL with two common and two private properties."""
     set_up = SetGroupProperties(
         group=SQL, common={"Description": "old", "FailoverPeriod": 7}, private={"Note": "a", "Names": ("x", "y")}
     )
@@ -23,7 +23,7 @@ def world() -> World:
 
 
 def refusal(world: World, *, common: Values | None = None, private: Values | None = None) -> Report | None:
-    """What a change is answered that expects these values."""
+    """Send a change that expects these values, and return its refusal."""
     update = SetGroupProperties(
         group=SQL,
         common={"Description": "new"},
@@ -46,7 +46,7 @@ def refusal(world: World, *, common: Values | None = None, private: Values | Non
     ],
 )
 def test_a_change_is_made_when_all_is_as_expected(world: World, common: Values, private: Values) -> None:
-    """Names in any case, numbers in any spelling; None is the default, or nothing at all."""
+    """Names are case-insensitive and numbers may have any spelling. None means the default, or not set."""
     assert None is refusal(world, common=common, private=private)
     assert "new" == world.group(SQL).description
     assert "b" == world.group(SQL).private["Note"]
@@ -65,8 +65,10 @@ def test_a_change_is_made_when_all_is_as_expected(world: World, common: Values, 
         ({"Description": "old"}, {"Note": "b"}, "Note"),
     ],
 )
-def test_nothing_is_changed_when_something_is_not(world: World, common: Values, private: Values, name: str) -> None:
-    """One value that differs refuses the whole change, and is named."""
+def test_one_unexpected_value_refuses_the_whole_change(
+    world: World, common: Values, private: Values, name: str
+) -> None:
+    """The refusal names the property that differs."""
     before = world.group(SQL)
     report = refusal(world, common=common, private=private)
     assert report is not None
@@ -78,8 +80,8 @@ def test_nothing_is_changed_when_something_is_not(world: World, common: Values, 
 
 
 @pytest.mark.parametrize("common", [{"Colour": "red"}, {"FailoverPeriod": "long"}, {"Name": "SQL"}])
-def test_what_no_property_can_be_is_refused_as_that(world: World, common: Values) -> None:
-    """It would never be met, and the reason is not that somebody else was first."""
+def test_invalid_expected_value_is_refused_as_invalid(world: World, common: Values) -> None:
+    """The expectation could never be met, so it is not reported as a concurrent change."""
     report = refusal(world, common=common)
     assert report is not None
     assert report.code in {"unknown-property", "bad-property", "read-only-property"}
@@ -87,15 +89,15 @@ def test_what_no_property_can_be_is_refused_as_that(world: World, common: Values
 
 
 def test_of_two_that_expect_the_same_one_wins(world: World) -> None:
-    """The second one finds what the first one left."""
+    """The second change sees the value that the first one set."""
     assert None is refusal(world, private={"Note": "a"})
     report = refusal(world, private={"Note": "a"})
     assert report is not None
     assert "is 'b', not 'a'" in report.message
 
 
-def test_a_repeated_request_is_not_judged_by_its_own_effect(world: World) -> None:
-    """Sent again because its outcome was unknown, it is answered as it was."""
+def test_repeated_request_does_not_conflict_with_itself(world: World) -> None:
+    """A request that is repeated after an unknown outcome gets its original result."""
     update = SetGroupProperties(group=SQL, private={"Note": "b"}, expected_private={"Note": "a"})
     assert None is world.send(update, request="once").refusal
     assert None is world.send(update, request="once").refusal
@@ -103,7 +105,7 @@ def test_a_repeated_request_is_not_judged_by_its_own_effect(world: World) -> Non
 
 
 def test_long_values_are_shortened_in_the_refusal(world: World) -> None:
-    """Every node remembers refusals for a while."""
+    """Every node stores refusals for a while."""
     world.do(SetGroupProperties(group=SQL, private={"Note": "x" * 60_000}))
     report = refusal(world, private={"Note": "y" * 60_000})
     assert report is not None

@@ -1,4 +1,4 @@
-"""Fence devices in the configuration, what a fenced node leaves behind, and quarantine."""
+"""Fence devices, fenced nodes and quarantine."""
 
 from __future__ import annotations
 
@@ -100,7 +100,7 @@ def test_refusals_change_nothing(world: World, update: Update, code: str) -> Non
     assert (world.config.fence_devices, world.config.nodes) == (before.fence_devices, before.nodes)
 
 
-def test_there_are_not_endlessly_many(world: World) -> None:
+def test_number_of_fence_devices_is_limited(world: World) -> None:
     for number in range(FENCE_DEVICES_MAX - 1):
         world.do(create(FenceDeviceId(f"d{number}"), f"D{number}"))
     refusal = world.send(create(FenceDeviceId("more"), "More")).refusal
@@ -109,7 +109,7 @@ def test_there_are_not_endlessly_many(world: World) -> None:
 
 
 def test_a_fenced_node_is_down_and_has_released_everything(world: World) -> None:
-    """Whatever the set of voters was when it was decided: no silence was counted."""
+    """The update does not depend on the set of voters, because no missed heartbeats were counted."""
     owned = world.group(SQL)
     world.do(GroupReleased(group=SQL, epoch=owned.epoch, node=N1, because="a test")).assign(SQL, N2)
     world.do(FencingFailed(node=N2, incarnation=1, because="no answer"))
@@ -131,14 +131,14 @@ def test_a_fenced_node_is_down_and_has_released_everything(world: World) -> None
     assert world.node(N2).up
 
 
-def test_an_evicted_node_takes_its_devices_along(world: World) -> None:
+def test_eviction_deletes_the_nodes_fence_devices(world: World) -> None:
     world.do(ConfirmNodeDown(node=N2), EvictNode(node=N2))
     world.do(SetVoter(node=N2, voter=False, voters_version=3), RemoveNode(node=N2))
     assert world.config is not None
     assert world.config.fence_devices == {}
 
 
-# --- quarantine ---------------------------------------------------------------------------------------------------
+# --- Quarantine -------------------------------------------------------------------------------------------------------
 
 
 def flapping(threshold: int = 2, **more: int) -> World:
@@ -152,7 +152,7 @@ def lose(world: World, node: NodeId = N2) -> None:
     world.do(NodeDown(node=node, incarnation=known.incarnation, voters_version=version, because="silence"))
 
 
-def test_nobody_is_kept_out_by_default() -> None:
+def test_quarantine_is_off_by_default() -> None:
     world = three_nodes()
     for _ in range(20):
         lose(world)
@@ -160,7 +160,7 @@ def test_nobody_is_kept_out_by_default() -> None:
     assert world.node(N2).losses == ()
 
 
-def test_who_is_lost_too_often_is_kept_out() -> None:
+def test_node_that_fails_too_often_is_quarantined() -> None:
     world = flapping()
     lose(world)
     world.up(N2)
@@ -176,7 +176,7 @@ def test_who_is_lost_too_often_is_kept_out() -> None:
     assert (world.node(N2).losses, world.node(N2).quarantined_until_ms) == ((), 0)
 
 
-def test_a_stop_is_no_loss() -> None:
+def test_clean_stop_does_not_count_as_a_failure() -> None:
     world = flapping(1)
     stop = NodeDown(node=N2, incarnation=1, voters_version=3, because="it ends", stopped=True)
     world.do(stop)
@@ -184,8 +184,8 @@ def test_a_stop_is_no_loss() -> None:
     assert world.node(N2).up
 
 
-def test_a_restart_that_nobody_noted_is_a_loss() -> None:
-    """It asks under a new boot although the log calls it up: its crash was quicker than the silence."""
+def test_undetected_restart_counts_as_a_failure() -> None:
+    """The node requests admission while it is still marked up, because it restarted before the timeout."""
     world = flapping()
     world.up(N1)
     assert len(world.node(N1).losses) == 1
@@ -195,8 +195,8 @@ def test_a_restart_that_nobody_noted_is_a_loss() -> None:
     assert world.group(SQL).released
 
 
-def test_old_losses_do_not_count() -> None:
-    """Each change in this world comes a millisecond after the other."""
+def test_old_failures_do_not_count() -> None:
+    """The clock of the test world advances by one millisecond for each update."""
     world = flapping(3, QuarantinePeriod=1)
     lose(world)
     world.up(N2)
@@ -207,7 +207,7 @@ def test_old_losses_do_not_count() -> None:
     assert len(world.node(N2).losses) == 1
 
 
-def test_it_ends_by_itself() -> None:
+def test_quarantine_expires() -> None:
     world = flapping(1, QuarantineDuration=1)
     lose(world)
     for _ in range(1_000):
@@ -216,7 +216,7 @@ def test_it_ends_by_itself() -> None:
     assert (world.node(N2).losses, world.node(N2).quarantined_until_ms) == ((), 0)
 
 
-def test_the_last_one_is_not_kept_out() -> None:
+def test_last_node_is_not_quarantined() -> None:
     """A flapping node is better than none."""
     world = flapping(1)
     for node in (N1, N2, N3):

@@ -1,4 +1,4 @@
-"""The state with which a cluster goes on by force."""
+"""The configuration after forced quorum."""
 
 from __future__ import annotations
 
@@ -23,8 +23,8 @@ def test_the_listed_nodes_are_the_voters_and_nobody_is_declared_down() -> None:
     assert after.voters_version > before.voters_version
 
 
-def test_after_a_disk_nobody_is_declared_down_while_somebody_may_hold_it() -> None:
-    """The new voters wait for as long as an owner or a lease of the disk can have lasted."""
+def test_forced_quorum_after_a_disk_waits_for_its_leases() -> None:
+    """The new voters wait as long as a disk lease or a node lease from the disk can last."""
     base = cluster(node(1), node(2))
     before = replace(base, quorum=DISK, timing=DISK.timing_of(base.timing.profile))
     after = with_forced_quorum(before, voters=frozenset({NodeId(2)}), generation=4)
@@ -40,7 +40,7 @@ def test_a_local_quorum_of_one_node_stays_one() -> None:
     assert with_forced_quorum(before, voters=frozenset({NodeId(1)}), generation=9).quorum.kind is QuorumKind.LOCAL
 
 
-def test_what_the_witness_has_decided_before_counts_no_more() -> None:
+def test_earlier_witness_decision_is_void() -> None:
     before = cluster(node(1), node(2))
     before = replace(before, witness=Witness(path="/mnt/w", token="0" * 16, opened=before.voters_version))
     assert before.witness_open

@@ -1,4 +1,4 @@
-"""Each update has one function that applies it."""
+"""Every update has exactly one handler."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Laws that hold whatever is proposed, in whatever order: random updates against the rules R1 to R3.
+"""Property-based tests: random sequences of updates must preserve the invariants and rules R1 to R3.
 
-The updates are drawn over a few identifiers, and preconditions (epochs, incarnations, versions) around the values that
-hold, so that many are accepted and many come late.
+Updates are drawn over a few ids, with preconditions (epochs, incarnations, versions) near the current values. So many
+are accepted and many are stale.
 """
 
 from __future__ import annotations
@@ -326,13 +326,13 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
         failures=st.lists(FAILURE, max_size=2).map(tuple),
     ),
 )
-"""One strategy for each update, so that none is forgotten (see test_every_update_is_drawn)."""
+"""One strategy for each update; test_every_update_is_drawn checks that none is missing."""
 
 REQUESTS = st.integers(0, 10_000)
 
 
 def fitted(config: Config, update: Update) -> Update:
-    """The update with the preconditions that hold now; otherwise nearly all would come too late."""
+    """Return the update with the current preconditions. Otherwise nearly all updates would be stale."""
     match update:
         case NodeUp() if update.node in config.nodes:
             node = config.nodes[update.node]
@@ -371,14 +371,13 @@ def fitted(config: Config, update: Update) -> Update:
 
 
 def test_every_update_is_drawn() -> None:
-    """The list above names every update there is."""
     drawn = {name for name in globals() if isinstance(globals()[name], type)}
     wanted = {kind.__name__ for kind in Update.__args__}
     assert wanted <= drawn
 
 
 def check_configuration(config: Config) -> None:
-    """What is true of every configuration that the log can lead to."""
+    """Assert the invariants of every reachable configuration."""
     for group in config.groups.values():
         owner = group.owned
         assert owner is None or config.nodes[owner].up, "only a node that is up owns a group"
@@ -410,7 +409,7 @@ def check_configuration(config: Config) -> None:
 
 
 def check_instances(config: Config) -> None:
-    """What is true of parallel groups, and of nothing else."""
+    """Assert the invariants of parallel groups."""
     again, told = with_instances(config)
     assert (config.groups, config.resources, ()) == (again.groups, again.resources, told), "all is in step already"
     for group in config.groups.values():
@@ -437,7 +436,7 @@ def check_instances(config: Config) -> None:
 
 
 def check_step(before: Config, applied: Applied, update: Update) -> None:
-    """What is true of every step from one configuration to the next by one plain update."""
+    """Assert the invariants of a transition by one update that is not a batch."""
     after = applied.config
     assert (before.cluster, before.default_group) == (after.cluster, after.default_group)
     if applied.refusal is not None:
@@ -449,7 +448,7 @@ def check_step(before: Config, applied: Applied, update: Update) -> None:
             assert group.released
             continue
         if group.instance_of is None and before.instances_of(group.id):
-            # It remembers the epochs of instances that are gone.
+            # The parent stores the highest epoch of removed instances.
             assert old.epoch <= group.epoch
             assert group.released
             continue
@@ -488,7 +487,7 @@ def proposal(request: int, update: Update) -> Proposal:
 
 Step = tuple[int, bool, Update]
 CUTS: st.SearchStrategy[Update] = st.builds(SetQuorum, quorum=QUORUMS, voters_version=st.integers(3, 7))
-"""They are the end of a log, and so must not be part of a batch."""
+"""These updates are the final entry of a log and must not be part of a batch."""
 STEPS = st.tuples(REQUESTS, st.sampled_from([True, True, True, False]), LEAVES | CUTS)
 
 
@@ -514,7 +513,7 @@ LIMITS = settings(
 @given(steps=st.lists(STEPS, min_size=15, max_size=60))
 @LIMITS
 def test_every_step_keeps_the_rules(steps: list[Step]) -> None:
-    """Never raises; every configuration and every step is lawful; the same sequence leads to the same end."""
+    """``apply`` never raises, preserves all invariants and is deterministic."""
 
     def look(before: Config, applied: Applied, update: Update) -> None:
         check_step(before, applied, update)
@@ -526,7 +525,7 @@ def test_every_step_keeps_the_rules(steps: list[Step]) -> None:
 @given(steps=st.lists(STEPS, min_size=15, max_size=60))
 @LIMITS
 def test_every_step_keeps_the_rules_of_instances(steps: list[Step]) -> None:
-    """The same from a cluster with a parallel group; and no epoch is ever given twice, whatever the instances do."""
+    """The invariants also hold with a parallel group, and no epoch of an instance is ever reused."""
     given_: dict[GroupId, int] = {}
 
     def look(before: Config, applied: Applied, update: Update) -> None:
@@ -543,8 +542,8 @@ def test_every_step_keeps_the_rules_of_instances(steps: list[Step]) -> None:
 
 @given(steps=st.lists(STEPS, min_size=15, max_size=60))
 @LIMITS
-def test_every_value_that_changes_is_told(steps: list[Step]) -> None:
-    """From functional level 1 on, and with a number, so that the history can be gone back."""
+def test_value_changes_are_numbered_consecutively(steps: list[Step]) -> None:
+    """From functional level 1 on, the numbers allow a restore to an earlier point in the history."""
     assert BASE is not None
 
     def look(before: Config, applied: Applied, update: Update) -> None:
@@ -558,7 +557,7 @@ def test_every_value_that_changes_is_told(steps: list[Step]) -> None:
 @given(steps=st.lists(STEPS, max_size=15), data=st.data())
 @LIMITS
 def test_repeating_requests_changes_nothing(steps: list[Step], data: st.DataObject) -> None:
-    """Any earlier request may come again, whatever it carries: same answer, same configuration, no record."""
+    """A repeated request id gets the same result and changes nothing, whatever update it carries."""
     config = run(steps)
     for request, _, _ in steps:
         other = data.draw(LEAVES)
@@ -571,7 +570,7 @@ def test_repeating_requests_changes_nothing(steps: list[Step], data: st.DataObje
 @given(updates=st.lists(LEAVES, max_size=12))
 @LIMITS
 def test_a_batch_is_its_updates_in_order(updates: list[Update]) -> None:
-    """One entry or many: the same end, the same records, and the first refusal is the answer."""
+    """One batch and separate entries give the same configuration and events. The result is the first refusal."""
     assert BASE is not None
     author = Author(who="alice")
     batch = apply(BASE, replace(proposal(0, Batch(updates=tuple(updates))), author=author))

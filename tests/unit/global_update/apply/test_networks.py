@@ -1,4 +1,4 @@
-"""Networks in the configuration: what is set, what nodes tell, and the events that follow."""
+"""Network properties, interface reports and the resulting events."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def tell(
     incarnation: int | None = None,
     prefix: int = 24,
 ) -> Applied:
-    """The node tells of its interfaces; the words are for the network at place ``on``."""
+    """Send the node's interface report. ``trouble`` and ``silent`` apply to the network at index ``on``."""
     known = world.node(node)
     interfaces = [
         Interface(position=place, address=address, prefix=prefix) for place, address in enumerate(known.addresses)
@@ -79,7 +79,7 @@ def events(applied: Applied) -> list[tuple[str, int, str]]:
 
 
 def test_networks_follow_from_the_addresses(world: World) -> None:
-    """Nothing is stored of them as long as nothing is said of them."""
+    """A network with default settings is not stored."""
     assert [(each.id, each.name, each.role) for each in config_of(world).all_networks] == [
         (FIRST, "Cluster Network 1", 3),
         (SECOND, "Cluster Network 2", 3),
@@ -147,7 +147,7 @@ def test_ping_targets(world: World) -> None:
     assert network(world).ping_targets == ()
 
 
-# --- nodes must hear each other ---------------------------------------------------------------------------------------
+# --- Nodes must be able to reach each other ---------------------------------------------------------------------------
 
 
 def test_the_last_internal_network_stays(world: World) -> None:
@@ -159,7 +159,7 @@ def test_the_last_internal_network_stays(world: World) -> None:
 
 
 def test_a_network_stays_internal_for_a_node_that_has_no_other(world: World) -> None:
-    """Even if that node is down now."""
+    """This also applies while that node is down."""
     config = config_of(world)
     alone = replace(config.nodes[N3], addresses=("192.0.2.3",), up=False)
     world.config = replace(config, nodes={**config.nodes, N3: alone})
@@ -167,7 +167,7 @@ def test_a_network_stays_internal_for_a_node_that_has_no_other(world: World) -> 
     assert set_(world, SECOND, Role=2) is None
 
 
-def test_a_network_stays_internal_while_nodes_miss_each_other_on_the_others(world: World) -> None:
+def test_network_stays_internal_while_it_is_the_only_working_path(world: World) -> None:
     tell(world, N2, silent=(3,), on=1)
     refusal = world.send(SetNetworkProperties(network=FIRST, common={"Role": 2})).refusal
     assert refusal is not None
@@ -198,10 +198,10 @@ def test_a_new_node_needs_an_internal_network(world: World) -> None:
     assert "these are only Cluster Network 2" in said
 
 
-# --- what nodes tell --------------------------------------------------------------------------------------------------
+# --- Interface reports ------------------------------------------------------------------------------------------------
 
 
-def test_a_report_names_the_subnets(world: World) -> None:
+def test_report_sets_the_subnets(world: World) -> None:
     applied = tell(world, N2)
     assert applied.refusal is None
     assert applied.records == ()
@@ -234,7 +234,7 @@ def test_a_report_of_other_addresses_is_refused(world: World) -> None:
     assert applied.refusal is not None
 
 
-def test_a_new_incarnation_has_told_nothing(world: World) -> None:
+def test_new_incarnation_has_no_interface_report(world: World) -> None:
     tell(world, N2, trouble="the link is down")
     node = world.node(N2)
     applied = world.send(NodeUp(node=N2, incarnation=node.incarnation, boot=node.boot + 1, attempt=1))
@@ -242,10 +242,10 @@ def test_a_new_incarnation_has_told_nothing(world: World) -> None:
     assert "interface.up" in [name for name, _, _ in events(applied)]
 
 
-# --- events -----------------------------------------------------------------------------------------------------------
+# --- Events -----------------------------------------------------------------------------------------------------------
 
 
-def test_a_failed_link_is_told_once(world: World) -> None:
+def test_failed_link_produces_one_event(world: World) -> None:
     applied = tell(world, N1, trouble="the link eth0 is down")
     assert events(applied) == [("interface.failed", 1127, "Cluster Network 1 - NODE1")]
     assert applied.records[0].because == "the link eth0 is down"
@@ -264,7 +264,7 @@ def test_a_network_that_goes_down_and_comes_back(world: World) -> None:
     ]
 
 
-def test_a_partition_is_told_with_who_lost_whom(world: World) -> None:
+def test_partition_events_name_the_affected_nodes(world: World) -> None:
     assert events(tell(world, N2, silent=(3,), on=1)) == [
         ("network.contact-lost", 1123, "Cluster Network 2"),
         ("interface.unreachable", 1126, "Cluster Network 2 - NODE2"),
@@ -279,7 +279,7 @@ def test_a_partition_is_told_with_who_lost_whom(world: World) -> None:
     ]
 
 
-def test_a_node_that_dies_ends_a_partition(world: World) -> None:
+def test_node_down_ends_a_partition(world: World) -> None:
     tell(world, N2, silent=(3,))
     config = config_of(world)
     applied = world.send(

@@ -1,4 +1,4 @@
-"""The record of a replicated database is not trusted after a forced start."""
+"""The WAL history of a replicated database is not trusted after forced quorum."""
 
 # ruff: noqa: F811 -- fixtures are imported
 
@@ -48,6 +48,6 @@ def test_the_position_rises_to_the_newest_report_of_the_same_database():
     assert history == with_report(history, "NODE1", replace(AT, timeline=6))
 
 
-def test_at_level_1_a_listed_replica_is_out_of_step_if_the_primary_is_missing(world):
+def test_at_level_1_a_listed_replica_is_out_of_sync_if_the_primary_is_missing(world):
     assert (N1,) == with_forced_quorum(world.config, voters=frozenset({N2}), generation=9).resources[APP].in_step
     assert (N1, N2) == with_forced_quorum(world.config, voters=frozenset({N1}), generation=9).resources[APP].in_step

@@ -1,4 +1,4 @@
-"""Parallel groups: how instances follow their pattern, what commands do to them, and what is refused."""
+"""Parallel groups: inheritance by instances, commands and refusals."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def instances(world: World, group: GroupId = WEB) -> dict[str, NodeId | None]:
 
 
 def refusal(world: World, update: Update) -> str:
-    """The code of the refusal, after which nothing is changed."""
+    """Return the code of the refusal, and assert that nothing changed."""
     before = world.config
     report = world.send(update).refusal
     assert report is not None, update
@@ -94,11 +94,11 @@ def move(group: GroupId, to: NodeId | None) -> MoveGroup:
     return MoveGroup(group=group, to=to, cause=MoveCause.ADMIN, because="a test")
 
 
-# --- becoming parallel, and ceasing to be ---------------------------------------------------------------------------
+# --- Changing the GroupType -------------------------------------------------------------------------------------------
 
 
-def test_instances_come_only_when_the_owner_has_let_go() -> None:
-    """A group that is owned becomes parallel in two steps; its owner could still run it until then (rule R1)."""
+def test_instances_are_created_after_the_owner_releases_the_group() -> None:
+    """An owned group becomes parallel in two steps, because its owner could still run it until then (rule R1)."""
     world = three_nodes().do(SetGroupProperties(group=WEB, common={"GroupType": "Parallel"}, instances=True))
 
     assert {} == instances(world)
@@ -109,8 +109,7 @@ def test_instances_come_only_when_the_owner_has_let_go() -> None:
     assert (None, None) == (world.group(WEB).owned, world.group(WEB).move)
 
 
-def test_a_dead_owner_lets_go_as_well() -> None:
-    """What releases any group releases this one."""
+def test_instances_are_created_after_the_owner_goes_down() -> None:
     world = three_nodes().do(
         SetGroupProperties(group=WEB, common={"GroupType": "parallel", "MaxInstances": 2}, instances=True)
     )
@@ -118,8 +117,8 @@ def test_a_dead_owner_lets_go_as_well() -> None:
     assert {"WEB#1": None, "WEB#2": None} == instances(world)
 
 
-def test_nobody_owns_a_parallel_group_itself() -> None:
-    """Neither now nor while instances of a former one are left."""
+def test_parallel_group_cannot_be_assigned() -> None:
+    """It also cannot be assigned after it stops being parallel, while instances remain."""
     world = parallel_nodes()
     assert "stale" == refusal(world, AssignGroup(group=WEB, epoch=world.group(WEB).epoch, to=N3, because="a test"))
 
@@ -138,7 +137,7 @@ def test_nobody_owns_a_parallel_group_itself() -> None:
 
 @pytest.mark.parametrize("wanted", ["running", "wished", "moving"])
 def test_the_type_changes_only_while_offline(wanted: str) -> None:
-    """Nothing of it may run, be wanted, or be on its way."""
+    """The group must not be running, requested online or moving."""
     world = three_nodes()
     if wanted == "running":
         world.report(SITE, ResourceState.ONLINE_PENDING)
@@ -151,23 +150,21 @@ def test_the_type_changes_only_while_offline(wanted: str) -> None:
     )
 
 
-def test_a_parallel_group_that_runs_stays_parallel() -> None:
-    """The states of the instances count."""
+def test_group_with_a_running_instance_stays_parallel() -> None:
     world = run(parallel_nodes(), SITE_2)
     assert "group-in-use" == refusal(
         world, SetGroupProperties(group=WEB, common={"GroupType": "failover"}, instances=True)
     )
 
 
-def test_the_core_group_runs_on_one_node() -> None:
-    """The cluster's own group never becomes parallel."""
+def test_built_in_group_cannot_become_parallel() -> None:
     assert "core-group" == refusal(
         three_nodes(), SetGroupProperties(group=CORE, common={"GroupType": "parallel"}, instances=True)
     )
 
 
 @pytest.mark.parametrize("value", ["both", 1, ("parallel", "failover")])
-def test_a_group_type_is_one_of_two_words(value: str) -> None:
+def test_invalid_group_type_is_refused(value: str) -> None:
     assert "bad-property" == refusal(
         three_nodes(), SetGroupProperties(group=WEB, common={"GroupType": value}, instances=True)
     )
@@ -175,23 +172,21 @@ def test_a_group_type_is_one_of_two_words(value: str) -> None:
 
 @pytest.mark.parametrize("common", [{"GroupType": "parallel"}, {"maxinstances": 2}])
 def test_entries_of_earlier_releases_are_refused_as_they_were(common: dict[str, str | int]) -> None:
-    """Those releases did not know the properties, so an entry of theirs that names them changed nothing, and does so
-    when it is read by this one."""
+    """Earlier releases did not know these properties and refused such entries, so this release must refuse them too."""
     assert "bad-property" == refusal(three_nodes(), SetGroupProperties(group=WEB, common=common))
 
 
 @pytest.mark.parametrize(("value", "fits"), [(0, True), (1, True), (64, True), (65, False), (-1, False)])
 def test_range_of_max_instances(value: int, *, fits: bool) -> None:
-    """0 to 64."""
     report = three_nodes().send(SetGroupProperties(group=WEB, common={"MaxInstances": value}, instances=True)).refusal
     assert fits == (report is None)
 
 
-# --- number and shape -----------------------------------------------------------------------------------------------
+# --- Number of instances and inheritance ------------------------------------------------------------------------------
 
 
 def test_as_many_instances_as_possible_owners() -> None:
-    """A node that joins brings one more, a possible owner that is taken away ends one, MaxInstances bounds both."""
+    """A new node adds an instance, removing a possible owner removes one, and MaxInstances is the limit."""
     world = release(
         three_nodes().do(SetGroupProperties(group=WEB, common={"GroupType": "parallel"}, instances=True)), WEB
     )
@@ -212,8 +207,8 @@ def test_as_many_instances_as_possible_owners() -> None:
     assert {"WEB#1": N1, "WEB#2": None, "WEB#3": N3} == instances(world), "the free number is used again"
 
 
-def test_epochs_are_never_given_twice() -> None:
-    """An instance that comes again goes on where it was; a monitor would take anything else for an old command."""
+def test_epochs_are_never_reused() -> None:
+    """A recreated instance continues its epochs. A monitor would reject a lower epoch as outdated."""
     world = parallel_nodes().do(move(WEB_2, N3))
     release(world, WEB_2).assign(WEB_2, N3)
     before = world.group(WEB_2).epoch
@@ -223,8 +218,10 @@ def test_epochs_are_never_given_twice() -> None:
     assert before + 1 == world.group(WEB_2).epoch
 
 
-def test_an_instance_has_what_the_group_has() -> None:
-    """Properties, owners, resources and dependencies follow; the wish of future instances is that of the group."""
+def test_instance_inherits_from_its_parent() -> None:
+    """Instances inherit properties, preferred owners, resources and dependencies. New ones also get the
+    desired state.
+    """
     world = parallel_nodes().do(OnlineGroup(group=WEB))
     run(world, SITE_1)
     world.do(
@@ -251,7 +248,7 @@ def test_an_instance_has_what_the_group_has() -> None:
 
 
 def test_without_resources_there_are_no_instances() -> None:
-    """The last resource takes them along, and then the group can be deleted."""
+    """Deleting the last resource removes the instances, after which the group can be deleted."""
     world = parallel_nodes().do(DeleteResource(resource=SITE))
     assert {"WEB#1": N1, "WEB#2": N2} == instances(world)
     assert "group-in-use" == refusal(world, DeleteGroup(group=WEB))
@@ -260,8 +257,7 @@ def test_without_resources_there_are_no_instances() -> None:
     world.do(DeleteGroup(group=WEB))
 
 
-def test_a_full_cluster_has_fewer_instances() -> None:
-    """The limit of groups holds for instances too."""
+def test_instances_count_towards_the_group_limit() -> None:
     world = three_nodes()
     assert world.config is not None
     for number in range(GROUPS_MAX - len(world.config.groups) - 2):
@@ -271,11 +267,11 @@ def test_a_full_cluster_has_fewer_instances() -> None:
     assert GROUPS_MAX == len(world.config.groups)
 
 
-# --- places ---------------------------------------------------------------------------------------------------------
+# --- Placement --------------------------------------------------------------------------------------------------------
 
 
-def test_a_node_has_one_instance() -> None:
-    """Neither an assignment nor a move nor an order to go online puts a second one there."""
+def test_node_runs_at_most_one_instance() -> None:
+    """An assignment, a move and an online command all refuse a second instance on a node."""
     world = parallel_nodes()
     assert "instance-exists" == refusal(world, move(WEB_1, N2))
     assert "instance-exists" == refusal(world, OnlineGroup(group=WEB_1, to=N2))
@@ -286,8 +282,8 @@ def test_a_node_has_one_instance() -> None:
     world.assign(WEB_1, N3)
 
 
-def test_a_dead_node_has_none() -> None:
-    """Its instance is released like any group, and can go to the spare node."""
+def test_instance_of_a_down_node_is_released() -> None:
+    """The instance is released like any group and can move to the spare node."""
     world = down(run(parallel_nodes().do(OnlineGroup(group=WEB)), SITE_1, SITE_2), N1)
     assert {"WEB#1": None, "WEB#2": N2} == instances(world)
     assert ResourceState.OFFLINE is world.resource(SITE_1).state
@@ -295,15 +291,17 @@ def test_a_dead_node_has_none() -> None:
     assert ResourceState.ONLINE is world.resource(SITE_2).state
 
 
-# --- wishes ---------------------------------------------------------------------------------------------------------
+# --- Desired state ----------------------------------------------------------------------------------------------------
 
 
 def wanted(world: World) -> list[bool]:
     return [world.resource(each).persistent_state for each in (SITE, SITE_1, SITE_2)]
 
 
-def test_the_wish_for_all_and_for_one() -> None:
-    """Of the group for all instances, of an instance for itself; the same with resources."""
+def test_desired_state_of_all_instances_and_of_one() -> None:
+    """A command on the parent applies to all instances, and one on an instance only to itself. Resources
+    behave alike.
+    """
     world = parallel_nodes().do(OnlineGroup(group=WEB))
     assert [True, True, True] == wanted(world)
     world.do(OfflineGroup(group=WEB_1))
@@ -322,8 +320,8 @@ def test_the_wish_for_all_and_for_one() -> None:
     assert world.group(WEB_2).persistent_state
 
 
-def test_an_instance_on_a_paused_node_does_not_hinder_the_others() -> None:
-    """It is not started there; if no node takes anything, that is the answer."""
+def test_instance_on_a_paused_node_does_not_block_the_others() -> None:
+    """The instance is not started. If no instance can start, the command is refused."""
     world = parallel_nodes().do(PauseNode(node=N1), OnlineGroup(group=WEB))
     assert [True, False, True] == wanted(world)
     world.do(OfflineGroup(group=WEB), PauseNode(node=N2))
@@ -331,8 +329,8 @@ def test_an_instance_on_a_paused_node_does_not_hinder_the_others() -> None:
     assert "node-paused" == refusal(world, OnlineResource(resource=SITE))
 
 
-def test_what_a_resource_sets_itself_counts_for_all() -> None:
-    """The instance has no properties of its own, so they are those of the resource."""
+def test_value_set_by_an_instance_applies_to_all() -> None:
+    """An instance has no properties of its own, so the value is set on the parent resource."""
     update = SetResourceProperties(
         resource=SITE_1, private={"CurrentDirectory": "/x"}, because="the resource itself set it"
     )
@@ -340,7 +338,7 @@ def test_what_a_resource_sets_itself_counts_for_all() -> None:
     assert ["/x"] * 3 == [world.resource(each).private["CurrentDirectory"] for each in (SITE, SITE_1, SITE_2)]
 
 
-# --- what is refused ------------------------------------------------------------------------------------------------
+# --- Refusals ---------------------------------------------------------------------------------------------------------
 
 COPY = CreateResource(resource=MORE, name="MORE", type="Generic Application", group=WEB_1)
 
@@ -372,13 +370,13 @@ COPY = CreateResource(resource=MORE, name="MORE", type="Generic Application", gr
         (Rename(kind="group", id=WEB, name="x" * 254), "bad-name"),
     ],
 )
-def test_refused(update: Update, code: str) -> None:
-    """Whatever would make an instance differ from its group, or a second thing of its name."""
+def test_changes_to_single_instances_are_refused(update: Update, code: str) -> None:
+    """An update is refused if an instance would differ from its parent or an instance's name would be duplicated."""
     assert code == refusal(parallel_nodes(), update)
 
 
 def test_names_of_instances_must_be_free() -> None:
-    """A group whose instances would have the names of others does not become parallel."""
+    """A group cannot become parallel if the names of its instances are already in use."""
     world = three_nodes().do(CreateGroup(group=GroupId("x"), name="Web#2"))
     assert "object-exists" == refusal(
         world, SetGroupProperties(group=WEB, common={"GroupType": "parallel"}, instances=True)
@@ -391,7 +389,7 @@ def test_names_of_instances_must_be_free() -> None:
 
 
 def test_numbers_beyond_the_last_instance_are_free() -> None:
-    """Only names that an instance could have are kept."""
+    """Only names that an instance could have are reserved."""
     parallel_nodes().do(
         CreateGroup(group=GroupId("x"), name="WEB#0"),
         CreateGroup(group=GroupId("y"), name="WEB#065"),

@@ -1,4 +1,4 @@
-"""The choice of the quorum."""
+"""Changing the quorum model and its settings."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ ALONE = cluster(node(1))
 DISK = Quorum(kind=QuorumKind.DISK, device="/dev/sdb", disk="0" * 15 + "1", sectors=25_600)
 
 
-def test_a_local_quorum_and_a_majority_become_each_other() -> None:
+def test_local_quorum_and_majority_convert_both_ways() -> None:
     local = set_quorum(ALONE, SetQuorum(kind=QuorumKind.LOCAL))
     assert isinstance(local, Accepted)
     assert local.config.quorum.kind is QuorumKind.LOCAL
@@ -80,7 +80,7 @@ def test_a_local_quorum_and_a_majority_become_each_other() -> None:
         (replace(ALONE, quorum=DISK), SetQuorum(max_log_kb=1_000_000), "bad-property", "room for a log of 6272 KB"),
     ],
 )
-def test_what_is_refused_says_why(config: object, update: SetQuorum, code: str, words: str) -> None:
+def test_refusals_give_the_reason(config: object, update: SetQuorum, code: str, words: str) -> None:
     refused = set_quorum(config, update)  # type: ignore[arg-type]
     assert isinstance(refused, Report)
     assert (refused.code, words in refused.message) == (code, True), refused.message
@@ -92,8 +92,8 @@ def test_the_log_on_a_disk_may_grow() -> None:
     assert done.config.quorum == replace(DISK, max_log_kb=6_000)
 
 
-def test_the_hold_of_a_disk_changes_the_leases_with_it() -> None:
-    """Longer at once; after a change to a shorter one, who has not read of it is judged by the longest there can be."""
+def test_disk_lease_changes_the_node_leases() -> None:
+    """A longer lease applies at once. After a shorter one, nodes that have not confirmed it get the longest timeout."""
     before = replace(ALONE, quorum=DISK, timing=DISK.timing_of("lan"))
     longer = set_quorum(before, SetQuorum(hold_ms=2_000))
     assert isinstance(longer, Accepted)
@@ -112,13 +112,13 @@ def test_the_hold_of_a_disk_changes_the_leases_with_it() -> None:
     "wrong",
     [{"disk": ""}, {"device": ""}, {"disk": "x" * 16}, {"hold_ms": 20}, {"hold_ms": 30_000}, {"device": "/" * 2_000}],
 )
-def test_a_quorum_that_makes_no_sense_is_refused(wrong: dict[str, object]) -> None:
+def test_invalid_quorum_is_refused(wrong: dict[str, object]) -> None:
     assert check_quorum(DISK) is None
     assert check_quorum(replace(DISK, **wrong)) is not None  # type: ignore[arg-type]
 
 
 def test_leases_on_a_disk_outlast_a_change_of_its_owner() -> None:
-    """Who is granted a lease just before the owner dies hears the next owner in time."""
+    """A node that gets a lease just before the owner crashes gets a grant from the next owner in time."""
     timing = DISK.timing_of("lan")
     disk = disk_timing(LAN)
     assert timing.lease_ms == disk.lease_ms > disk.hold_ms + disk.suspect_ms
@@ -128,7 +128,7 @@ def test_leases_on_a_disk_outlast_a_change_of_its_owner() -> None:
 
 
 def applied(config: Config, *updates: Update) -> Config:
-    """The configuration after updates, none of which is refused."""
+    """Apply updates that must all be accepted, and return the configuration."""
     for number, update in enumerate(updates):
         proposal = Proposal(request=RequestId(f"r{number}"), proposer=NodeId(1), at_ms=0, update=update)
         done = apply(replace(config, recent={}), proposal)
@@ -141,7 +141,7 @@ THREE = cluster(node(1), node(2), node(3, up=False))
 TO_DISK = SetQuorum(quorum=replace(DISK, generation=1))
 
 
-def test_those_who_are_up_when_a_majority_gives_way_are_unsettled() -> None:
+def test_up_nodes_are_unsettled_after_a_change_to_a_disk() -> None:
     config = applied(THREE, TO_DISK)
     assert {each.id: each.unsettled for each in config.nodes.values()} == {1: True, 2: True, 3: False}
     assert config.quorum == replace(DISK, generation=1, former_silence_ms=0)
@@ -158,20 +158,20 @@ def test_those_who_are_up_when_a_majority_gives_way_are_unsettled() -> None:
         NodeUp(node=NodeId(2), incarnation=1, boot=2, attempt=1),
     ],
 )
-def test_a_node_settles_by_its_word_its_end_or_its_return(update: Update) -> None:
+def test_node_settles_by_confirmation_down_or_readmission(update: Update) -> None:
     config = applied(THREE, TO_DISK, update)
     assert [each.unsettled for each in config.nodes.values()] == [True, False, False]
 
 
-def test_a_word_about_another_change_settles_nobody() -> None:
+def test_confirmation_of_another_change_is_stale() -> None:
     config = applied(THREE, TO_DISK)
     wrong = NodeSettled(node=NodeId(2), incarnation=1, settling_version=0)
     done = apply(config, Proposal(request=RequestId("x"), proposer=NodeId(1), at_ms=0, update=wrong))
     assert done.refusal is not None and done.refusal.code == "stale"
 
 
-def test_away_from_a_disk_the_faster_leases_count_when_it_is_known() -> None:
-    """Nobody is unsettled; but the slowest silence there can have been counts until a node says that it knows."""
+def test_faster_leases_after_leaving_a_disk_apply_once_confirmed() -> None:
+    """No node is unsettled, but the longest possible timeout applies to a node until it confirms the change."""
     slow = replace(DISK, hold_ms=20_000)
     config = applied(
         replace(cluster(node(1), node(2)), quorum=slow, timing=slow.timing_of("lan")),
@@ -189,15 +189,15 @@ def test_away_from_a_disk_the_faster_leases_count_when_it_is_known() -> None:
     assert (lan.quorum.former_silence_ms, lan.timing_version) == (0, 3)
 
 
-def test_a_cut_is_an_entry_of_its_own() -> None:
+def test_final_entry_is_refused_in_a_batch() -> None:
     batch = Batch(updates=(TO_DISK, PauseNode(node=NodeId(1))))
     done = apply(THREE, Proposal(request=RequestId("x"), proposer=NodeId(1), at_ms=0, update=batch))
     assert done.refusal is not None and done.refusal.code == "quorum-in-batch"
     assert done.config.quorum == Quorum()
 
 
-def test_the_log_of_a_majority_begins_anew_for_a_node_that_lost_its_part() -> None:
-    """It is a cut like any other, but nobody acts by anything else than before."""
+def test_raft_log_can_be_renewed_for_a_node_that_lost_it() -> None:
+    """Renewing starts a new log generation, but keeps the quorum model, the timing and the nodes."""
     before = cluster(node(1), node(2), node(3))
     wanted = Quorum(generation=1)
     done = set_quorum(before, SetQuorum(quorum=wanted, voters_version=before.voters_version, anew=True))

@@ -1,4 +1,4 @@
-"""Every refusal of every update: what was there before, what is asked, and the code of the answer."""
+"""Table of the refusals of every update: the initial state, the update and the expected code."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ ADMIT = AdmitNode(
 
 
 def nothing(world: World) -> None:
-    """The three nodes as they are."""
+    """Leave the three nodes unchanged."""
 
 
 def n2_down(world: World) -> None:
@@ -128,7 +128,7 @@ def web_on_n2(world: World) -> None:
 
 
 def bare_app(world: World) -> None:
-    """A resource that lacks what its type requires."""
+    """Create a resource without its required properties."""
     world.do(CreateResource(resource=ResourceId("bare"), name="bare", type="Generic Script", group=SQL))
 
 
@@ -164,7 +164,7 @@ def sql_moving_anywhere(world: World) -> None:
 
 
 def both(first: Callable[[World], None], second: Callable[[World], None]) -> Callable[[World], None]:
-    """One after the other."""
+    """Combine two preparations, in order."""
 
     def prepare(world: World) -> None:
         first(world)
@@ -380,7 +380,7 @@ REFUSALS: list[tuple[Callable[[World], None], Update, str]] = [
 
 @pytest.mark.parametrize(("prepare", "update", "code"), REFUSALS)
 def test_refusal(prepare: Callable[[World], None], update: Update, code: str) -> None:
-    """The refusal has its code, names a way out, and changes nothing but the memory of requests."""
+    """The refusal has the expected code and a message, and changes only the recent requests."""
     world = three_nodes()
     prepare(world)
     before = world.config
@@ -405,8 +405,8 @@ def test_refusal(prepare: Callable[[World], None], update: Update, code: str) ->
         ({"port": 70_000}, "bad-argument"),
     ],
 )
-def test_founding_is_refused(change: dict[str, object], code: str) -> None:
-    """A cluster that cannot be founded leaves none behind, and the next try may succeed."""
+def test_invalid_create_cluster_is_refused(change: dict[str, object], code: str) -> None:
+    """A refused CreateCluster leaves no cluster behind, and the next attempt can succeed."""
     world = World()
     refusal = world.send(replace(FOUND, **change)).refusal  # type: ignore[arg-type]
     assert refusal is not None
@@ -414,8 +414,7 @@ def test_founding_is_refused(change: dict[str, object], code: str) -> None:
     world.do(FOUND)
 
 
-def test_nothing_happens_without_a_cluster() -> None:
-    """Everything but founding is refused before."""
+def test_updates_are_refused_before_the_cluster_exists() -> None:
     refusal = World().send(PauseNode(node=N1)).refusal
     assert refusal is not None
     assert "no-cluster" == refusal.code

@@ -1,4 +1,4 @@
-"""Resource types in the configuration: what all nodes judge by, whatever each of them has installed."""
+"""Registered resource types, which all nodes use regardless of what they have installed."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ MARKER = TypeDeclaration(
 
 
 def newest(*types):
-    """Two nodes of a cluster that knows these types besides, and a group."""
+    """Return a two-node cluster with a group and these additional types."""
     world = World().do(replace(FOUND, level=1, types=BUILT_IN))
     join(world, "NODE2")
     return (
@@ -59,7 +59,7 @@ def refused(world, update, words):
     assert replace(world.config, recent={}) == replace(before, recent={})
 
 
-def test_a_cluster_of_the_first_release_gets_its_types_with_the_level():
+def test_raising_the_level_registers_the_types():
     world = World().do(FOUND)
     refused(world, RegisterType(declaration=MARKER), "cluster /upgrade")
     assert world.config.types == {}
@@ -70,7 +70,7 @@ def test_a_cluster_of_the_first_release_gets_its_types_with_the_level():
     assert config_digest(world.config) != config_digest(replace(world.config, types={}))
 
 
-def test_a_resource_of_a_package_is_judged_by_what_is_declared():
+def test_resource_of_a_packaged_type_is_checked_against_the_declaration():
     world = newest(MARKER)
     refused(world, mark(Size=3), "Size is not a property of the type Marker File")
     refused(world, mark(mode=512), "Mode is 512")
@@ -80,7 +80,7 @@ def test_a_resource_of_a_package_is_judged_by_what_is_declared():
     assert world.resource(DISK).private == {"Path": "/srv/a"}
 
 
-def test_what_there_is_once_belongs_to_one_resource():
+def test_claimed_item_belongs_to_one_resource():
     world = newest(MARKER).do(mark(), CreateGroup(group=WEB, name="WEB"))
     other = replace(mark("/srv/b"), resource=APP, name="other", group=WEB)
     refused(world, replace(other, private={"Path": "/srv/a"}), "belongs to resource 'mark'")
@@ -88,7 +88,7 @@ def test_what_there_is_once_belongs_to_one_resource():
     refused(world, SetResourceProperties(resource=APP, private={"Path": " /srv/a "}), "belongs to resource 'mark'")
 
 
-def test_a_port_is_had_once_at_an_address():
+def test_port_can_be_used_once_per_address():
     def made(name, of_type, **private):
         return CreateResource(resource=name, name=name, type=of_type, group=SQL, private=private)
 
@@ -106,8 +106,8 @@ def test_a_port_is_had_once_at_an_address():
     world.do(SetResourceProperties(resource="all", private={"Port": 5433}), online)
 
 
-def test_two_nodes_that_declare_a_type_differently():
-    """The greater version counts; of one version there is one declaration."""
+def test_conflicting_declarations_of_a_type():
+    """The higher version wins, and one version cannot have two different declarations."""
     world = newest(MARKER).do(mark(mode=7), SetTypeProperties(type="marker file", common={"Description": "ours"}))
     other = replace(MARKER, is_alive_interval_ms=5_000)
     refused(world, RegisterType(declaration=other), "raise the version")
@@ -129,7 +129,7 @@ def test_intervals_that_administrators_set_are_kept_and_reset():
     assert find_type(world.config, "Marker File") is world.config.types["marker file"].declaration
 
 
-def test_a_type_in_use_stays():
+def test_type_in_use_cannot_be_deleted():
     world = newest(MARKER).do(mark())
     refused(world, DeleteType(type="marker file"), "used by mark")
     refused(world, DeleteType(type="IP Address"), "comes with clussvc")
@@ -137,7 +137,7 @@ def test_a_type_in_use_stays():
 
 
 @pytest.mark.parametrize("lacks", ["Marker File", "Generic Script"])
-def test_a_group_goes_only_where_its_types_are(lacks):
+def test_group_is_placed_only_where_its_types_are_installed(lacks):
     world = newest(MARKER).do(mark(), ReportMissingTypes(node=N2, types=(lacks, "never heard of")))
     assert world.node(N2).lacking == (lacks.casefold(),)
     world.do(AssignGroup(group=SQL, epoch=0, to=N1, because="a test"))
@@ -159,8 +159,8 @@ def test_a_group_goes_only_where_its_types_are(lacks):
         assert choice.node == N2
 
 
-def test_maintenance_comes_with_the_level():
-    """Nodes of the older release would not know what to do with it."""
+def test_maintenance_mode_property_needs_level_1():
+    """Nodes of release 0.1.0 do not know the property."""
     world = three_nodes()
     maintain = SetResourceProperties(resource=DISK, common={"MaintenanceMode": 1})
     refused(world, maintain, "MaintenanceMode")

@@ -1,4 +1,4 @@
-"""Who may lead copies, by the log: the leader's word counts within its term, and no other node gets the group."""
+"""The synchronous set: only the current primary can change it, and only its members may own the group."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ from tests.unit.global_update.world import (
 
 @pytest.fixture
 def world():
-    """Three nodes; the first one leads in its first term, in step with itself and the second."""
+    """Three nodes. NODE1 is the primary in term 1, and NODE1 and NODE2 are in sync."""
     world = World().do(replace(FOUND, level=1))
     join(world, "NODE2")
     join(world, "NODE3")
@@ -80,7 +80,7 @@ def code(world, update):
     return refusal.code
 
 
-def test_what_the_leader_says_is_kept(world):
+def test_sync_set_is_stored(world):
     resource = world.resource(APP)
     assert (resource.in_step, resource.term) == ((N1, N2), 1)
     assert decode_config(encode_config(world.config)) == world.config
@@ -93,15 +93,15 @@ def test_what_the_leader_says_is_kept(world):
     [told(term=0, nodes=(N1, N3)), told(N2, term=1, nodes=(N2,)), told(epoch=0, term=1, nodes=(N1,))],
     ids=["an earlier term", "another node", "an earlier epoch"],
 )
-def test_what_comes_late_is_refused(world, late):
+def test_late_update_is_refused(world, late):
     assert code(world, late) == "stale"
 
 
-def test_a_leader_is_in_step_with_itself(world):
+def test_sync_set_must_contain_the_primary(world):
     assert code(world, told(term=1, nodes=(N2,))) == "bad-argument"
 
 
-def test_only_who_has_every_commit_gets_the_group(world):
+def test_only_an_in_sync_node_gets_the_group(world):
     assert code(world, MoveGroup(group=SQL, to=N3, cause=MoveCause.ADMIN, because="a test")) == "not-in-step"
     released(world)
     assert code(world, AssignGroup(group=SQL, epoch=1, to=N3, because="a test")) == "not-in-step"
@@ -114,13 +114,13 @@ def test_only_who_has_every_commit_gets_the_group(world):
     assert "may lack commits of lead; in step is NODE1, NODE2" in dict(choice.rejected)[N3]
 
 
-def test_an_administrator_can_take_another_copy_while_nobody_leads(world):
+def test_another_replica_can_be_forced_while_there_is_no_primary(world):
     assert code(world, ForcePrimary(resource=APP, node=N3)) == "bad-argument"
     released(world).do(ForcePrimary(resource=APP, node=N3), AssignGroup(group=SQL, epoch=1, to=N3, because="a test"))
     assert world.resource(APP).in_step == (N3,)
 
 
-def test_a_leader_gets_its_answer_however_often_it_was_proposed(world):
+def test_primary_gets_one_answer_however_often_it_was_proposed(world):
     talk = SyncSetProposals(N1)
     talk.add_request(
         "default", SyncSetRequested(resource=APP, epoch=1, ticket=7, term=1, nodes=("NODE1", "NODE3", "NODE9"))
@@ -138,8 +138,8 @@ def test_a_leader_gets_its_answer_however_often_it_was_proposed(world):
     assert talk.pending_updates(world.config) == [] == talk.settled(RequestId("r"), None, world.config)
 
 
-def test_a_leader_learns_who_of_them_does_not_run(world):
-    """Nobody waits for these; an evicted one is none that runs."""
+def test_answer_lists_the_in_sync_nodes_that_are_down(world):
+    """The primary does not wait for these nodes. An evicted node counts as down."""
     talk = SyncSetProposals(N1)
     talk.add_request("default", SyncSetRequested(resource=APP, epoch=1, ticket=7, term=0, nodes=None))
     talk.proposed(APP, RequestId("r"))
@@ -157,7 +157,7 @@ def _down(talk, config):
 
 @pytest.fixture
 def led():
-    """Two copies, on NODE1 and NODE2, and what is there to lead them."""
+    """Two replicas, on NODE1 and NODE2, and their primary resource."""
     return newest().do(
         CreateGroup(group=WEB, name="WEB"),
         SetGroupProperties(group=WEB, common={"GroupType": "parallel"}, instances=True),
@@ -173,7 +173,7 @@ def fit(node, fitness):
     return ReportReplicaStatus(resource=SITE_1 if node == N1 else SITE_2, node=node, standings=said)
 
 
-def test_the_fittest_copy_is_chosen(led):
+def test_replica_with_the_highest_score_is_chosen(led):
     for node, fitness in ((N2, 5), (N1, 6), (N2, 1 << 40)):
         config = led.do(fit(node, fitness)).config
         where = {"resources": config.resources_of(SQL), "hosting": Hosting.of(config)}
@@ -182,7 +182,7 @@ def test_the_fittest_copy_is_chosen(led):
     refused(led, replace(fit(N1, 9), node=N2), "cannot speak")
 
 
-def test_a_fitness_that_the_log_has_is_not_proposed(led):
+def test_unchanged_status_is_not_proposed(led):
     talk, update = SyncSetProposals(N1), fit(N1, 3)
     for expected in ([update], []):
         talk.add_status(ReplicaStatusReported(resource=SITE_1, standings=update.standings))
@@ -190,7 +190,7 @@ def test_a_fitness_that_the_log_has_is_not_proposed(led):
         led.do(update)
 
 
-def test_one_resource_leads_copies_whatever_they_are_called(led):
+def test_replicas_have_one_primary_resource_even_after_a_rename(led):
     led.do(Rename(kind="resource", id=SITE, name="shop"), OnlineGroup(group=SQL))
     assert led.resource(APP).private == {"Of": "shop"}
     led.do(CreateResource(resource=DISK, name="rival", type="Leadership", group=SQL, private={"Of": "shop"}))

@@ -50,7 +50,7 @@ def test_the_position_only_advances_within_the_current_term(recorded):
     assert recorded.config == decode_config(encode_config(recorded.config))
 
 
-def test_level_1_gets_the_standings_without_the_position(world):
+def test_level_1_gets_the_replica_status_without_the_position(world):
     talk, standings = SyncSetProposals(N1), (ReplicaStatus(node="NODE1", fitness=1),)
     talk.add_status(ReplicaStatusReported(resource=APP, standings=standings, position=AT, term=1))
     talk.add_request("default", SyncSetRequested(resource=APP, epoch=1, ticket=1, term=1, nodes=("NODE1",), timeline=4))
@@ -65,7 +65,7 @@ def test_level_1_gets_the_standings_without_the_position(world):
     ("node", "state", "wanted"),
     [(N1, ResourceState.FAILED, True), (N1, ResourceState.ONLINE_PENDING, True), (N3, ResourceState.OFFLINE, False)],
 )
-def test_forcing_drops_the_position_for_good(recorded, node, state, wanted):
+def test_forcing_drops_the_position_permanently(recorded, node, state, wanted):
     put(recorded, state, wanted=wanted)
 
     recorded.do(ForcePrimary(resource=APP, node=node), report(replace(AT, offset=9_000)))

@@ -1,4 +1,4 @@
-"""What the log knows of the witness: chosen, opened, closed, and a vote that it has dropped."""
+"""Witness updates: set, open, close and drop a vote."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def now(world: World) -> Config:
 
 @pytest.fixture
 def two() -> World:
-    """Three nodes of which two vote, and a witness."""
+    """Three nodes, two of them voters, and a witness."""
     world = three_nodes()
     return world.do(SetVoter(node=N3, voter=False, voters_version=now(world).voters_version), CHOICE)
 
@@ -47,8 +47,8 @@ def refused(world: World, update: object) -> str:
     return refusal.code
 
 
-def test_a_witness_is_chosen_closed(two: World) -> None:
-    """Every choice is another version of the voters, so that nobody counts by what a former witness decided."""
+def test_new_witness_starts_closed(two: World) -> None:
+    """Every change of the witness increments ``voters_version``, which voids the decisions of the previous one."""
     version = now(two).voters_version
     assert now(two).witness.path == "/mnt/witness"
     assert not now(two).witness_open
@@ -63,18 +63,18 @@ def test_a_witness_is_chosen_closed(two: World) -> None:
 @pytest.mark.parametrize(
     ("path", "token"), [("mnt", "0" * 16), ("/mnt", "zz"), ("/mnt", ""), ("/" + "x" * 1_024, "0" * 16)]
 )
-def test_a_choice_that_makes_no_sense_is_refused(two: World, path: str, token: str) -> None:
+def test_invalid_witness_is_refused(two: World, path: str, token: str) -> None:
     assert refused(two, SetWitness(path=path, token=token)) == "bad-argument"
 
 
-def test_it_is_opened_for_an_even_number_of_the_present_voters_only(two: World) -> None:
+def test_witness_opens_only_for_an_even_number_of_current_voters(two: World) -> None:
     version = now(two).voters_version
     assert refused(two, OpenWitness(voters_version=version - 1)) == "voters-changed"
     world = three_nodes().do(CHOICE)
     assert refused(world, OpenWitness(voters_version=now(world).voters_version)) == "stale"
 
 
-def test_while_it_is_open_votes_change_by_its_decision_only(two: World) -> None:
+def test_only_the_witness_changes_votes_while_it_is_open(two: World) -> None:
     version = now(opened(two)).voters_version
     for change in (
         SetVoter(node=N3, voter=True, voters_version=version),
@@ -88,7 +88,7 @@ def test_while_it_is_open_votes_change_by_its_decision_only(two: World) -> None:
     assert refused(two, DropVote(node=N1, voters_version=version + 1)) == "stale"
 
 
-def test_closing_makes_another_version_of_the_same_voters(two: World) -> None:
+def test_closing_increments_the_voters_version(two: World) -> None:
     version = now(opened(two)).voters_version
     two.do(CloseWitness(voters_version=version))
     assert (now(two).voters, now(two).voters_version, now(two).witness_open) == (
@@ -100,10 +100,10 @@ def test_closing_makes_another_version_of_the_same_voters(two: World) -> None:
     two.do(SetVoter(node=N3, voter=True, voters_version=version + 1))
 
 
-def test_another_timing_closes_it(two: World) -> None:
+def test_timing_change_closes_the_witness(two: World) -> None:
     opened(two).do(SetClusterProperties(common={"TimingProfile": "wan"}))
     assert not now(two).witness_open
 
 
-def test_a_majority_with_a_witness_becomes_nothing_else(two: World) -> None:
+def test_quorum_model_cannot_change_while_there_is_a_witness(two: World) -> None:
     assert refused(two, SetQuorum(kind=QuorumKind.LOCAL, max_log_kb=0)) == "quorum-change-refused"

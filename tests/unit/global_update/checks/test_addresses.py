@@ -1,4 +1,4 @@
-"""Addresses of one node, of all hosts, and of the nodes themselves: no address is claimed twice."""
+"""Address conflicts between IP Address resources, NLB virtual addresses and the nodes' own addresses."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def created(resource: str, type_: str, private: dict[str, PropertyValue]) -> Cre
 
 @pytest.fixture
 def world() -> World:
-    """A group with an address and a load-balanced cluster."""
+    """A group with an IP Address and an NLB cluster."""
     return three_nodes().do(
         CreateGroup(group=GroupId("g"), name="G"),
         created("vip", "IP Address", {"Address": "192.0.2.50", "SubnetMask": "24"}),
@@ -41,10 +41,8 @@ def world() -> World:
         ({"ClusterIPAddress": "192.0.2.1"}, "NODE1"),
     ],
 )
-def test_a_virtual_address_belongs_to_all_hosts_alone(
-    world: World, private: dict[str, PropertyValue], whose: str
-) -> None:
-    """Neither an IP Address nor a node has it."""
+def test_virtual_address_in_use_is_refused(world: World, private: dict[str, PropertyValue], whose: str) -> None:
+    """The address belongs to an IP Address resource or to a node."""
     before = world.config
     refusal = world.send(SetResourceProperties(resource=FARM, private=private)).refusal
 
@@ -57,7 +55,7 @@ def test_a_virtual_address_belongs_to_all_hosts_alone(
 
 
 def test_an_ip_address_cannot_take_a_virtual_one(world: World) -> None:
-    """Nor can a second cluster; other addresses are free, and the own ones may be said again."""
+    """A second NLB cluster cannot take it either. Free addresses and a resource's own address are accepted."""
     taken = world.send(SetResourceProperties(resource=VIP, private={"Address": "192.0.2.10"})).refusal
     other = world.send(created("other", "Network Load Balancing", balancing())).refusal
 
@@ -71,8 +69,8 @@ def test_an_ip_address_cannot_take_a_virtual_one(world: World) -> None:
     )
 
 
-def test_instances_do_not_quarrel_with_their_pattern(world: World) -> None:
-    """The copies in a parallel group have the address of the resource that they are copies of."""
+def test_instances_do_not_conflict_with_their_parent(world: World) -> None:
+    """The instances in a parallel group inherit the address of their parent resource."""
     world.do(
         SetGroupProperties(group=GroupId("g"), common={"GroupType": "parallel"}, instances=True),
         SetResourceProperties(resource=FARM, private={"VirtualIPAddresses": ("192.0.2.11/24",)}),
@@ -84,8 +82,7 @@ def test_instances_do_not_quarrel_with_their_pattern(world: World) -> None:
     assert {("192.0.2.11/24",)} == {each.private["VirtualIPAddresses"] for each in copies}
 
 
-def test_a_change_may_depend_on_what_was_read(world: World) -> None:
-    """Of two commands that were decided on the same state the second one is refused, and says why."""
+def test_second_compare_and_set_on_the_same_state_is_refused(world: World) -> None:
     stop_1, stop_2 = ("NODE1 stop",), ("NODE2 stop",)
     first = SetResourceProperties(resource=FARM, private={"HostStates": stop_1}, expected_private={"HostStates": None})
     second = SetResourceProperties(resource=FARM, private={"HostStates": stop_2}, expected_private={"HostStates": None})

@@ -1,4 +1,4 @@
-"""Which virtual machines count as having the same disk."""
+"""Disk conflicts between virtual machines."""
 
 import pytest
 
