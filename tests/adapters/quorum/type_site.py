@@ -10,7 +10,7 @@ PAGE = Path(__file__).parents[3] / "docs/reference/writing-resources.md"
 
 def printed(label: str) -> str:
     """The code block of that label on the page."""
-    found = re.search(rf"^```\w+ {label}\n(.*?)^```$", PAGE.read_text(encoding="utf-8"), re.M | re.S)
+    found = re.search(rf'^```\w+ title="{label}"\n(.*?)^```$', PAGE.read_text(encoding="utf-8"), re.M | re.S)
     assert found is not None, f"the page has no block {label}"
     return found[1]
 
@@ -26,10 +26,15 @@ def install(site: Path, module: str, code: str, entry: str) -> None:
 
 def install_marker_file(site: Path) -> None:
     """The example of a type that is no quorum."""
-    install(site, "marker_file", printed("type"), printed("entry-point").splitlines()[1].replace('"', ""))
+    install(
+        site,
+        "marker_file",
+        printed("marker_file.py"),
+        printed("marker-file/pyproject.toml").splitlines()[1].replace('"', ""),
+    )
 
 
 def install_locked_file(site: Path) -> None:
     """The example of a quorum of one's own."""
-    entry = printed("quorum-entry-point").splitlines()[1].replace('"', "")
-    install(site, "locked_file", printed("quorum-type"), entry)
+    entry = printed("locked-file/pyproject.toml").splitlines()[1].replace('"', "")
+    install(site, "locked_file", printed("locked_file.py"), entry)

@@ -19,7 +19,7 @@ PAGE = Path(__file__).parents[4] / "docs/reference/writing-resources.md"
 
 def block(label: str) -> str:
     """The code block of that label."""
-    found = re.search(rf"^```\w+ {label}\n(.*?)^```$", PAGE.read_text(encoding="utf-8"), re.M | re.S)
+    found = re.search(rf'^```\w+ title="{label}"\n(.*?)^```$', PAGE.read_text(encoding="utf-8"), re.M | re.S)
     assert found is not None, f"the page has no block {label}"
     return found[1]
 
@@ -27,7 +27,7 @@ def block(label: str) -> str:
 def test_script(driver: Driver, tmp_path: Path) -> None:
     """The script asks for its property, then serves, then stops."""
     script = tmp_path / "store.py"
-    script.write_text(block("script"))
+    script.write_text(block("store.py"))
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
         port = free.getsockname()[1]
@@ -44,7 +44,7 @@ def test_script(driver: Driver, tmp_path: Path) -> None:
 def test_questions(tmp_path: Path) -> None:
     """The answers are sentences."""
     script = tmp_path / "database.py"
-    script.write_text(block("questions"))
+    script.write_text(block("database.py"))
     kind = TypeCatalogue().find("Generic Script")
     values = {"ScriptFilepath": str(script), "Port": 1, "AdminPort": 1}
     assert ("Port and AdminPort must differ",) == call_check(kind, values)
@@ -59,9 +59,9 @@ def test_type(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     site = tmp_path / "site"
     metadata = site / "marker_file-1.0.dist-info"
     metadata.mkdir(parents=True)
-    (site / "marker_file.py").write_text(block("type"))
+    (site / "marker_file.py").write_text(block("marker_file.py"))
     (metadata / "METADATA").write_text("Metadata-Version: 2.1\nName: marker-file\nVersion: 1.0\n")
-    entry = block("entry-point").splitlines()[1].replace('"', "")
+    entry = block("marker-file/pyproject.toml").splitlines()[1].replace('"', "")
     (metadata / "entry_points.txt").write_text(f"[clussvc.resource_types]\n{entry}\n")
     monkeypatch.setenv("PYTHONPATH", str(site))
     driver = Driver(tmp_path / "run").start()
