@@ -256,9 +256,9 @@ def _no_provider_is_missing(missing: set[ResourceId], resources: list[Resource])
     return set()
 
 
-def _certain_if_known_online(*, holds: bool, is_certain: bool) -> _ProviderStatus:
+def _certain_if_known_online(*, online: bool, is_certain: bool) -> _ProviderStatus:
     del is_certain
-    return _ProviderStatus(online=holds, is_certain=holds)
+    return _ProviderStatus(online=online, is_certain=online)
 
 
 # --- profiles -------------------------------------------------------------------------------------------------------
