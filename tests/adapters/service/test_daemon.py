@@ -27,6 +27,8 @@ from clussvc.comms.join_token import parse_token
 from cluster_cli.lab.cluster import typed
 from tests import preloaded
 
+SLEEP = f"sleep 1000.{os.getpid()}"
+"""Unique, because the service refuses to start a command that another test is running outside the cluster."""
 LIMIT_S = 60.0
 
 
@@ -137,7 +139,7 @@ def one(machines: tuple[Machine, Machine]) -> Machine:
     for words in (
         ("group", "SQL", "/create"),
         ("res", "app", "/create", "/group:SQL", "/type:Generic Application"),
-        ("res", "app", "/priv", "CommandLine=sleep 1000"),
+        ("res", "app", "/priv", f"CommandLine={SLEEP}"),
         ("group", "SQL", "/online", "/wait:30"),
     ):
         done = first.cluster(*words)
@@ -171,13 +173,13 @@ def test_everything_is_kept_across_kill_9(one: Machine) -> None:
 
 def test_a_corrected_command_line_brings_the_group_online(one: Machine) -> None:
     """After repeated immediate failures, correcting the property is enough; no further command is needed."""
-    assert one.cluster("res", "app", "/priv", "CommandLine=sleep 1000 and a typing mistake").returncode == 0
+    assert one.cluster("res", "app", "/priv", f"CommandLine={SLEEP} and a typing mistake").returncode == 0
     assert one.cluster("res", "app", "/fail").returncode == 0
     deadline = time.monotonic() + LIMIT_S
     while app_state(one) != "Failed":
         assert time.monotonic() < deadline
         time.sleep(0.05)
-    assert one.cluster("res", "app", "/priv", "CommandLine=sleep 1001").returncode == 0
+    assert one.cluster("res", "app", "/priv", f"CommandLine={SLEEP}1").returncode == 0
     mended_s = time.monotonic()
     wait_online(one)
 
@@ -225,7 +227,7 @@ def test_the_separate_monitor_of_a_deleted_resource_exits(one: Machine) -> None:
     """The default monitor keeps running."""
     for words in (
         ("res", "own", "/create", "/group:SQL", "/type:Generic Application", "/separate"),
-        ("res", "own", "/priv", "CommandLine=sleep 1000"),
+        ("res", "own", "/priv", f"CommandLine={SLEEP}"),
         ("res", "own", "/online", "/wait:30"),
     ):
         done = one.cluster(*words)
