@@ -88,7 +88,7 @@ missing_for_all_tests() {
     for each in cupsd:cups lpstat:cups-client kea-dhcp4:kea-dhcp4-server busybox:busybox-static rabbitmqctl:rabbitmq-server \
         mosquitto:mosquitto mosquitto_sub:mosquitto-clients nginx:nginx haproxy:haproxy rsync:rsync podman:podman curl:curl \
         qemu-system-x86_64:qemu-system-x86 chromium:chromium krb5kdc:krb5-kdc kadmin.local:krb5-admin-server \
-        gss-server:krb5-gss-samples zsh:zsh fish:fish; do
+        gss-server:krb5-gss-samples zsh:zsh fish:fish shellcheck:shellcheck; do
         command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
     done
     command -v bc >/dev/null || printf '%s\n' bc
@@ -144,7 +144,7 @@ made_from() { # A hash of everything that .venv is made from.
     {
         printf '%s\n' "$root"
         "$venv/bin/python" -c 'import sys; print(sys.version)' 2>/dev/null || printf 'no python\n'
-        (cd "$root" && sha256sum pyproject.toml clussvc/native/*.[ch] clussvc/nlb/filter/*.[ch] clussvc/nlb/filter/core/*.[ch])
+        (cd "$root" && sha256sum pyproject.toml requirements.lock clussvc/native/*.[ch] clussvc/nlb/filter/*.[ch] clussvc/nlb/filter/core/*.[ch])
     } | sha256sum | cut -d ' ' -f 1
 }
 
@@ -190,7 +190,8 @@ build_venv() {
     say "Installing the Python packages and building the extension (once; a minute or two) ..."
     # As a plain path, if pip can say so: the finder that setuptools makes otherwise costs every start of Python 20 ms.
     [[ $("$venv/bin/python" -m pip install --help) != *--config-settings* ]] || plain=(--config-settings editable_mode=compat)
-    (cd "$root" && "$venv/bin/python" -m pip install -qq --disable-pip-version-check --editable '.[dev]' "${plain[@]}") ||
+    (cd "$root" && "$venv/bin/python" -m pip install -qq --disable-pip-version-check --constraint requirements.lock \
+        --editable '.[dev]' "${plain[@]}") ||
         fail "cannot install the Python packages; pip's lines above say why. Running the command again continues here"
     "$venv/bin/python" -c 'import clussvc.native' || fail "the extension was built but cannot be loaded"
     made_from >"$stamp.new"

@@ -19,16 +19,7 @@ from cluster_cli.lab.lab import Lab, missing_programs
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Everything here makes namespaces; say why nothing is run where they cannot be made.
-
-    The tests that share a cluster come last, so that it does not run beside the others.
-    """
     mark_machines(items, Path(__file__).parent)
-    items.sort(key=_shares_the_cluster)
-
-
-def _shares_the_cluster(item: pytest.Item) -> bool:
-    return "formed" in getattr(item, "fixturenames", ()) and not hasattr(getattr(item, "module", None), "formed")
 
 
 def mark_machines(items: list[pytest.Item], here: Path) -> None:
@@ -63,7 +54,7 @@ def three_nodes(folder: Path) -> Iterator[Cluster]:
         yield cluster
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def formed() -> Iterator[Cluster]:
     """The one for all."""
     with short_folder() as name, three_nodes(Path(name)) as made:

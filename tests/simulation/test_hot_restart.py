@@ -17,7 +17,9 @@ from tests.simulation.world import World
 
 def restart(world, name, takes_ms, meanwhile=lambda: None, spoil=lambda estate: estate):
     machine, said = world.node(name), []
-    world.run_until(lambda: not machine.inbox and isinstance(machine.core.restart_state(machine.clock.now_ms), RestartState))
+    world.run_until(
+        lambda: not machine.inbox and isinstance(machine.core.restart_state(machine.clock.now_ms), RestartState)
+    )
     left = codec.encode_value(spoil(machine.core.restart_state(machine.clock.now_ms)))
     sent, monitors, machine.monitors = machine.beacon._native.statistics()["composed"], machine.monitors, {}
     world._end_service(machine)
