@@ -18,6 +18,7 @@ from typing import Any, Final
 from clussvc.global_update.updates import Batch, Proposal, SetLevel, Update
 from clussvc.model.config import Config
 from clussvc.model.levels import FORMAT_OF_LEVEL
+from clussvc.model.properties import later_fields
 from clussvc.model.records import NOBODY, Author
 from clussvc.model.states import MoveCause
 from clussvc.model.tags import find_tag, is_tag, tag_of
@@ -102,37 +103,25 @@ _NEW_VALUES: Final[Mapping[tuple[str, str, object], int]] = {
 }
 """The format version that introduced each later value of an existing field."""
 
-LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
+_LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
     "Config": (
-        "level",
-        "types",
-        "checkpoints",
-        "holds",
-        "holds_left",
-        "certificates",
-        "key_exchanges",
-        "changes",
-        "secret_properties",
+        *later_fields("cluster"),
+        *("level", "types", "checkpoints", "holds", "holds_left", "certificates", "key_exchanges", "changes"),
     ),
-    "Node": ("lacking", "unready", "drained", "quorum_trouble", "secret_properties"),
-    "Group": ("failback_delay_s", "network_failovers", "secret_properties"),
+    "Node": (*later_fields("node"), "lacking", "unready", "drained", "quorum_trouble"),
+    "Group": (*later_fields("group"), "network_failovers"),
     "Resource": (
-        "maintenance",
-        "in_step",
-        "term",
-        "standings",
-        "history",
-        "alternatives",
-        "reload_failure",
-        "unproven",
-        "warnings",
-        "secret_properties",
+        *later_fields("resource"),
+        *("in_step", "term", "standings", "history", "alternatives", "reload_failure", "unproven", "warnings"),
     ),
-    "FenceDevice": ("secret_properties",),
+    "FenceDevice": later_fields("fence"),
+    "Network": later_fields("network"),
 }
+LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {tag: names for tag, names in _LATER_BY_CLASS.items() if names}
 """The fields that each configuration class has gained since release 0.1.0, by tag.
 
-The default of such a field means "as before", and the field keeps it below the level that introduced it.
+Fields of common properties come from the property tables, and all others are listed above. The default of such a field
+means "as before", and the field keeps it below the level that introduced it.
 """
 assert all(map(is_tag, LATER_FIELDS)), "each class in LATER_FIELDS needs @tagged (clussvc.model.tags)"
 
@@ -175,13 +164,13 @@ def later_values(obj: object) -> dict[str, Any]:
     """Return the fields of a configuration object that were added after release 0.1.0 and differ from their default."""
     return {
         field.name: getattr(obj, field.name)
-        for field in _later_fields(type(obj))  # type: ignore[arg-type]  # classes can be hashed
+        for field in _later_fields_of(type(obj))  # type: ignore[arg-type]  # classes can be hashed
         if getattr(obj, field.name) != _default(field)
     }
 
 
 @cache
-def _later_fields(cls: type[Any]) -> tuple[Field[Any], ...]:
+def _later_fields_of(cls: type[Any]) -> tuple[Field[Any], ...]:
     names = LATER_FIELDS.get(find_tag(cls), ())
     return tuple(field for field in fields(cls) if field.name in names) if names else ()
 

@@ -22,44 +22,23 @@ from dataclasses import replace
 
 from clussvc.global_update.refusals import instance_read_only, name_reserved_for_instance, too_long_for_instances
 from clussvc.global_update.result import event_records, with_groups, with_resources
+from clussvc.global_update.stored_reasons import FEWER_INSTANCES, IS_PARALLEL
 from clussvc.model.config import INSTANCE_SIGN, Config, Group, Move, Resource
 from clussvc.model.ids import NAME_LENGTH_MAX, GroupId, NodeId, ResourceId
 from clussvc.model.index import index_of
+from clussvc.model.properties import inherited_fields
 from clussvc.model.records import Record
 from clussvc.model.reports import Report
 from clussvc.model.settings import GROUPS_MAX, INSTANCES_MAX, RESOURCES_MAX
 from clussvc.model.states import MoveCause
 from clussvc.resources.known_types import find_type, is_type_missing
 
-_GROUP_FIELDS = (
-    "description",
-    "failover_threshold",
-    "failover_period_h",
-    "auto_failback",
-    "failback_window_start_h",
-    "failback_window_end_h",
-    "failback_delay_s",
-    "anti_affinity",
-    "preferred_owners",
-    "private",
-)
-"""The fields that an instance inherits from its parent, apart from the name."""
+_GROUP_FIELDS = (*inherited_fields("group"), "preferred_owners", "private")
+"""The fields that an instance inherits from its parent group, apart from the name."""
 
-_RESOURCE_FIELDS = (
-    "type",
-    "description",
-    "separate_monitor",
-    "looks_alive_poll_interval_ms",
-    "is_alive_poll_interval_ms",
-    "restart_action",
-    "restart_threshold",
-    "restart_period_ms",
-    "retry_period_on_failure_ms",
-    "pending_timeout_ms",
-    "maintenance",
-    "possible_owners",
-    "private",
-)
+_RESOURCE_FIELDS = (*inherited_fields("resource"), "possible_owners", "private")
+"""The fields that a resource of an instance inherits, apart from the name and the dependencies."""
+
 
 _NUMBERED = re.compile(rf"(.+){INSTANCE_SIGN}([1-9][0-9]?)", re.DOTALL)
 
@@ -180,7 +159,7 @@ def _reconcile(config: Config, parent_id: GroupId, before: Config | None) -> tup
     if parent.parallel and parent.released and (parent.move is not None or parent.halted):
         # The group was owned until now. Its pending move and halted flag no longer apply, because only instances are
         # owned.
-        parent = replace(parent, move=None, halted=False, released_because="it runs in instances")
+        parent = replace(parent, move=None, halted=False, released_because=IS_PARALLEL.at_level(config.level))
         config = with_groups(config, [parent])
     resources = list(config.resources_of(parent_id))
     wanted = _count(config, parent, resources)
@@ -251,7 +230,7 @@ def _remove(config: Config, parent: Group, present: list[Group], count: int) -> 
             -each.instance,
         ),
     )[:count]
-    because = f"{parent.name} runs in {len(present) - count} instances now"
+    because = FEWER_INSTANCES.at_level(config.level, parent.name, len(present) - count)
     leaving = [
         replace(each, move=Move(to=None, cause=MoveCause.OWNERS_CHANGED, because=because), failover=None)
         for each in chosen

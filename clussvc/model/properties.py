@@ -63,6 +63,8 @@ class PropertyDef:
     """The functional level that introduced the property. Below it, nodes of an older release would refuse the
     property.
     """
+    inherited: bool = True
+    """Whether the instances of a parallel group get the value of their parent. Read-only properties never do."""
     doc: str = ""
 
     @property
@@ -79,11 +81,18 @@ class BadValue:
 
 
 def _flag(
-    name: str, attribute: str, doc: str, *, read_only: bool = False, default: int = 0, level: int = 0
+    name: str,
+    attribute: str,
+    doc: str,
+    *,
+    read_only: bool = False,
+    default: int = 0,
+    level: int = 0,
+    inherited: bool = True,
 ) -> PropertyDef:
     return PropertyDef(
         name=name, kind="D", attribute=attribute, default=default, maximum=1, form="flag", read_only=read_only,
-        level=level, doc=doc,
+        level=level, inherited=inherited, doc=doc,
     )  # fmt: skip
 
 
@@ -98,6 +107,7 @@ _SECRETS = PropertyDef(
     attribute="secret_properties",
     default=(),
     level=2,
+    inherited=False,
     doc="Private properties that are never shown, in addition to those that are secret by type or by name.",
 )
 
@@ -164,7 +174,7 @@ NODE_PROPERTIES: tuple[PropertyDef, ...] = (_name("NodeName"), _DESCRIPTION, _SE
 GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
     _name(),
     _DESCRIPTION,
-    _flag("PersistentState", "persistent_state", "1: the group should be online; survives restarts."),
+    _flag("PersistentState", "persistent_state", "1: the group should be online; survives restarts.", inherited=False),
     PropertyDef(
         name="FailoverThreshold",
         kind="D",
@@ -214,6 +224,7 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="group_type",
         default=FAILOVER_TYPE,
         choices=(FAILOVER_TYPE, PARALLEL_TYPE),
+        inherited=False,
         doc="failover: runs on one node. parallel: runs one instance per node. Can be changed only while offline.",
     ),
     PropertyDef(
@@ -222,6 +233,7 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="max_instances",
         default=0,
         maximum=INSTANCES_MAX,
+        inherited=False,
         doc="The maximum number of instances of a parallel group; 0: one on every possible owner.",
     ),
     PropertyDef(
@@ -241,7 +253,9 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
     PropertyDef(name="Type", kind="S", attribute="type", read_only=True, doc="Chosen when the resource is created."),
     _DESCRIPTION,
     _flag("SeparateMonitor", "separate_monitor", "1: runs in a resource monitor process of its own."),
-    _flag("PersistentState", "persistent_state", "1: the resource should be online; survives restarts."),
+    _flag(
+        "PersistentState", "persistent_state", "1: the resource should be online; survives restarts.", inherited=False
+    ),
     PropertyDef(
         name="LooksAlivePollInterval",
         kind="D",
@@ -414,6 +428,16 @@ def find_property(kind: str, name: str) -> PropertyDef | None:
     """Find a common property by name (case-insensitive). Returns None if that kind of object has no such property."""
     wanted = name.casefold()
     return next((known for known in PROPERTIES[kind] if known.name.casefold() == wanted), None)
+
+
+def inherited_fields(kind: str) -> tuple[str, ...]:
+    """Return the fields of the common properties that instances of a parallel group inherit."""
+    return tuple(each.attribute for each in PROPERTIES[kind] if each.inherited and not each.read_only)
+
+
+def later_fields(kind: str) -> tuple[str, ...]:
+    """Return the fields of the common properties that were introduced after functional level 0."""
+    return tuple(each.attribute for each in PROPERTIES[kind] if each.level)
 
 
 def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadValue:

@@ -324,15 +324,6 @@ def node_is_up(node: str, wanted: str) -> Report:
     )
 
 
-def node_owns_groups(node: str, groups: Iterable[str]) -> Report:
-    """Evicting a node that still owns groups."""
-    return Report(
-        code="node-owns-groups",
-        status=5009,
-        message=f"Node {node} still owns {_listed(groups)}; move these groups away first.",
-    )
-
-
 def last_node(node: str) -> Report:
     """The last voting node cannot be removed."""
     return Report(
@@ -399,31 +390,12 @@ def cannot_raise_level(why: str) -> Report:
     return Report(code="level-stays", status=1306, message=f"The functional level cannot be raised: {why}.")
 
 
-def group_has_no_owner(group: str) -> Report:
-    """Nobody owns the group at the moment."""
-    return Report(
-        code="group-unowned",
-        status=5012,
-        message=f"Group {group!r} has no owner now; no node that may run it is up."
-        f" 'cluster explain \"{group}\"' says why.",
-    )
-
-
 def group_is_moving(group: str, to: str) -> Report:
     """The group is already moving."""
     return Report(
         code="group-moving",
         status=5908,
         message=f"Group {group!r} is already moving{to}; wait for the end of that move.",
-    )
-
-
-def no_candidate(group: str, reasons: Iterable[str]) -> Report:
-    """Nobody can take the group."""
-    return Report(
-        code="no-candidate",
-        status=5036,
-        message=f"No other node can take group {group!r}: {'; '.join(reasons)}.",
     )
 
 

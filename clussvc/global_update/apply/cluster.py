@@ -28,6 +28,7 @@ from clussvc.global_update.result import (
     with_node,
     with_resources,
 )
+from clussvc.global_update.stored_reasons import CLUSTER_CREATED
 from clussvc.global_update.updates import AddJoinToken, CreateCluster, Rename, SetClusterProperties, SetLevel
 from clussvc.model.config import Config, Group, JoinToken, Network, Node, Resource
 from clussvc.model.ids import ClusterId, GroupId, NetworkId, NodeId, RequestId, ResourceId
@@ -85,7 +86,7 @@ def create_cluster(request: RequestId, update: CreateCluster) -> Result:
         admin_port=update.admin_port,
         voter=True,
     )
-    group = Group(id=update.group, name=DEFAULT_GROUP_NAME, released_because="the cluster was founded")
+    group = Group(id=update.group, name=DEFAULT_GROUP_NAME, released_because=CLUSTER_CREATED.at_level(update.level))
     config = Config(
         cluster=ClusterId(str(request)),
         name=update.name,

@@ -34,6 +34,7 @@ from clussvc.model.ids import ClusterId, RequestId
 from clussvc.model.records import NOBODY, RECORDS_PER_ENTRY_MAX, Record
 from clussvc.model.reports import Report, object_exists
 from clussvc.model.settings import RECENT_REQUESTS_MAX
+from clussvc.model.wording import plain_wording
 
 BATCH_UPDATES_MAX = 2_000
 """The maximum number of updates in a batch. A longer batch is refused entirely."""
@@ -67,14 +68,19 @@ def apply(config: Config | None, proposal: Proposal) -> Applied:
     """
     before = config if config is not None else _EMPTY_CONFIG
     if proposal.request in before.recent:
-        return Applied(config=before, refusal=before.recent[proposal.request])
+        return Applied(config=before, refusal=_for_users(before.recent[proposal.request]))
     after, refusal, records = _apply_all(before, proposal)
     changes = number_changes(records, before.changes)
     return Applied(
         config=replace(after, recent=_remember(before, proposal.request, refusal), changes=changes),
-        refusal=refusal,
+        refusal=_for_users(refusal),
         records=_bounded(records),
     )
+
+
+def _for_users(refusal: Report | None) -> Report | None:
+    """Return the refusal in plain wording. ``Config.recent`` keeps the stored wording, which is part of the digest."""
+    return None if refusal is None else replace(refusal, message=plain_wording(refusal.message))
 
 
 def _apply_all(config: Config, proposal: Proposal) -> tuple[Config, Report | None, list[Record]]:

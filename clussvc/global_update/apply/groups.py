@@ -32,6 +32,7 @@ from clussvc.global_update.result import (
     with_groups,
     with_resources,
 )
+from clussvc.global_update.stored_reasons import BECOMING_PARALLEL
 from clussvc.global_update.updates import (
     ClearFailures,
     CreateGroup,
@@ -137,7 +138,7 @@ def set_group_properties(config: Config, update: SetGroupProperties) -> Result:
             return bad
         if changed.owned is not None:
             # The owner must release the group before instances are created (rule R1).
-            because = f"{group.name} is to run in instances"
+            because = BECOMING_PARALLEL.at_level(config.level, group.name)
             changed = replace(changed, move=Move(to=None, cause=MoveCause.OWNERS_CHANGED, because=because))
     instances = config.instances_of(group.id) if "persistent_state" in common else []
     updated_instances = [replace(each, persistent_state=changed.persistent_state) for each in instances]

@@ -12,6 +12,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.global_update.result import Accepted, Result, all_offline, event_records, find_node, with_groups, with_node
+from clussvc.global_update.stored_reasons import NODE_REJOINED, REJOINS_TOO_OFTEN
 from clussvc.global_update.updates import (
     ClearQuarantine,
     ConfirmNodeDown,
@@ -62,7 +63,8 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
         # The previous incarnation has ended without being declared down.
         lost, _ = _count_loss(config, node, at_ms)
         if config.quarantined(lost, at_ms):
-            return _declare_down(config, node, at_ms, because=f"{because}, which it does too often", stopped=False)
+            because = REJOINS_TOO_OFTEN.at_level(config.level, because)
+            return _declare_down(config, node, at_ms, because=because, stopped=False)
         node = lost
     admitted = replace(
         node,
@@ -84,7 +86,7 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
         unsettled=False,
     )
     released = _release_all(
-        with_node(config, admitted), admitted, MoveCause.NODE_DOWN, f"{node.name} was admitted anew and holds nothing"
+        with_node(config, admitted), admitted, MoveCause.NODE_DOWN, NODE_REJOINED.at_level(config.level, node.name)
     )
     released = _mark_for_failback(released, admitted)
     message = f"Node {node.name} is up (incarnation {admitted.incarnation})."

@@ -435,7 +435,7 @@ def test_a_truncated_file_is_refused(path: Path, part: float) -> None:
     error = refused(path)
     assert error.code == "database-damaged"
     assert "move" in error.message
-    assert "rebuilt from the cluster's log" in error.message
+    assert "rebuilt from the replicated log" in error.message
 
 
 def test_a_file_of_length_zero_is_an_empty_store(path: Path) -> None:

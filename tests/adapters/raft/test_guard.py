@@ -319,7 +319,7 @@ def test_membership_changes_have_preconditions(make_world: MakeWorld) -> None:
     assert "not connected" in change(world, leader, add=4).detail
     assert "cannot add or remove itself" in change(world, leader, remove=leader).detail
     assert "not a member" in change(world, leader, remove=7).detail
-    assert "member already" in change(world, leader, add=follower).detail
+    assert "already a member" in change(world, leader, add=follower).detail
     world.boot(4, world.founders | {4}, joining=True)
     world.boot(5, world.founders | {5}, joining=True)
     first: list[Outcome] = []
@@ -408,7 +408,7 @@ def test_refusals_are_certain(make_world: MakeWorld) -> None:
     assert "at most 100" in world.outcomes[b"x" * 101].detail
     for command in commands("full", 6):
         world.propose(1, command, timeout_s=0.01)
-    assert "waiting already" in world.outcomes[b"full 5"].detail
+    assert "already waiting" in world.outcomes[b"full 5"].detail
     world.run(0.02)
     assert "no leader" in world.outcomes[b"full 0"].detail
     assert {OutcomeKind.REFUSED} == {outcome.kind for outcome in world.outcomes.values()}

@@ -15,7 +15,7 @@ from pysyncobj.version import VERSION
 
 from clussvc.consensus.raft.library import LIBRARY_VERSION
 
-MODULES = ("replication", "journal", "leadership", "calls", "security")
+MODULES = ("replication", "journal", "elections", "callbacks", "security")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -31,7 +31,7 @@ class Finding:
 FINDINGS = tuple(
     Finding(number=number, module=module, stem=stem, sentence=sentence)
     for number, module, stem, sentence in (
-        ("S1", "replication", "s1", "acknowledges what no majority holds when a piece of a snapshot arrives"),
+        ("S1", "replication", "s1", "acknowledges what no majority holds when a snapshot chunk arrives"),
         ("S2", "replication", "s2", "discards the whole journal after a crash between snapshot and trim"),
         ("S3", "replication", "s3", "cuts off entries that match when an append is sent again"),
         ("S4", "journal", "s4", "loses the journal when it is killed inside a trim"),
@@ -39,33 +39,33 @@ FINDINGS = tuple(
         ("S6", "journal", "s6", "opens a damaged journal in silence, or ends without saying which and what to do"),
         ("S7", "journal", "s7", "accepts a journal without a dump, and loses the state after a compaction"),
         ("S7", "journal", "s7_a_damaged_dump", "starts, and leads, with an empty state when its dump is damaged"),
-        ("S8", "leadership", "s8", "changes two members at once"),
-        ("S8", "leadership", "s8_own_removal", "cannot remove the leader, and does not say how it is done"),
+        ("S8", "elections", "s8", "changes two members at once"),
+        ("S8", "elections", "s8_own_removal", "cannot remove the leader, and does not say how it is done"),
         ("S9", "replication", "s9", "counts an answer to an earlier leadership"),
-        ("S10", "calls", "s10", "completes a command with the answer to another process's"),
-        ("S11", "leadership", "s11", "counts one voter twice"),
+        ("S10", "callbacks", "s10", "completes a command with the answer to another process's"),
+        ("S11", "elections", "s11", "counts one voter twice"),
         ("S12", "replication", "s12", "floods a lagging peer while a snapshot is written"),
-        ("S13", "leadership", "s13", "goes back to the members of its command line at a restart, and splits"),
-        ("leadership", "leadership", "one_cut_link", "lets two nodes claim to lead when one link is cut"),
-        ("leadership", "leadership", "isolated_leader", "lets an isolated leader claim to lead for half a minute"),
-        ("leadership", "leadership", "no_pre_vote", "deposes a leader that works for a node that was cut off"),
-        ("apply path", "calls", "callback_exception", "applies a command again when a callback raises"),
-        ("apply path", "calls", "apply_exception", "tries a command that raises again, for ever"),
-        ("apply path", "calls", "code_version", "applies commands twice on a node of an older version"),
-        ("callbacks", "calls", "lost_request", "never answers a forwarded command that was lost with its connection"),
-        ("callbacks", "calls", "snapshot_over_a_request", "never answers a command that a snapshot covers"),
-        ("seams", "replication", "beyond_the_log", "sends appends without a place after an answer beyond its log"),
-        ("security", "security", "unpickles_before_authentication", "runs what a stranger sends"),
-        ("security", "security", "buffers_without_end", "keeps whatever a stranger sends"),
-        ("security", "security", "strangers_administer", "lets strangers administer"),
+        ("S13", "elections", "s13", "goes back to the members of its command line at a restart, and splits"),
+        ("elections", "elections", "one_cut_link", "lets two nodes claim to lead when one link is cut"),
+        ("elections", "elections", "isolated_leader", "lets an isolated leader claim to lead for half a minute"),
+        ("elections", "elections", "no_pre_vote", "deposes a leader that works for a node that was cut off"),
+        ("apply path", "callbacks", "callback_exception", "applies a command again when a callback raises"),
+        ("apply path", "callbacks", "apply_exception", "tries a command that raises again, for ever"),
+        ("apply path", "callbacks", "code_version", "applies commands twice on a node of an older version"),
+        ("callbacks", "callbacks", "lost_request", "never answers a forwarded command that was lost with its connection"),
+        ("callbacks", "callbacks", "snapshot_over_a_request", "never answers a command that a snapshot covers"),
+        ("seams", "replication", "beyond_the_log", "sends appends without a previous index after a reply beyond its log"),
+        ("security", "security", "unpickles_before_authentication", "runs what an unauthenticated peer sends"),
+        ("security", "security", "buffers_without_end", "keeps whatever an unauthenticated peer sends"),
+        ("security", "security", "strangers_administer", "lets unauthenticated peers administer it"),
         ("security", "security", "listens_everywhere", "listens on all addresses"),
     )
 )
 
 
 def module_of(name: str) -> ModuleType:
-    """The module with the tests of one subject."""
-    return importlib.import_module(f"tests.adapters.raft.test_findings_{name}")
+    """Return the module with the tests of one subject."""
+    return importlib.import_module(f"tests.adapters.raft.test_library_{name}")
 
 
 @pytest.mark.parametrize("finding", FINDINGS, ids=lambda finding: finding.stem)

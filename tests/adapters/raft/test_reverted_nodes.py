@@ -229,7 +229,7 @@ def test_node_ahead_of_a_reverted_majority_stops(make_world: MakeWorld, compacti
     world._fatal = lambda node_id, error: told.append(f"{type(error).__name__} on {node_id}")  # type: ignore[method-assign]
     world.boot(leader, past=PriorProgress(applied=applied))
     world.settle(lambda: bool(told))
-    assert told == [f"Overruled on {leader}"]
+    assert told == [f"CommittedEntryLost on {leader}"]
 
     world.crash(leader)
     for path in world.machines[leader].folder.iterdir():

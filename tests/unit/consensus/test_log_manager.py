@@ -193,8 +193,7 @@ def test_old_log_keeps_running_briefly(room: Room, monkeypatch: pytest.MonkeyPat
     assert ("frame", 2, b"late") in room.first.told
     assert room.first.stopped.wait(LIMIT_S)
     assert room.events == [PeerOnOldLog(node=NodeId(2))]
-    while not room.discarded:
-        room.first.stopped.wait(0.01)
+    wait_until(lambda: room.discarded, "the old log is discarded")
     assert room.discarded == [1]
     room.logs.receive(2, FrameKind.LATER_LOG, later_frame(1, b"too late"))
     assert ("frame", 2, b"too late") not in room.first.told

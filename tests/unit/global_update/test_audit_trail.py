@@ -129,7 +129,7 @@ def test_level_0_has_no_audit_details(author: Author) -> None:
     assert author_at_level(cluster(), author) == author
 
     (record,) = asked(config, Rename(kind="group", id=SQL, name="DB"), author).records
-    assert record.message == "The group SQL is now called DB."
+    assert record.message == "The group SQL was renamed to DB."
     assert record.because == "an administrator asked for it"
     assert (record.author, record.changes) == (NOBODY, ())
 

@@ -53,7 +53,7 @@ def test_older_levels_get_only_what_their_nodes_can_read():
     for level, events in ((1, ["node.trouble"] * 2), (0, [])):
         world = configure(at_level(level), "bad")
         assert drain(world, NoticeQueue(N1), FAILED, SLOW) == events
-        assert not world.resource(APP).concerns
+        assert not world.resource(APP).warning_messages
 
 
 def test_a_warning_is_one_event_and_ends_with_the_next_start():

@@ -7,7 +7,6 @@ earlier term may arrive late, when it is no longer true.
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Final
 
 from clussvc.global_update.apply.ownership import with_pending_move
 from clussvc.global_update.apply.replicas.forced_promotion import force_promotion, uses_scores
@@ -23,14 +22,13 @@ from clussvc.global_update.result import (
     with_groups,
     with_resources,
 )
+from clussvc.global_update.stored_reasons import NOT_CAUGHT_UP
 from clussvc.global_update.updates import ForcePrimary, ReportReplicaStatus, SetSyncSet
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report, Severity, bad_argument, stale
 from clussvc.model.resources.replicas import WalHistory
 from clussvc.model.states import MoveCause, ResourceState
-
-NOT_CAUGHT_UP: Final = "has not caught up with the present leader"
 
 
 def set_sync_set(config: Config, update: SetSyncSet) -> Result:
@@ -42,7 +40,8 @@ def set_sync_set(config: Config, update: SetSyncSet) -> Result:
     if group.owned != update.node or group.epoch != update.epoch:
         return stale(f"{config.node_name(update.node)} does not own group {group.name!r} under epoch {update.epoch}")
     if update.nodes is None:
-        outdated = tuple(replace(each, words=NOT_CAUGHT_UP) if each.words else each for each in resource.standings)
+        text = NOT_CAUGHT_UP.at_level(config.level)
+        outdated = tuple(replace(each, words=text) if each.words else each for each in resource.standings)
         return Accepted(config=with_resources(config, [replace(resource, term=resource.term + 1, standings=outdated)]))
     if update.term != resource.term:
         return stale(f"term {update.term} of {resource.name!r} is over")

@@ -110,6 +110,7 @@ from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.settings import FAILOVER_HISTORY_MAX, JOIN_TOKENS_MAX, RECENT_REQUESTS_MAX
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.model.wording import plain_wording
 from clussvc.resources.checkpoints import checkpoint_id
 from clussvc.resources.dependency import graph_of, online_waves
 from tests.unit.global_update.world import CORE, SECRET, SQL, WEB, parallel_nodes, resource, three_nodes
@@ -564,7 +565,8 @@ def test_repeating_requests_changes_nothing(steps: list[Step], data: st.DataObje
         again = apply(config, proposal(request, other))
         assert again.config is config
         assert () == again.records
-        assert config.recent[RequestId(f"law-{request}")] == again.refusal
+        stored = config.recent[RequestId(f"law-{request}")]
+        assert again.refusal == (stored and replace(stored, message=plain_wording(stored.message)))
 
 
 @given(updates=st.lists(LEAVES, max_size=12))

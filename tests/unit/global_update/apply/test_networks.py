@@ -171,7 +171,7 @@ def test_network_stays_internal_while_it_is_the_only_working_path(world: World) 
     tell(world, N2, silent=(3,), on=1)
     refusal = world.send(SetNetworkProperties(network=FIRST, common={"Role": 2})).refusal
     assert refusal is not None
-    assert "NODE2 and NODE3 hear each other on no other internal network" in refusal.message
+    assert "NODE2 and NODE3 cannot reach each other on any other internal network" in refusal.message
     tell(world, N2)
     assert set_(world, FIRST, Role=2) is None
 
@@ -195,7 +195,7 @@ def test_a_new_node_needs_an_internal_network(world: World) -> None:
 
     said = join("192.0.2.4")
     assert said is not None
-    assert "these are only Cluster Network 2" in said
+    assert "The internal networks are Cluster Network 2" in said
 
 
 # --- Interface reports ------------------------------------------------------------------------------------------------

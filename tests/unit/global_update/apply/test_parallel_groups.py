@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 
 from clussvc.global_update.updates import (
@@ -25,11 +27,14 @@ from clussvc.global_update.updates import (
     RemovePossibleOwner,
     Rename,
     SetGroupProperties,
+    SetLevel,
     SetPreferredOwners,
     SetResourceProperties,
     Update,
 )
 from clussvc.model.ids import GroupId, NodeId, ResourceId
+from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.properties import PROPERTIES, common_values
 from clussvc.model.settings import GROUPS_MAX
 from clussvc.model.states import MoveCause, ResourceState
 from tests.unit.global_update.world import (
@@ -395,3 +400,38 @@ def test_numbers_beyond_the_last_instance_are_free() -> None:
         CreateGroup(group=GroupId("y"), name="WEB#065"),
         CreateGroup(group=GroupId("z"), name="SQL#1"),
     )
+
+
+@pytest.mark.parametrize(("kind", "own"), [("group", {"GroupType", "MaxInstances"}), ("resource", set())])
+def test_instances_inherit_every_other_common_property(kind: str, own: set[str]) -> None:
+    """A new property is inherited without being listed anywhere but in the property table."""
+    world = parallel_nodes().do(SetLevel(level=LEVEL_MAX))
+    not_inherited = {"PersistentState", "SecretProperties", *own}
+    inherited = [each for each in PROPERTIES[kind] if not each.read_only and each.name not in not_inherited]
+    common: dict[str, Any] = {}
+    for each in inherited:
+        common[each.name] = "x" if each.kind != "D" else each.maximum if each.default == each.minimum else each.minimum
+    common |= {each.name: 5 for each in inherited if each.minimum == -1}
+
+    if kind == "group":
+        world.do(SetGroupProperties(group=WEB, common=common))
+    else:
+        world.do(SetResourceProperties(resource=SITE, common=common))
+
+    values = dict(common_values(world.group(WEB_1) if kind == "group" else world.resource(SITE_1)))
+    expected = dict(common_values(world.group(WEB) if kind == "group" else world.resource(SITE)))
+    for each in inherited:
+        assert values[each] == expected[each] != each.default, each.name
+
+
+@pytest.mark.parametrize(
+    ("level", "because"), [(1, "WEB is to run in instances"), (2, "WEB is becoming a parallel group")]
+)
+def test_stored_reason_has_the_wording_of_its_level(level: int, because: str) -> None:
+    world = three_nodes().do(SetLevel(level=level))
+
+    world.do(SetGroupProperties(group=WEB, common={"GroupType": "parallel"}, instances=True))
+
+    move = world.group(WEB).move
+    assert move is not None
+    assert move.because == because

@@ -100,7 +100,7 @@ def test_disk_lease_changes_the_node_leases() -> None:
     assert longer.config.timing.lease_ms == disk_timing(LAN, 2_000).lease_ms
     assert longer.config.voters_version == before.voters_version + 1
     assert longer.config.timing_version == before.timing_version
-    assert "for 2000 ms at a time" in longer.records[0].message
+    assert "is now 2000 ms" in longer.records[0].message
     back = set_quorum(longer.config, SetQuorum(hold_ms=-1))
     assert isinstance(back, Accepted)
     assert (back.config.quorum, back.config.timing) == (DISK, before.timing)
@@ -205,7 +205,7 @@ def test_raft_log_can_be_renewed_for_a_node_that_lost_it() -> None:
     after = done.config
     assert (after.quorum.kind, after.quorum.generation, after.timing) == (QuorumKind.MAJORITY, 1, before.timing)
     assert after.nodes == before.nodes
-    assert "begins anew" in done.records[0].message
+    assert "started a new Raft log" in done.records[0].message
     disk = replace(before, quorum=DISK)
     for config, quorum in ((disk, replace(DISK, generation=1)), (before, replace(DISK, generation=1)), (disk, wanted)):
         refused = set_quorum(config, SetQuorum(quorum=quorum, voters_version=config.voters_version, anew=True))

@@ -114,7 +114,7 @@ def test_conflicting_declarations_of_a_type():
     refused(world, RegisterType(declaration=replace(other, version=2, private=MARKER.private[:1])), "has the property")
     refused(world, RegisterType(declaration=replace(other, version=2, package="fakes")), "from package markers")
     world.do(RegisterType(declaration=replace(other, version=2)))
-    refused(world, RegisterType(declaration=MARKER), "knows version 2")
+    refused(world, RegisterType(declaration=MARKER), "has version 2")
 
     found = find_type(world.config, "MARKER FILE")
     assert (found.is_alive_interval_ms, found.description) == (5_000, "ours")
@@ -132,7 +132,7 @@ def test_intervals_that_administrators_set_are_kept_and_reset():
 def test_type_in_use_cannot_be_deleted():
     world = newest(MARKER).do(mark())
     refused(world, DeleteType(type="marker file"), "used by mark")
-    refused(world, DeleteType(type="IP Address"), "comes with clussvc")
+    refused(world, DeleteType(type="IP Address"), "is built in")
     refused(world, DeleteType(type="Toaster"), "There is no resource type 'Toaster'")
 
 

@@ -179,7 +179,7 @@ def test_replica_with_the_highest_score_is_chosen(led):
         where = {"resources": config.resources_of(SQL), "hosting": Hosting.of(config)}
         assert choose_target(config, config.groups[SQL], MoveCause.FIRST_PLACEMENT, **where).node == node
     assert decode_config(encode_config(config)) == config
-    refused(led, replace(fit(N1, 9), node=N2), "cannot speak")
+    refused(led, replace(fit(N1, 9), node=N2), "cannot report the status")
 
 
 def test_unchanged_status_is_not_proposed(led):
@@ -194,4 +194,4 @@ def test_replicas_have_one_primary_resource_even_after_a_rename(led):
     led.do(Rename(kind="resource", id=SITE, name="shop"), OnlineGroup(group=SQL))
     assert led.resource(APP).private == {"Of": "shop"}
     led.do(CreateResource(resource=DISK, name="rival", type="Leadership", group=SQL, private={"Of": "shop"}))
-    refused(led, OnlineGroup(group=SQL), "'rival' leads 'shop' as well")
+    refused(led, OnlineGroup(group=SQL), "'rival' also manages the replicas of 'shop'")
