@@ -12,6 +12,7 @@ from typing import Any
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
+from clussvc.model.wording import plain_wording
 from cluster_cli import streams
 
 STATUS_PENDING = 997
@@ -37,7 +38,7 @@ class Failed(Exception):
 
     def __init__(self, status: int, message: str, code: str = "failed") -> None:
         super().__init__(message)
-        self.report = Report(code=code, status=status, message=message)
+        self.report = Report(code=code, status=status, message=plain_wording(message))
 
 
 @unique
@@ -194,4 +195,4 @@ STATUS_BY_ERROR = {
 
 def report_of_error(error: ClusterError) -> Report:
     """Convert a connection error to a report."""
-    return Report(code=error.code, status=STATUS_BY_ERROR.get(error.code, 1), message=error.message)
+    return Report(code=error.code, status=STATUS_BY_ERROR.get(error.code, 1), message=plain_wording(error.message))

@@ -19,6 +19,7 @@ from clussvc.model.resources.resource_type import (
     complete_private,
     missing_values,
 )
+from clussvc.model.wording import plain_wording
 
 __all__ = ["ExclusiveClaim", "PropertyInfo", "ResourceTypeInfo", "check_private", "complete_private", "declaration_of"]
 
@@ -42,4 +43,6 @@ def declaration_of(info: TypeDeclaration, *, package: str = "") -> TypeDeclarati
 def check_private(info: ResourceTypeInfo, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
     """Validate private properties against the declaration. Returns one sentence per problem."""
     problems = (*check_kinds(info, values), *missing_values(info, values))
-    return problems or (info.check(complete_private(info, values)) if info.check is not None else ())
+    if not problems and info.check is not None:
+        problems = info.check(complete_private(info, values))
+    return tuple(map(plain_wording, problems))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import tracemalloc
 from dataclasses import dataclass, fields
+from types import ModuleType
 from typing import Any, get_args
 
 import pytest
@@ -98,7 +99,9 @@ def test_every_update_has_a_form(cls: type[Any]) -> None:
 
 def test_no_update_is_missing_from_the_union() -> None:
     """A class added to the module without a place in the union could never be proposed."""
-    own = {cls for cls in vars(updates).values() if isinstance(cls, type) and cls.__module__ == updates.__name__}
+    modules = [updates, *(each for each in vars(updates).values() if isinstance(each, ModuleType))]
+    classes = (each for module in modules for each in vars(module).values() if isinstance(each, type))
+    own = {cls for cls in classes if cls.__module__.startswith(updates.__name__)}
     assert own - set(get_args(Update)) == {updates.Proposal, updates.ResourceFailure, updates.ResourceStatus}
 
 

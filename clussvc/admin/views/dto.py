@@ -27,6 +27,7 @@ from clussvc.model.security.secrets import masked_text
 from clussvc.model.settings import PROFILES, disk_timing
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
+from clussvc.model.wording import plain_wording
 
 Plain = dict[str, Any]
 
@@ -36,7 +37,7 @@ def report_of(report: Report) -> Plain:
     return {
         "code": report.code,
         "status": report.status,
-        "message": report.message,
+        "message": plain_wording(report.message),
         "severity": report.severity.value,
         "force_code": report.force_code,
     }
@@ -47,7 +48,7 @@ def error_of(error: ClusterError) -> Plain:
     return {
         "code": error.code,
         "status": 1,
-        "message": error.message,
+        "message": plain_wording(error.message),
         "severity": "error",
         "force_code": None,
         "retryable": error.retryable,
