@@ -109,7 +109,6 @@ WORDING: Final[tuple[tuple[str, str], ...]] = (
     ("its log is the same one", "both use the same log"),
     (", which is no majority; start ", ", which is not a majority; start "),
     ("nobody holds a ", "there is no disk lease in a "),
-    (" is no time", " is not a valid time"),
     (" needs a device and the identifier that stands on it.", " needs a device and the identifier stored on it."),
     (
         "Another quorum cannot be chosen in one step with other changes; give it a step of its own.",

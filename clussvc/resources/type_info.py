@@ -44,5 +44,5 @@ def check_private(info: ResourceTypeInfo, values: Mapping[str, PropertyValue]) -
     """Validate private properties against the declaration. Returns one sentence per problem."""
     problems = (*check_kinds(info, values), *missing_values(info, values))
     if not problems and info.check is not None:
-        problems = info.check(complete_private(info, values))
+        problems = info.check(complete_private(info, values)) or ()
     return tuple(map(plain_wording, problems))

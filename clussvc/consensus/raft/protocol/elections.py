@@ -35,7 +35,7 @@ class Elections:
     def __init__(
         self,
         link: LibraryLink,
-        promises: VoteSafety,
+        votes: VoteSafety,
         leadership: RaftLeader,
         *,
         rng: random.Random,
@@ -45,7 +45,7 @@ class Elections:
     ) -> None:
         """``time_out`` makes the library campaign immediately, as if the given leader had told it to."""
         self._link = link
-        self._promises = promises
+        self._votes = votes
         self._leadership = leadership
         self._rng = rng
         self._wall_s = wall_s
@@ -136,11 +136,11 @@ class Elections:
         link = self._link
         self.reset_timer()
         others = link.other_members
-        if not link.all_others or (self._must_wait_for_the_log() and not self._promises.reverted):
+        if not link.all_others or (self._must_wait_for_the_log() and not self._votes.reverted):
             return
         self._round += 1
         # A reverted node only announces its log position and does not collect votes.
-        self._supporters = set() if self._promises.reverted else {link.node_id}
+        self._supporters = set() if self._votes.reverted else {link.node_id}
         request = wire.PreVote(self._round, link.term + 1, link.journal.last_term, link.journal.last_index)
         for peer in sorted(others):
             link.queue_message(peer, request)
@@ -167,15 +167,15 @@ class Elections:
         """Answer a pre-vote request."""
         link, journal = self._link, self._link.journal
         position = message.last_term, message.last_index
-        if self._promises.reverted and sender in link.other_members:
-            self._promises.record_position(sender, position)
+        if self._votes.reverted and sender in link.other_members:
+            self._votes.record_position(sender, position)
             # Before it was reverted, this node may have voted in any term that a peer knows of.
             if message.term - 1 > link.term:
                 self.adopt_term(sender, message.term - 1)
-            self._promises.recover_if_caught_up()
+            self._votes.recover_if_caught_up()
         log_is_fresh = position >= (journal.last_term, journal.last_index)
         granted = message.term > link.term and log_is_fresh and not self._has_live_leader()
-        granted = granted and self._promises.may_vote_for(*position)
+        granted = granted and self._votes.may_vote_for(*position)
         link.queue_message(sender, wire.PreVoteReply(message.round, link.term, granted))
 
     def receive_pre_vote_reply(self, sender: int, message: wire.PreVoteReply) -> None:
@@ -188,7 +188,7 @@ class Elections:
             return
         others = link.other_members
         mine = message.round == self._round and self._supporters and link.role != LEADER
-        if self._promises.reverted or not mine or sender not in others:
+        if self._votes.reverted or not mine or sender not in others:
             link.drops[_ANOTHER_ROUND] += 1
             return
         self._supporters.add(sender)
@@ -237,13 +237,13 @@ class Elections:
 
     def receive_vote_request(self, sender: int, message: wire.VoteRequest) -> None:
         """Pass a vote request to the library if this node may vote."""
-        link, promises = self._link, self._promises
+        link, votes = self._link, self._votes
         if message.term < link.term:
             link.drops["message of an older term"] += 1
             link.queue_message(sender, wire.NewerTerm(link.term))
         elif self._has_live_leader():
             link.drops["vote request while a leader is known"] += 1
-        elif not promises.may_vote_in(message.term) or not promises.may_vote_for(message.last_term, message.last_index):
+        elif not votes.may_vote_in(message.term) or not votes.may_vote_for(message.last_term, message.last_index):
             link.drops["vote request to a reverted node"] += 1
         else:
             link.deliver(
@@ -259,7 +259,7 @@ class Elections:
     def receive_vote(self, sender: int, message: wire.VoteReply) -> None:
         """Pass a vote to the library. It counts votes rather than voters, so each voter is passed only once."""
         link = self._link
-        wanted = link.role == CANDIDATE and message.term == link.term and not self._promises.reverted
+        wanted = link.role == CANDIDATE and message.term == link.term and not self._votes.reverted
         if not wanted or sender not in link.other_members:
             link.drops["vote of another term or a non-member"] += 1
             return

@@ -35,12 +35,12 @@ class Follower:
     def __init__(
         self,
         link: LibraryLink,
-        promises: VoteSafety,
+        votes: VoteSafety,
         elections: Elections,
         decode_snapshot: Callable[[bytes, int], Snapshot],
     ) -> None:
         self._link = link
-        self._promises = promises
+        self._votes = votes
         self._elections = elections
         self.installer = SnapshotReceiver(link, decode_snapshot)
         self._reply: _ReplyContext | None = None
@@ -154,7 +154,7 @@ class Follower:
             # We already have everything in this snapshot. Installing it would roll the state back.
             self._answer(sender, chunk.index + 1, reset=True, success=True, echo=chunk.stamp)
             return
-        self.installer.collect(sender, chunk, echo=NO_LEASE_ECHO if self._promises.reverted else chunk.stamp)
+        self.installer.collect(sender, chunk, echo=NO_LEASE_ECHO if self._votes.reverted else chunk.stamp)
 
     # --- Replies ------------------------------------------------------------------------------------------------------
 
@@ -170,7 +170,7 @@ class Follower:
         self._answer(peer, next_index, reset=reset, success=success, echo=context.echo)
 
     def _answer(self, peer: int, next_index: int, *, reset: bool, success: bool, echo: float) -> None:
-        if self._promises.reverted:
+        if self._votes.reverted:
             success, reset, echo = False, reset or self._link.installing, NO_LEASE_ECHO
             if not reset:
                 # The leader advances past the entries it has sent without a reply. A reply would keep it in office even
