@@ -1,7 +1,7 @@
-"""How the service and the monitor's resource type talk to the host process of a load-balanced cluster on this node.
+"""Control socket of an NLB host process, used by the cluster service and by the resource type.
 
-The process listens on a Unix socket in the run folder of the node, which only the service's user can enter. A question
-is one line of JSON, and so is its answer; a connection may carry many. Both ends bound what they take.
+The host process listens on a Unix socket in the node's run directory, which only the service's user can enter. Each
+request and each reply is one line of JSON, and a connection may carry many. Both ends limit the line length.
 """
 
 from __future__ import annotations
@@ -19,19 +19,19 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 
 LINE_BYTES_MAX: Final = 1 << 20
-"""The properties of a resource, which are the longest thing said here, are bounded far below it."""
+"""The longest message holds the properties of a resource, whose size limit is far lower."""
 REPLY_TIMEOUT_S: Final = 2.0
 _PREFIX: Final = "nlb-"
 
 
 def socket_name(resource: ResourceId) -> str:
-    """The name of the file; short, since the path of a socket is bounded."""
+    """Return the file name of the socket. It is short, because the length of a socket path is limited."""
     return f"{_PREFIX}{hashlib.blake2b(resource.encode(), digest_size=6).hexdigest()}"
 
 
 @contextmanager
 def _short_path(directory: Path, name: str) -> Iterator[str]:
-    """A path for the socket that is short however long the folder's is."""
+    """Provide a short path to the socket, however long the path of its directory is."""
     opened = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         yield f"/proc/self/fd/{opened}/{name}"
@@ -40,7 +40,7 @@ def _short_path(directory: Path, name: str) -> Iterator[str]:
 
 
 def listen(directory: Path, name: str) -> socket.socket:
-    """A socket that listens there, in place of one that a dead process left. Raises OSError."""
+    """Create the listening socket, replacing one that a dead process left. Raises OSError."""
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
     try:
         with _short_path(directory, name) as path:
@@ -59,7 +59,7 @@ def listen(directory: Path, name: str) -> socket.socket:
 
 
 def connect_nonblocking(directory: Path, resource: ResourceId) -> socket.socket | None:
-    """A connection that never waits, for those who have a loop; None: nobody listens there."""
+    """Return a non-blocking connection for use in an event loop, or None if no process listens."""
     made = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
     made.setblocking(False)
     try:
@@ -72,12 +72,14 @@ def connect_nonblocking(directory: Path, resource: ResourceId) -> socket.socket 
 
 
 class HostConnection:
-    """One connection to a host process. For one thread."""
+    """Blocking connection to a host process. Not thread-safe."""
 
     def __init__(
         self, directory: Path, resource: ResourceId, *, name: str = "", limit_s: float = REPLY_TIMEOUT_S
     ) -> None:
-        """``name``: that of the socket, if the resource is not known. Raises ClusterError(``balancer-not-here``)."""
+        """Connect. ``name`` is the socket's name, if the resource is unknown. Raises
+        ClusterError(``balancer-not-here``).
+        """
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
         self._socket.settimeout(limit_s)
         try:
@@ -88,33 +90,35 @@ class HostConnection:
             raise _unreachable_error(error) from error
 
     def request(self, question: Mapping[str, Any]) -> dict[str, Any]:
-        """The answer. Raises ClusterError: ``balancer-not-here`` when the process has ended or does not answer."""
+        """Send a request and return the reply. Raises ClusterError(``balancer-not-here``) if the process does not
+        reply.
+        """
         try:
             self._socket.sendall(json.dumps(question).encode() + b"\n")
             reply = b""
             while not reply.endswith(b"\n"):
                 chunk = self._socket.recv(1 << 16)
                 if not chunk or len(reply) > LINE_BYTES_MAX:
-                    raise OSError("it hung up" if not chunk else "it says too much")
+                    raise OSError("connection closed" if not chunk else "reply too long")
                 reply += chunk
             found = json.loads(reply)
         except (OSError, ValueError) as error:
             raise _unreachable_error(error) from error
         if not isinstance(found, dict):
-            raise _unreachable_error(ValueError("it gave an answer of an unknown form"))
+            raise _unreachable_error(ValueError("malformed reply"))
         return found
 
     def close(self) -> None:
-        """End the connection."""
+        """Close the connection."""
         self._socket.close()
 
 
 def connect_to_others(directory: Path, resource: ResourceId) -> list[HostConnection]:
-    """Connections to all other host processes of this node."""
+    """Connect to all other host processes of this node."""
     found = []
     for path in sorted(directory.glob(f"{_PREFIX}*")):
         if path.name != socket_name(resource):
-            # A dead process leaves its socket.
+            # The socket may be left over from a dead process.
             with suppress(ClusterError):
                 found.append(HostConnection(directory, resource, name=path.name))
     return found

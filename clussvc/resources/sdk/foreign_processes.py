@@ -1,4 +1,4 @@
-"""Finds processes of this node that the cluster did not start, for the probes of types."""
+"""Foreign processes: finds processes that the cluster did not start, for the probes of resource types."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from clussvc.resources.types.base import Resource
 
 
 def is_foreign(pid: int) -> bool:
-    """Whether the process exists and belongs to no resource."""
+    """Return whether the process exists and belongs to no resource."""
     with contextlib.suppress(OSError):
         return f"\0{RESOURCE_MARKER}=".encode() not in b"\0" + Path(f"/proc/{pid}/environ").read_bytes()
     return False
@@ -23,7 +23,7 @@ def is_foreign(pid: int) -> bool:
 
 @functools.lru_cache(maxsize=1)
 def _command_lines(round_of_probes: Path) -> Mapping[int, Sequence[str]]:
-    """The command lines outside containers. They are read once for all probes that share a run directory."""
+    """Return the command lines of processes outside containers, cached for all probes that share a run directory."""
     own, found = link_target("/proc/self/ns/pid"), {}
     for pid in other_processes():
         with contextlib.suppress(OSError):
@@ -33,7 +33,7 @@ def _command_lines(round_of_probes: Path) -> Mapping[int, Sequence[str]]:
 
 
 def running_command(resource: Resource, argv: Sequence[str], directory: str) -> Iterator[str]:
-    """The foreign processes with this program and these arguments, in this working directory unless it is ``/``."""
+    """Yield the foreign processes with this command line, and with this working directory unless it is ``/``."""
     for pid, line in _command_lines(resource.run_folder).items():
         start = len(line) - len(argv)
         if start < 0 or line[start + 1 :] != argv[1:] or os.path.basename(line[start]) != os.path.basename(argv[0]):
@@ -53,7 +53,7 @@ def _is_interpreter(program: str, script: str) -> bool:
 
 
 def having_open(program: str, paths: Sequence[Path]) -> Iterator[str]:
-    """A clause for each foreign process whose name begins with ``program`` and that has one of these files open."""
+    """Describe each foreign process whose name begins with ``program`` and that has one of these files open."""
     wanted = {os.path.realpath(each) for each in paths}
     for pid in other_processes():
         if (name := describe_process(pid)).startswith(program) and is_foreign(pid):

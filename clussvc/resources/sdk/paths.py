@@ -1,4 +1,4 @@
-"""Where the data of a group are, and where its clients find it: what types for servers take from below them."""
+"""Paths and addresses of a server resource, derived from the disks and addresses on which it depends."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ RUNTIME_ROOT: Final = Path("/run/clussvc-servers")
 
 
 def on_disk(resource: Resource, path: str) -> Path:
-    """An absolute path as it is; any other is meant from the mount point of the nearest disk that it depends on.
+    """Resolve a relative path against the mount point of the nearest disk on which the resource depends.
 
-    Raises ClusterError(``no-provider``).
+    An absolute path is only normalised. Raises ClusterError(``no-provider``).
     """
     if path.startswith("/"):
         return Path(os.path.normpath(path))
@@ -29,20 +29,25 @@ def on_disk(resource: Resource, path: str) -> Path:
     if not disks:
         raise ClusterError(
             "no-provider",
-            f"{resource.name!r} has the path {path!r} and depends on no Physical Disk to which that could belong:"
-            " let it depend on one, or give an absolute path",
+            f"{resource.name!r} has the relative path {path!r} but depends on no Physical Disk: add that dependency, "
+            "or give an absolute path",
         )
     return Path(os.path.normpath(os.path.join(str(disks[0].MountPoint), path)))
 
 
 def data_directory(resource: Resource, path: str, *, user: str = "", mode: int = 0o700) -> Path:
-    """The same, made if only its last part is missing; an empty one is given to ``user``. Raises ClusterError."""
+    """Resolve a directory like ``on_disk``, and create it if only its last component is missing.
+
+    An empty directory is given to ``user``. Raises ClusterError.
+    """
     directory = on_disk(resource, path)
     try:
         directory.mkdir(mode, exist_ok=True)
         account = pwd.getpwnam(user) if user else None
     except OSError as error:
-        raise ClusterError("folder-not-found", f"the folder {directory} cannot be made: {error.strerror}") from error
+        raise ClusterError(
+            "folder-not-found", f"the directory {directory} cannot be created: {error.strerror}"
+        ) from error
     except KeyError:
         raise ClusterError("user-not-found", f"there is no user {user!r} on this node") from None
     if account is not None and (owner := directory.stat().st_uid) != account.pw_uid:
@@ -57,16 +62,16 @@ def data_directory(resource: Resource, path: str, *, user: str = "", mode: int =
 
 
 def private_run_directory(resource: Resource) -> Path:
-    """For files that concern one resource on this node alone."""
+    """Return a directory for files that concern only this resource on this node."""
     directory = resource.run_folder / "own" / quote(resource.id, safe="")
     directory.mkdir(0o700, parents=True, exist_ok=True)
     return directory
 
 
 def runtime_directory(resource: Resource, *, user: str = "") -> Path:
-    """A directory on this node for a server's generated configuration and sockets, safe from a full shared disk.
+    """Return a local directory for a server's generated configuration and sockets, safe from a full shared disk.
 
-    Unlike ``own_run_folder`` it has a short path, the same on every node, that the server's ``user`` can reach.
+    Unlike ``private_run_directory`` it has a short path, the same on every node, that the server's ``user`` can reach.
     """
     directory = _runtime_path(resource)
     if not directory.parent.is_dir():
@@ -80,7 +85,7 @@ def runtime_directory(resource: Resource, *, user: str = "") -> Path:
 
 
 def remove_runtime_directory(resource: Resource) -> None:
-    """Remove that directory."""
+    """Remove the resource's runtime directory."""
     shutil.rmtree(_runtime_path(resource), ignore_errors=True)
 
 
@@ -90,7 +95,7 @@ def _runtime_path(resource: Resource) -> Path:
 
 
 def link_from_disk(resource: Resource, link: Path, target: Path) -> None:
-    """Make a symbolic link for administrators on the group's disk. A link that is right already needs no free space."""
+    """Create a symbolic link for administrators on the group's disk. A correct existing link needs no free space."""
     with contextlib.suppress(OSError):
         if link.readlink() == target:
             return
@@ -98,23 +103,23 @@ def link_from_disk(resource: Resource, link: Path, target: Path) -> None:
         link.unlink(missing_ok=True)
         link.symlink_to(target)
     except OSError as error:
-        resource.log_warning(f"the link {link} cannot be made ({error.strerror}); use {target} instead")
+        resource.log_warning(f"the link {link} cannot be created ({error.strerror}); use {target} instead")
 
 
 def addresses(resource: Resource, *, or_local: bool = False) -> tuple[str, ...]:
-    """The addresses on which it depends, directly or through others; those of IPv4 first.
+    """Return the addresses on which the resource depends, directly or indirectly, IPv4 first.
 
-    Where there is none: that of loopback with ``or_local``, else ClusterError(``no-provider``).
+    If there is none, return the loopback address with ``or_local``, and otherwise raise ClusterError(``no-provider``).
     """
     found = resource.providers(ADDRESS_TYPE)
     if not found and or_local:
         return ("127.0.0.1",)
     if not found:
-        # It says how to add one.
+        # This raises an error that explains how to add one.
         resource.provider(ADDRESS_TYPE)
     return tuple(str(each.Address).partition("/")[0] for each in found)
 
 
 def node_run_directory(resource: Resource) -> Path:
-    """The folder that holds those of all monitors of this node: resources in several of them meet there."""
+    """Return the parent of the run directories of this node's monitors, which resources in different monitors share."""
     return resource.run_folder.parent

@@ -1,4 +1,4 @@
-"""Runs the entry point ``find_running`` of types, with a stand-in for the resource that cannot change anything."""
+"""Probes for services that run outside the cluster: calls ``find_running`` of types with a read-only resource."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from clussvc.resources.types.config_check import Finished
 from clussvc.resources.types.signatures import has_parameters
 
 LIMIT_S: Final = 8.0
-"""The time for all probes of one question together."""
+"""Total timeout for all probes of one request."""
 THREADS: Final = 8
 TEXT_MAX: Final = 300
 _IGNORED: Final = frozenset(
@@ -52,11 +52,9 @@ class ProbedResource:
         self._deadline_s = deadline_s
 
     def provider(self, type_name: str) -> Provider:
-        """See the interface."""
         return provider_in(self._spec, type_name)
 
     def providers(self, type_name: str) -> Sequence[Provider]:
-        """See the interface."""
         return providers_in(self._spec, type_name)
 
     def run(
@@ -69,7 +67,7 @@ class ProbedResource:
         user: str | int = "",
         **_: object,
     ) -> Finished:
-        """See the interface. Whatever the command leaves behind is killed."""
+        """Run a command like ``Resource.run``. Any process that it leaves behind is killed."""
         prefix = ["env", f"--chdir={folder}", "--"]
         if user != "":
             account = pwd.getpwuid(int(user)) if str(user).isdecimal() else pwd.getpwnam(str(user))
@@ -91,7 +89,7 @@ class ProbedResource:
 
 
 def can_probe(of_type: type[ResourceType]) -> bool:
-    """Whether the type has a way to detect a service that it did not start."""
+    """Return whether the type can detect a service that it did not start."""
     return _has_own_probe(of_type) or of_type.service_runs is not ResourceType.service_runs
 
 
@@ -100,7 +98,9 @@ def _has_own_probe(of_type: type[ResourceType]) -> bool:
 
 
 def run_probes(probes: Sequence[ResourceProbe], node_name: str, limit_s: float = LIMIT_S) -> dict[ResourceId, Activity]:
-    """What is active on this node. A probe that has not finished in time is left running, and reported as unknown."""
+    """Return the services that are active on this node. A probe that times out is left running and reported
+    as unknown.
+    """
     late = Activity(text=f"the probe did not finish within {limit_s:g} s", evidence=Evidence.UNKNOWN)
     found: dict[ResourceId, Activity | None] = {each.resource: late for each in probes}
     waiting, deadline_s = deque(probes), time.monotonic() + limit_s

@@ -1,8 +1,8 @@
-"""Runs a program to ask it something. Whatever it does, it ends in time, and nothing of it is left.
+"""Run a command (subprocess) with a timeout, bounded output and no leftover processes.
 
-For questions that come without a resource, whose processes would be kept by its monitor. A program may print without
-end, hang, or put a part of itself into the background: what it says is kept to a bounded length, and whatever it has
-started is found by a mark in the environment.
+Used for checks that run without a resource, so that no resource monitor tracks their processes. A command may print
+endlessly, hang or fork into the background. Its output is truncated, and its descendants are found by a marker in their
+environment.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 
 OUTPUT_BYTES_MAX: Final = 1 << 20
-"""How much it may say, in bytes."""
+"""Maximum size of each output stream."""
 KILL_TIMEOUT_MS: Final = 1_000
 MARKER: Final = "CLUSSVC_ASKED"
 
@@ -29,7 +29,7 @@ _numbers = itertools.count(1)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CommandResult:
-    """How it ended, and what it printed."""
+    """Exit status and output of a command."""
 
     status: int
     output: bytes
@@ -37,12 +37,12 @@ class CommandResult:
 
     @property
     def overflowed(self) -> bool:
-        """Whether it printed more than anybody reads, and was killed for that."""
+        """Whether the command was killed for exceeding the output limit."""
         return OUTPUT_BYTES_MAX in (len(self.output), len(self.errors))
 
 
 def run_command(argv: Sequence[str], environment: Mapping[str, str], limit_ms: int) -> CommandResult:
-    """Run it to its end. Raises ClusterError: ``start-failed``, ``command-stuck``."""
+    """Run a command to completion. Raises ClusterError: ``start-failed``, ``command-stuck``."""
     mark = f"{os.getpid()}-{next(_numbers)}"
     try:
         process = subprocess.Popen(
@@ -74,7 +74,10 @@ def run_command(argv: Sequence[str], environment: Mapping[str, str], limit_ms: i
 
 
 def _collect_output(pid: int, buffers: dict[int, bytearray], until_ms: int) -> bool:
-    """Hear it until it ends, or has said enough. Others may keep its pipes open for longer, so these do not tell."""
+    """Read the output until the process exits or exceeds the output limit. Return False on timeout.
+
+    End of file does not indicate the exit, because other processes may keep the pipes open.
+    """
     pidfd = os.pidfd_open(pid)
     poller = select.poll()
     for number in (pidfd, *buffers):
@@ -97,8 +100,8 @@ def _collect_output(pid: int, buffers: dict[int, bytearray], until_ms: int) -> b
 
 
 def _read_pipe(number: int, buffer: bytearray) -> bool:
-    """Read what a pipe holds; False at its end."""
-    for _ in range(16):  # Its other end may be filled as fast as it is read.
+    """Read the data available in a pipe. Return False at end of file."""
+    for _ in range(16):  # The writer may fill the pipe as fast as it is read.
         try:
             chunk = os.read(number, 1 << 16)
         except BlockingIOError:

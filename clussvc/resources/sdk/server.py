@@ -1,4 +1,4 @@
-"""What types have in common whose service is a program that stays in the foreground, and can be asked."""
+"""Base class for resource types whose service is a foreground server with a health check."""
 
 from __future__ import annotations
 
@@ -15,28 +15,32 @@ from clussvc.resources.types.needs import missing
 
 POLL_INTERVAL_MS: Final = 25
 WILDCARD_TEST_ADDRESS: Final = "127.0.0.2"
-"""Whoever has taken a port of this address has taken it of all addresses."""
+"""A port that is in use at this address is assumed to be in use at all addresses."""
 
 Values = Mapping[str, PropertyValue]
 
 
 class ServerType(ResourceType):
-    """Online is ``start`` and the first answer to ``ask``. The end of what was started is a failure anyway."""
+    """A server that is online once ``start`` has run and ``health_check`` succeeds. The exit of its process is a
+    failure.
+    """
 
     programs: ClassVar[Mapping[str, str]] = {}
-    """What it needs, each with the package that brings it."""
+    """The required programs, each with the package that provides it."""
 
     @abstractmethod
     def start(self) -> None:
-        """Start its processes."""
+        """Start the server's processes."""
 
     @abstractmethod
     def health_check(self) -> object:
-        """A cheap question that a client could ask; a false answer or an error: it does not serve."""
+        """Send a cheap request, as a client would. A false result or an exception means that the server is
+        unhealthy.
+        """
 
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:
-        """Whether its programs are there, and nobody has its Port at every address."""
+        """Check that the programs are installed, and that Port is not in use at all addresses."""
         return cls._missing_prerequisites(values, WILDCARD_TEST_ADDRESS)
 
     @classmethod
@@ -48,53 +52,54 @@ class ServerType(ResourceType):
         ]
         taken = missing(ports=[int(str(values["Port"]))], address=address) if values.get("Port") else ()
         return problems + [
-            f"{reason}: end what listens there ('ss -ltnp' shows it), or set another Port" for reason in taken
+            f"{reason}: stop the program that listens there ('ss -ltnp' shows it), or set another Port"
+            for reason in taken
         ]
 
     def online(self) -> None:
-        """Start it, and return when it answers."""
+        """Start the server, and wait until its health check succeeds."""
         if problems := self._missing_prerequisites(self.values, self.address):
             raise ClusterError("not-ready", "; ".join(problems))
         self.start()
         self.resource.wait_until(self.health_check, every_ms=POLL_INTERVAL_MS)
 
     def offline(self) -> None:
-        """Ask it to end; it is killed before this call takes too long."""
+        """Send SIGTERM, and kill the server before this call times out."""
         self.resource.stop_processes(self.resource.pending_timeout_ms * 3 // 4)
         remove_runtime_directory(self.resource)
 
     def terminate(self) -> None:
-        """Remove its generated configuration, which may hold passwords. Its processes are killed afterwards."""
+        """Remove the generated configuration, which may hold passwords. The processes are killed afterwards."""
         remove_runtime_directory(self.resource)
 
     def looks_alive(self) -> bool:
-        """Whether it answers."""
+        """Run ``health_check``."""
         return bool(self.health_check())
 
     def is_alive(self) -> bool:
-        """The same."""
+        """Run ``health_check``."""
         return bool(self.health_check())
 
     @property
     def values(self) -> dict[str, PropertyValue]:
-        """All private properties."""
+        """All private properties, with defaults filled in."""
         return complete_private(self.info, {name: self.resource.properties[name] for name in self.resource.properties})
 
     @property
     def address(self) -> str:
-        """The nearest on which it depends; that of loopback if there is none, as in a trial without a cluster."""
+        """The nearest address on which the resource depends; loopback if there is none, as in a resource test."""
         return addresses(self.resource, or_local=True)[0]
 
     def text(self, name: str) -> str:
-        """A property."""
+        """Return a property as text."""
         return str(self.values.get(name, ""))
 
     def number(self, name: str) -> int:
-        """A property."""
+        """Return a property as a number."""
         return int(self.text(name))
 
     def run_checked(self, *argv: str) -> str:
-        """What a command prints. Raises ClusterError(``command-failed``) with that unless it succeeds."""
+        """Run a command and return its output. Raises ClusterError(``command-failed``) with the output if it fails."""
         done = self.resource.run(argv, environment={"LC_ALL": "C"})
         if done.status:
             raise ClusterError("command-failed", f"{argv[0]}: {done.output[-500:] or f'exit status {done.status}'}")
@@ -102,13 +107,13 @@ class ServerType(ResourceType):
 
 
 def items(values: Values, name: str) -> tuple[str, ...]:
-    """A property that is a list."""
+    """Return the non-empty entries of a list property."""
     found = values.get(name)
     return tuple(each.strip() for each in found if each.strip()) if isinstance(found, tuple) else ()
 
 
 def check_single_line(values: Values, *names: str) -> list[str]:
-    """What is wrong with properties that become parts of lines in a file of settings."""
+    """Report properties that cannot be written into one line of a configuration file."""
     return [
         f"{name} must have no line breaks and no #"
         for name in names
@@ -117,5 +122,5 @@ def check_single_line(values: Values, *names: str) -> list[str]:
 
 
 def with_port(address: str, port: int | str) -> str:
-    """As in a URL."""
+    """Join an address and a port as in a URL."""
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"

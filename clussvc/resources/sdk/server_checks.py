@@ -12,20 +12,20 @@ _MISSING_FILE: Final = re.compile(r"no such file|file does ?n.t exist|(cannot|un
 
 
 def missing_directory(trial: Trial, name: str, path: str, *, is_created: bool = False) -> list[str]:
-    """A problem if a running resource is given a directory with which its next start would fail.
+    """Report a directory with which the next start of a running resource would fail.
 
-    ``is_created``: the resource creates the directory itself, so only its parent must exist. Nothing is reported for a
-    resource that is offline, whose disk may not be mounted.
+    ``is_created`` means that the resource creates the directory itself, so only its parent must exist. Nothing is
+    reported for an offline resource, whose disk may not be mounted.
     """
     found = trial.path_on_disk(path) if trial.online else None
     needed = found.parent if found is not None and is_created else found
     if needed is None or needed.is_dir():
         return []
-    return [f"{name}: there is no folder {needed}; create it first, or correct the path"]
+    return [f"{name}: there is no directory {needed}; create it first, or correct the path"]
 
 
 def rejection(trial: Trial, server: str, complaint: str) -> list[str]:
-    """The problem for a checker's complaint. Raises ClusterError(``cannot-check``) if an absent disk may explain it."""
+    """Turn a checker's error into a problem. Raises ClusterError(``cannot-check``) if an absent disk may explain it."""
     complaint = complaint.replace(f"{trial.folder}/", "")
     if not trial.online and _MISSING_FILE.search(complaint):
         raise ClusterError(CANNOT_CHECK, f"{server} needs a file that may come with the group's disk: {complaint}")

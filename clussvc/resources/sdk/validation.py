@@ -1,7 +1,7 @@
-"""What a type is asked that concerns no running resource: are these values right, and could this node run it now?
+"""Validation of properties (``check``) and readiness of a node (``ready``), without a running resource.
 
-The code of types and scripts may hang or break, so this is asked in a process that can be done without, and never in
-that of the service. Nothing here knows of a monitor.
+The code of types and scripts may hang or crash, so it is called in a disposable process and never in the cluster
+service. Nothing here depends on a resource monitor.
 """
 
 from __future__ import annotations
@@ -25,23 +25,23 @@ Values = Mapping[str, PropertyValue]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Readiness:
-    """Whether a node could run a resource now."""
+    """The result of checking whether a node could run a resource now."""
 
     problems: tuple[str, ...]
-    """Why not, in sentences; empty: it could."""
+    """The reasons why it could not; empty if it could."""
     fingerprint: str
-    """Nodes that say different things here would run different services; see :meth:`ResourceType.fingerprint`."""
+    """Nodes with different fingerprints would run different services; see :meth:`ResourceType.fingerprint`."""
 
 
 def call_check(of_type: type[ResourceType], values: Values, limit_ms: int = VALIDATION_TIMEOUT_MS) -> tuple[str, ...]:
-    """What the type says against these complete values, in sentences."""
+    """Call the type's ``check`` with these complete values, and return the problems."""
     if not has_parameters(of_type.check, VALUES):
-        return ()  # A method of the type's own.
+        return ()  # It is an unrelated method of the type.
     return _call_with_timeout("check", lambda: of_type.check(values), limit_ms)
 
 
 def call_ready(of_type: type[ResourceType], values: Values, limit_ms: int = VALIDATION_TIMEOUT_MS) -> Readiness:
-    """Whether this node could run a resource with these values, as they are understood on it. Moves nothing."""
+    """Call the type's ``ready`` and ``fingerprint`` with the values for this node. Changes nothing."""
     problems = (
         _call_with_timeout("ready", lambda: of_type.ready(values), limit_ms)
         if has_parameters(of_type.ready, VALUES)
@@ -55,11 +55,11 @@ def call_ready(of_type: type[ResourceType], values: Values, limit_ms: int = VALI
 
 
 def as_problems(answer: object) -> tuple[str, ...]:
-    """The problems in what an entry point has returned; nothing, True and 0 mean that there are none."""
+    """Convert the result of an entry point to a tuple of problems. None, True and 0 mean that there are none."""
     if answer is None or answer is True or (answer == 0 and answer is not False):
         return ()
     if answer is False:
-        return ("it says no, without a reason",)
+        return ("the check returned False without a reason",)
     items = [answer] if isinstance(answer, str) or not isinstance(answer, Iterable) else list(answer)
     return tuple(str(each)[:PROBLEM_LENGTH_MAX] for each in items[:PROBLEMS_MAX] if each)
 

@@ -1,4 +1,4 @@
-"""Runs the entry point ``check_config``: a server's own checker on values that are not in effect yet."""
+"""Configuration check: runs ``check_config``, a server's own checker, on values that are not in effect yet."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 __all__ = ["CANNOT_CHECK", "ConfigCheck", "Trial", "has_checker", "run_check"]
 
 CHECK_TIMEOUT_S: Final = 8.0
-"""The time for all commands of one check together."""
+"""Total timeout for all commands of one check."""
 OUTPUT_BYTES_MAX: Final = 16_384
 PROBLEMS_MAX: Final = 20
 PROBLEM_LENGTH_MAX: Final = 1_000
@@ -62,14 +62,14 @@ class Trial:
         self._deadline_s = time.monotonic() + limit_s
 
     def providers(self, type_name: str) -> tuple[TrialProvider, ...]:
-        """The resources of this type that it depends on, nearest first. A new resource has none yet."""
+        """Return the dependencies of this type, nearest first. A new resource has none yet."""
         wanted = type_name.casefold()
         exact = [each for each in self._providers if each.type.casefold() == wanted]
         others = [each for each in self._providers if each.stands_for.casefold() == wanted and each not in exact]
         return tuple(map(TrialProvider, exact + others))
 
     def path_on_disk(self, path: str) -> Path | None:
-        """Resolve a relative path against the nearest disk. None: it is relative, and there is no disk yet."""
+        """Resolve a relative path against the nearest disk. Return None if it is relative and there is no disk yet."""
         if path.startswith("/"):
             return Path(os.path.normpath(path))
         point = next((each.properties.get("MountPoint") for each in self.providers("Physical Disk")), None)
@@ -138,12 +138,12 @@ def _identity(user: str) -> dict[str, Any]:
 
 
 def has_checker(of_type: type[ResourceType], values: Mapping[str, PropertyValue]) -> bool:
-    """Whether ``check_config`` could have anything to say about a resource with these values."""
+    """Return whether the type has a ``check_config`` that applies to these values."""
     return has_parameters(of_type.check_config, *CHECK_CONFIG) and of_type.has_config_checker(values)
 
 
 def run_check(of_type: type[ResourceType], check: ConfigCheck, limit_s: float = CHECK_TIMEOUT_S) -> tuple[str, ...]:
-    """The problems that the type's checker finds. Raises ClusterError(``cannot-check``) if it cannot judge."""
+    """Return the problems that the type's checker finds. Raises ClusterError(``cannot-check``) if it cannot judge."""
     if not has_checker(of_type, check.values):
         return ()
     try:

@@ -1,7 +1,7 @@
-"""When a task is due, as people write it: five fields as in a crontab, ``@daily``, or ``every 15m``.
+"""Cron schedules of Scheduled Tasks: five crontab fields, a nickname such as ``@daily``, or ``every 15m``.
 
-APScheduler reckons the moments. It counts weekdays from Monday and wants both the day and the weekday to fit, where
-cron counts from Sunday and takes either; so its own reading of crontab lines is not used.
+APScheduler computes the times, but its crontab parser is not used. It counts weekdays from Monday and requires both the
+day and the weekday to match, whereas cron counts from Sunday and accepts either.
 """
 
 from __future__ import annotations
@@ -24,14 +24,14 @@ NICKNAMES: Final = {
 }
 SECONDS: Final = {"s": 1, "m": 60, "min": 60, "h": 3_600, "d": 86_400}
 ORIGIN: Final = datetime(2000, 1, 1, tzinfo=UTC)
-"""From here intervals are counted, on every node alike."""
+"""The origin of intervals, the same on every node."""
 
 
 class CronSchedule:
-    """Raises ValueError, in words."""
+    """A parsed schedule. Raises ValueError with a message for the user."""
 
     def __init__(self, text: str, zone: str) -> None:
-        # Not above: the service loads every type to read its declaration.
+        # Imported here, because the service loads every type to read its declaration.
         from apscheduler.triggers.cron import CronTrigger
         from apscheduler.triggers.interval import IntervalTrigger
 
@@ -65,7 +65,7 @@ class CronSchedule:
         self.after(ORIGIN)
 
     def after(self, moment: datetime) -> datetime:
-        """The first moment that is due after that one. A time of day that comes twice in autumn is due once."""
+        """Return the first due time after ``moment``. A time of day that occurs twice when DST ends is due once."""
         found = [each.get_next_fire_time(None, moment + timedelta(milliseconds=1)) for each in self._triggers]
         first: datetime | None = min(filter(None, found), key=datetime.timestamp, default=None)
         if first is None:
@@ -75,7 +75,7 @@ class CronSchedule:
 
 
 def _numbers(field: str, unit: str, low: int, high: int) -> str:
-    """The values of a field as a list. APScheduler ignores steps after names, and refuses those that cron allows."""
+    """Expand a field into a list. APScheduler ignores steps after names, and refuses some steps that cron allows."""
     values: list[str] = []
     for part in field.split(","):
         if (unit, part) == ("days", "last"):
@@ -91,7 +91,7 @@ def _numbers(field: str, unit: str, low: int, high: int) -> str:
 
 
 def _weekday_names(field: str) -> str:
-    """The weekdays of cron, each by its name."""
+    """Convert cron's weekday field to a list of names."""
     days = set()
     for part in field.split(","):
         numbers = re.sub("|".join(WEEKDAYS), lambda name: str(WEEKDAYS.index(name[0])), part).replace("*", "0-6")

@@ -1,7 +1,7 @@
-"""Generic Application: a program that is to run; its end is a failure, noticed in the same moment.
+"""Generic Application resource type: runs a program, and fails immediately when the program exits.
 
-Alive means that the process exists, as with MSCS: the program is not asked anything. Offline asks it to end (SIGTERM to
-all its processes) and kills what is left after a grace period.
+As in MSCS, the resource is alive while the process exists; the program is not queried. Offline sends SIGTERM to all its
+processes, and kills those that remain after a grace period.
 """
 
 from __future__ import annotations
@@ -19,15 +19,15 @@ from clussvc.resources.types.needs import missing
 from clussvc.resources.value_rules import check_absolute
 
 STOP_GRACE_MS_MAX: Final = 10_000
-"""How long a program may take to end by itself, unless its pending timeout is shorter."""
+"""Grace period after SIGTERM, unless the pending timeout is shorter."""
 
 
 class GenericApplication(ResourceType):
-    """Private properties: CommandLine, CurrentDirectory, UseNetworkName."""
+    """A foreground program. Private properties: CommandLine, CurrentDirectory, UseNetworkName."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="Generic Application",
-        description="A program that runs until it is stopped; its end is a failure, noticed at once.",
+        description="A program that runs until it is stopped. Its exit is a failure, detected at once.",
         private=(
             PropertyInfo(
                 name="CommandLine",
@@ -35,15 +35,13 @@ class GenericApplication(ResourceType):
                 required=True,
                 doc="The program and its arguments, split as a shell would; no shell is run.",
             ),
-            PropertyInfo(
-                name="CurrentDirectory", kind="S", default="/", doc="The folder in which the program is started."
-            ),
+            PropertyInfo(name="CurrentDirectory", kind="S", default="/", doc="The working directory of the program."),
             PropertyInfo(
                 name="UseNetworkName",
                 kind="D",
                 default=0,
                 maximum=1,
-                doc="1: the program takes the Network Name on which the resource depends for the name of the machine.",
+                doc="1: the program sees the Network Name on which the resource depends as its host name.",
             ),
         ),
         version=2,
@@ -55,21 +53,21 @@ class GenericApplication(ResourceType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Whether the program is there."""
+        """Check that the program is installed."""
         return missing(programs=_split(str(values.get("CommandLine") or ""))[:1])
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
-        """The folder is absolute."""
+        """Check that CurrentDirectory is absolute."""
         return check_absolute(values, "CurrentDirectory")
 
     def open(self) -> None:
-        """A command line that cannot be read is reported early; a missing one only when it is needed."""
+        """Report a malformed command line early. A missing one is reported only at online."""
         if text_property(self.resource, "CommandLine"):
             self._argv()
 
     def find_running(self) -> str:
-        """Whether a process outside the cluster has the same command line."""
+        """Report a process outside the cluster that has the same command line."""
         found = running_command(self.resource, self._argv(), text_property(self.resource, "CurrentDirectory"))
         return next((f"{process} has the same command line" for process in found), "")
 
@@ -83,16 +81,16 @@ class GenericApplication(ResourceType):
         )
 
     def offline(self) -> None:
-        """Ask, wait, kill."""
-        # What does not heed the signal has to be killed before this call takes too long.
+        """Send SIGTERM, wait, and kill the remaining processes."""
+        # A process that ignores the signal must be killed before this call times out.
         self.resource.stop_processes(min(self.resource.pending_timeout_ms * 3 // 4, STOP_GRACE_MS_MAX))
 
     def looks_alive(self) -> bool:
-        """Whether the process exists."""
+        """Return whether the process exists."""
         return self._process is not None and self._process.ended is None
 
     def is_alive(self) -> bool:
-        """Whether the process exists."""
+        """Return whether the process exists, and log how it exited."""
         if self._process is not None and self._process.ended is not None:
             self.resource.log_error(self._process.describe_end())
         return self.looks_alive()

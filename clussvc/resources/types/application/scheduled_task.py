@@ -1,8 +1,8 @@
-"""Scheduled Task: a program that is run at its times, on the node that has its group.
+"""Scheduled Task resource type: a cluster-wide cron job that runs on the node which owns its group.
 
-That a run begins is in the log before its program starts (``LastRun``), so no later owner runs it again, whatever its
-clock says. Moments that have passed while it was online nowhere become one run, or none. Runs never overlap: a moment
-that passes during one is left out.
+The start of a run is recorded in the replicated log (``LastRun``) before the program starts, so no later owner repeats
+it, whatever its clock shows. Times that passed while the resource was offline everywhere result in one run or none.
+Runs never overlap: a time that passes during a run is skipped.
 """
 
 from __future__ import annotations
@@ -25,17 +25,17 @@ LAST_RUN: Final = "LastRun"
 BEGUN: Final = "begun"
 CHOICES: Final = ("run", "skip")
 POLL_INTERVAL_S: Final = 5.0
-"""The time of day may be set meanwhile."""
+"""The wait is split into steps, because the system clock may be set meanwhile."""
 STORE_TIMEOUT_MS: Final = 30_000
 STOP_GRACE_MS: Final = 5_000
 
 
 class ScheduledTask(ResourceType):
-    """See the module."""
+    """A program that runs on a schedule."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="Scheduled Task",
-        description="A program that is run at its times where its group is: once, also when the group moves.",
+        description="A program that runs on a schedule on the node that owns its group; once, even if the group moves.",
         private=(
             PropertyInfo(
                 name="CommandLine", kind="S", required=True, doc="The program and its arguments; no shell is run."
@@ -43,20 +43,22 @@ class ScheduledTask(ResourceType):
             PropertyInfo(
                 name="Schedule", kind="S", required=True, doc="Five fields as in a crontab, @daily, or: every 15m."
             ),
-            PropertyInfo(name="TimeZone", kind="S", default="UTC", doc="Of the schedule, such as Europe/Berlin."),
-            PropertyInfo(name="User", kind="S", default="", doc="Who runs it; empty: root."),
-            PropertyInfo(name="CurrentDirectory", kind="S", default="/", doc="The folder in which it is started."),
+            PropertyInfo(
+                name="TimeZone", kind="S", default="UTC", doc="The time zone of the schedule, such as Europe/Berlin."
+            ),
+            PropertyInfo(name="User", kind="S", default="", doc="The user that runs the program; empty: root."),
+            PropertyInfo(name="CurrentDirectory", kind="S", default="/", doc="The working directory of the program."),
             PropertyInfo(
                 name="IfMissed",
                 kind="S",
                 default="run",
-                doc="Its time came while it was not online: run (once) or skip.",
+                doc="If a run was due while the resource was offline: run (once) or skip.",
             ),
             PropertyInfo(
                 name="IfInterrupted",
                 kind="S",
                 default="skip",
-                doc="A move or a failure ended a run: run (again) or skip.",
+                doc="If a move or a failure interrupted a run: run (again) or skip.",
             ),
             PropertyInfo(
                 name="TimeLimit",
@@ -64,10 +66,14 @@ class ScheduledTask(ResourceType):
                 default=86_400,
                 minimum=1,
                 maximum=2_000_000,
-                doc="After so many seconds a run is ended, and the resource has failed. An exit status is only noted.",
+                doc="Seconds after which a run is killed and the resource fails. A non-zero exit status is only "
+                "recorded.",
             ),
             PropertyInfo(
-                name=LAST_RUN, kind="S", default="", doc="When it last began and what came of it; filled in then."
+                name=LAST_RUN,
+                kind="S",
+                default="",
+                doc="The start time and outcome of the last run. Set automatically.",
             ),
         ),
     )
@@ -79,7 +85,7 @@ class ScheduledTask(ResourceType):
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """All of it can be read."""
+        """Check the syntax of all properties."""
         problems = [
             f"{name} is {values[name]!r}; it must be run or skip"
             for name in ("IfMissed", "IfInterrupted")
@@ -98,14 +104,14 @@ class ScheduledTask(ResourceType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Whether the program and the user are there."""
+        """Check that the program and the user exist."""
         return missing(programs=shlex.split(str(values["CommandLine"]))[:1], users=filter(None, [str(values["User"])]))
 
     def online(self) -> None:
-        """Go on where the last owner has left it."""
+        """Resume the schedule from the run that the previous owner recorded."""
         if self.resource.instance:
             raise ClusterError(
-                "one-node", "a task runs on one node, and its group runs on several: put it into another"
+                "one-node", "a task runs on one node, but its group runs on several: move it to an ordinary group"
             )
         if lacking := self.ready({name: self._text(name) for name in ("CommandLine", "User")}):
             raise ClusterError("not-ready", "; ".join(lacking))
@@ -124,16 +130,16 @@ class ScheduledTask(ResourceType):
         self._thread.start()
 
     def offline(self) -> None:
-        """A run is asked to end; its group does not wait until it is done."""
+        """Stop a run in progress with SIGTERM. The group does not wait for it to finish."""
         self._stopping.set()
         self.resource.stop_processes(STOP_GRACE_MS)
 
     def terminate(self) -> None:
-        """A run is killed."""
+        """Stop the schedule. The monitor kills a run in progress."""
         self._stopping.set()
 
     def looks_alive(self) -> bool:
-        """Whether it waits for its time, or runs."""
+        """Check that the scheduling thread runs."""
         return self._thread is not None and self._thread.is_alive()
 
     is_alive = looks_alive
@@ -159,7 +165,7 @@ class ScheduledTask(ResourceType):
         status = process.wait(limit_s * 1000)
         if self._stopping.is_set():
             return
-        summary = f"it has not ended within its TimeLimit of {limit_s} s" if status is None else process.describe_end()
+        summary = f"it exceeded its TimeLimit of {limit_s} s" if status is None else process.describe_end()
         self.resource.stop_processes(STOP_GRACE_MS)
         self._record_run(now, "succeeded" if status == 0 else f"failed: {summary}")
         if status is None:
@@ -170,7 +176,7 @@ class ScheduledTask(ResourceType):
             self.resource.report_event(f"a run has failed: {summary}", error=True)
 
     def _record_run(self, moment: datetime, outcome: str) -> None:
-        """Returns when the log has it, or the resource is to stop."""
+        """Set LastRun, and wait until the cluster has stored it or the resource is stopping."""
         self.resource.properties[LAST_RUN] = f"{moment.isoformat(timespec='milliseconds')} {outcome}"
         self.resource.wait_until(self._is_recorded, limit_ms=STORE_TIMEOUT_MS, every_ms=20)
 
@@ -182,6 +188,6 @@ class ScheduledTask(ResourceType):
 
 
 def _parse_last_run(text: str) -> tuple[datetime | None, str]:
-    """Raises ValueError."""
+    """Parse LastRun into the start time and the outcome. Raises ValueError."""
     moment, _, outcome = text.partition(" ")
     return datetime.fromisoformat(moment).astimezone(UTC) if moment else None, outcome

@@ -1,7 +1,9 @@
-"""Container: an image that podman runs, made anew at each online; what is to stay lies in its volumes.
+"""Container resource type: runs an image with podman. Only the data in its volumes persists.
 
-podman is told to leave control groups alone, so the container's processes are the resource's, and end as those of any
-other. What remains then are two mounts, which are undone without podman: a node that must let go has no time for it.
+The container is created anew at each online. podman is told not to manage control groups, so the container's processes
+belong to the resource and are killed like any others. Two mounts then remain. They are unmounted without podman,
+because a node that has lost its lease has no time to run it.
+
 The container shares the network of its node, and finds the address of its group in CLUSSVC_ADDRESS.
 """
 
@@ -48,24 +50,42 @@ QUERY_TIMEOUT_S: Final = 8.0
 
 
 class Container(ServerType):
-    """See the module."""
+    """A podman container that moves with its group."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="Container",
-        description="A container (podman) in the network of its node, with volumes on the disk of its group.",
+        description="A podman container on its node's network, with volumes on the group's disk.",
         private=(
-            PropertyInfo(name="Image", kind="S", required=True, doc="Every possible owner has it: none is pulled."),
-            PropertyInfo(name="CommandLine", kind="S", default="", doc="Instead of the image's own."),
+            PropertyInfo(
+                name="Image",
+                kind="S",
+                required=True,
+                doc="The image. It must be present on every possible owner; it is never pulled.",
+            ),
+            PropertyInfo(name="CommandLine", kind="S", default="", doc="Replaces the image's default command."),
             PropertyInfo(
                 name="Volumes",
                 kind="M",
                 default=(),
-                doc="Each FOLDER:INSIDE[:ro]; a relative folder begins at the disk on which it depends.",
+                doc="Each DIRECTORY:TARGET[:ro]. A relative directory is on the disk on which the resource depends.",
             ),
             PropertyInfo(name="Environment", kind="M", default=(), secret=True, doc="Each NAME=VALUE."),
-            PropertyInfo(name="Port", kind="D", default=0, maximum=65_535, doc="Where it must listen; 0: nowhere."),
-            PropertyInfo(name="HealthCommand", kind="S", default="", doc="Run within it; it must succeed."),
-            PropertyInfo(name="StopTimeout", kind="D", default=10, maximum=3_600, doc="Seconds until it is killed."),
+            PropertyInfo(
+                name="Port",
+                kind="D",
+                default=0,
+                maximum=65_535,
+                doc="The port on which the container must listen; 0: none.",
+            ),
+            PropertyInfo(
+                name="HealthCommand",
+                kind="S",
+                default="",
+                doc="A command that is run in the container and must succeed.",
+            ),
+            PropertyInfo(
+                name="StopTimeout", kind="D", default=10, maximum=3_600, doc="Seconds before the container is killed."
+            ),
             PropertyInfo(name="Options", kind="S", default="", doc="Further options of podman create."),
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
@@ -74,11 +94,13 @@ class Container(ServerType):
 
     @classmethod
     def check(cls, values: Values) -> Sequence[str]:
-        """All of it can be read, and no option is without effect or conflicts with the cluster."""
+        """Check the syntax, and that no option is ineffective or conflicts with the cluster."""
         return cls._errors(values) or container_options.ineffective(str(values["Options"]))
 
     def check_again(self) -> None:
-        """Stored options without an effect only cause a warning, so that they do not stop a service at a failover."""
+        """Validate without the rule for ineffective options. Stored ones only cause a warning, so that a failover
+        succeeds.
+        """
         given = {name: self.resource.properties[name] for name in self.resource.properties}
         if problems := check_private(self.info, given) or self._errors(self.values):
             raise ClusterError("bad-property", "; ".join(problems))
@@ -93,7 +115,7 @@ class Container(ServerType):
                 problems.append(f"{name} cannot be split into words: {error}")
         problems += container_options.conflicting(str(values["Options"]))
         problems += [
-            f"Volumes: {each!r} must be FOLDER:/INSIDE" for each in items(values, "Volumes") if ":/" not in each
+            f"Volumes: {each!r} must be DIRECTORY:/TARGET" for each in items(values, "Volumes") if ":/" not in each
         ]
         if not all(re.fullmatch(r"\w+=.*", each) for each in items(values, "Environment")):
             problems.append("Environment must each be NAME=VALUE, on one line")
@@ -101,7 +123,7 @@ class Container(ServerType):
 
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:
-        """Whether podman has the image."""
+        """Check that podman is installed and has the image."""
         if lacking := super().ready(values):
             return lacking
         argv = [*PODMAN, "image", "exists", "--", str(values["Image"])]
@@ -110,12 +132,12 @@ class Container(ServerType):
 
     @classmethod
     def fingerprint(cls, values: Values) -> str:
-        """The id of the image, because one tag can name a different image on each node."""
+        """Return the id of the image, because one tag can name a different image on each node."""
         return _inspect_image(values, "{{.Id}}")
 
     @classmethod
     def check_config(cls, values: Values, trial: Trial) -> Sequence[str]:
-        """In validation: the volumes of the image whose data cannot follow the group, because there is no disk."""
+        """Report, in validation, the image's volumes whose data cannot move with the group because it has no disk."""
         if trial.changed or trial.providers("Physical Disk"):
             return ()
         covered = [os.path.normpath(each.split(":")[1]) for each in items(values, "Volumes")]
@@ -130,7 +152,9 @@ class Container(ServerType):
         ]
 
     def find_running(self) -> str | Activity:
-        """Whether podman runs the same image outside the cluster. It is the same service if it has the same data."""
+        """Report a container with the same image outside the cluster. It is the same service if it has the
+        same data.
+        """
         image = _inspect_image(self.values, "{{.Id}}")
         running = self._podman("ps", "--quiet", "--no-trunc").split() if image else ()
         found = json.loads(self._podman("container", "inspect", *running)) if running else ()
@@ -143,7 +167,7 @@ class Container(ServerType):
         return next((Activity(text=text, evidence=Evidence.SIMILAR) for text in texts), "")
 
     def start(self) -> None:
-        """In steps, so that each mount is written down before it is made."""
+        """Create the container and start it in separate steps, so that the undo record precedes each mount."""
         if ineffective := container_options.ineffective(self.text("Options")):
             self.resource.raise_warning("options", "; ".join(ineffective))
         volumes = self._volumes()
@@ -160,7 +184,8 @@ class Container(ServerType):
         return container_volumes.configured(self.resource, items(self.values, "Volumes"))
 
     def _create(self, volumes: Sequence[Volume]) -> None:
-        # After a kill, "create --replace" of podman 5.4 fails once. So may this, but it removes the container.
+        # After a kill, "create --replace" of podman 5.4 fails once. This command may fail too, but removes the
+        # container.
         self.resource.run([*PODMAN, "rm", "--force", "--time=0", "--ignore", self._name])
         try:
             self._empty += container_volumes.create_missing(volumes, self.text("Image"), self._podman, self.run_checked)
@@ -172,7 +197,7 @@ class Container(ServerType):
             raise
 
     def _relocate_anonymous_volumes(self, volumes: Sequence[Volume]) -> list[Volume]:
-        """Find a place on the disk for each volume that podman would keep on this node, and report it."""
+        """Choose a directory on the disk for each volume that podman would keep on this node, and report it."""
         more, self._local_volumes = [], {}
         for target, name in container_volumes.anonymous(json.loads(self._inspect("{{json .Mounts}}")) or ()).items():
             place = container_volumes.volume_on_disk(self.resource, target, volumes)
@@ -200,7 +225,7 @@ class Container(ServerType):
         variables = private_run_directory(self.resource) / "environment"
         write_atomically(variables, "\n".join(items(self.values, "Environment")).encode(), mode=0o600)
         yield from ("--replace", f"--name={self._name}", "--pull=never", f"--env-file={variables}")
-        for limit in ("nofile", "nproc"):  # podman would ask for more than this node may have.
+        for limit in ("nofile", "nproc"):  # podman's defaults may exceed this node's hard limits.
             yield f"--ulimit={limit}={min(getrlimit(LIMITS[limit])[1] % 2**63, LIMIT_MAX[limit])}"
         yield from (f"--env={each}" for each in (*PROCESS_TAGS, f"CLUSSVC_ADDRESS={self.address}"))
         yield from (f"--hostname={each.Name}" for each in self.resource.providers("Network Name")[:1])
@@ -208,22 +233,22 @@ class Container(ServerType):
         yield from (*shlex.split(self.text("Options")), *FORCED_OPTIONS)
 
     def looks_alive(self) -> bool:
-        """Whether it listens."""
+        """Check that the container listens on its Port."""
         if port := self.number("Port"):
             socket.create_connection((self.address, port), QUERY_TIMEOUT_S).close()
         return True
 
     def health_check(self) -> bool:
-        """And whether it runs, and says that it is well."""
+        """Check the port, and run HealthCommand or else query the container's state."""
         self.looks_alive()
         if health := shlex.split(self.text("HealthCommand")):
             done = self.resource.run([*PODMAN, "exec", self._id, *health], limit_ms=20_000)
             if done.status:
-                raise ClusterError("not-alive", f"its HealthCommand ends with {done.status}: {done.output[-500:]}")
+                raise ClusterError("not-alive", f"HealthCommand exited with status {done.status}: {done.output[-500:]}")
         return bool(health) or self._inspect("{{.State.Status}}") == "running"
 
     def offline(self) -> None:
-        """By the signal that its image names."""
+        """Stop the container with the stop signal of its image, and remove it."""
         limit_s = self.number("StopTimeout")
         self.resource.start_process([*PODMAN, "stop", f"--time={limit_s}", self._id], essential=False)
         self.resource.wait_until(lambda: self._attached.ended is not None, limit_ms=1000 * (limit_s + 20), every_ms=20)
@@ -237,10 +262,11 @@ class Container(ServerType):
 
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
-        """Its root and its shared memory, on the node's own disk. podman's note of it goes at the next online."""
+        """Unmount the container's root and shared memory. podman's record of it is removed at the next online."""
         for mount in reversed(mounts()):
             if any(mark in mount.point for mark in record["marks"]):
-                with contextlib.suppress(OSError):  # Somebody looks into it, which keeps no other node from anything.
+                # A busy mount is on the node's own disk, so it blocks no other node.
+                with contextlib.suppress(OSError):
                     unmount(mount.point)
 
     def _inspect(self, what: str) -> str:
@@ -248,7 +274,7 @@ class Container(ServerType):
 
 
 def _inspect_image(values: Values, template: str) -> str:
-    """A field of the image; empty if this node has no podman or no such image."""
+    """Return a field of the image; empty if this node has no podman or no such image."""
     argv = [*PODMAN, "image", "inspect", f"--format={template}", "--", str(values["Image"])]
     with contextlib.suppress(FileNotFoundError):
         done = subprocess.run(argv, capture_output=True, text=True, timeout=QUERY_TIMEOUT_S, check=False)
@@ -264,4 +290,4 @@ def _uncovered_volume_message(target: str) -> str:
 
 
 def _no_image_message(values: Values) -> str:
-    return f"there is no image {values['Image']} on this node: get it there with 'podman pull' or 'podman load'"
+    return f"there is no image {values['Image']} on this node: install it with 'podman pull' or 'podman load'"

@@ -1,4 +1,4 @@
-"""Checks the property Options of a Container: which options of ``podman create`` cannot work here."""
+"""Validation of a Container's property Options: finds options of ``podman create`` that cannot work here."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ _LIMITS: Final = re.compile(
 
 
 def conflicting(options: str) -> list[str]:
-    """A sentence for each option that would take the container out of the cluster's control."""
+    """Return a problem for each option that would take the container out of the cluster's control."""
     return [f"Options: leave {each} to the cluster" for each in _RESERVED_OPTIONS.findall(options)]
 
 
 def ineffective(options: str) -> list[str]:
-    """A sentence for each option that podman would accept and ignore. ``options`` must be splittable into words."""
+    """Return a problem for each option that podman would accept and ignore. ``options`` must be valid shell syntax."""
     found = []
     for word in shlex.split(options):
         if _PORTS.fullmatch(word) and not _RESERVED_OPTIONS.match(word):

@@ -1,4 +1,4 @@
-"""Puts the volumes of a Container on the disk of its group, including those that only its image declares."""
+"""Container volumes: places them on the group's disk, including those that only the image declares."""
 
 from __future__ import annotations
 
@@ -31,16 +31,16 @@ class Volume:
     target: str
     flags: str = ""
     on_disk: bool = True
-    """It was given relative to the disk of the group, and is created if it is missing."""
+    """Whether the path was given relative to the group's disk. Such a directory is created if it is missing."""
 
     def option(self, *, chown: bool) -> str:
-        """The option of ``podman create``. ``chown`` gives the directory to the user of the container."""
+        """Return the option of ``podman create``. ``chown`` makes the container's user the owner of the directory."""
         flags = dict.fromkeys(filter(None, (*self.flags.split(","), "U" if chown else "")))
         return f"--volume={self.source}:{self.target}:{','.join(flags)}".removesuffix(":")
 
 
 def configured(resource: Resource, entries: Sequence[str]) -> list[Volume]:
-    """The entries of the property Volumes. Raises ClusterError(``no-provider``)."""
+    """Parse the entries of the property Volumes. Raises ClusterError(``no-provider``)."""
     found = []
     for entry in entries:
         source, target, flags = (*entry.split(":", 2), "")[:3]
@@ -50,7 +50,7 @@ def configured(resource: Resource, entries: Sequence[str]) -> list[Volume]:
 
 
 def anonymous(mounts: Sequence[Mapping[str, Any]]) -> dict[str, str]:
-    """The volumes that podman has made for one container, by their path in it, from the Mounts of its inspection."""
+    """Return the names of a container's anonymous volumes by their path in it, given the Mounts of its inspection."""
     return {
         posixpath.normpath(each["Destination"]): each["Name"]
         for each in mounts
@@ -59,7 +59,7 @@ def anonymous(mounts: Sequence[Mapping[str, Any]]) -> dict[str, str]:
 
 
 def volume_on_disk(resource: Resource, target: str, volumes: Sequence[Volume]) -> Volume | None:
-    """Where the data of an anonymous volume can follow the group; None if the resource depends on no disk."""
+    """Return a volume that keeps an anonymous volume's data with the group; None if the resource depends on no disk."""
     above = [each for each in volumes if target.startswith(f"{each.target}/")]
     if parent := max(above, key=lambda each: len(each.target), default=None):
         source = parent.source / posixpath.relpath(target, parent.target)
@@ -92,13 +92,13 @@ def create_missing(volumes: Sequence[Volume], image: str, podman: Command, run: 
         ordered = sorted(missing, key=lambda each: each.source)
         return [each.source for each in ordered if _create(each, root, run)]
     except OSError as error:
-        raise ClusterError("folder-not-found", f"Volumes: {error.filename} cannot be made: {error.strerror}") from error
+        raise ClusterError("folder-not-found", f"Volumes: cannot create {error.filename}: {error.strerror}") from error
     finally:
         podman("image", "unmount", "--", image)
 
 
 def _create(volume: Volume, root: Path, run: Command) -> bool:
-    """Returns whether the directory is empty because the image has none at its target."""
+    """Create a volume's directory. Return whether it is empty because the image has no directory at the target."""
     source, original = volume.source, (root / volume.target.lstrip("/")).resolve()
     if os.path.lexists(source):
         return False  # It was copied with the volume above it.

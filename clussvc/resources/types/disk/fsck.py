@@ -1,6 +1,6 @@
-"""What is looked at before a disk is mounted: whether it is the one that it was, and whole by the original's rules.
+"""File system check (fsck, chkdsk) and identity check before a disk is mounted, with the rules of MSCS.
 
-The checker's own words are kept in a log, which messages name.
+The checker's output is kept in a log file, which the messages name.
 """
 
 from __future__ import annotations
@@ -18,31 +18,32 @@ from clussvc.model.errors import ClusterError
 from clussvc.resources.types.base import Finished, Resource, text_property
 
 LONG_TIMEOUT_MS: Final = 24 * 3600_000
-"""To check all of a large disk takes hours, and to mount it after a crash some minutes."""
+"""A full check of a large disk takes hours, and a mount after a crash can take minutes."""
 STORE_TIMEOUT_MS: Final = 10_000
-"""How long the cluster may take to store a property."""
+"""Timeout for the cluster to store a property."""
 DIAGNOSE_TIMEOUT_MS: Final = 20_000
-"""How long a checker may look at a disk that could not be mounted, for the log."""
+"""Timeout for the read-only check that follows a failed mount."""
 CHECK_MODES: Final = {0: "quick", 1: "thorough", 2: "thorough", 4: "", 5: "look"}
-"""What DiskRunChkDsk means, as the name of a command in :class:`clussvc.linux.storage.file_systems.FileSystemTools`."""
+"""The command of :class:`clussvc.linux.file_systems.Kind` for each value of DiskRunChkDsk."""
 DAMAGE_SIGNS: Final = ("needs cleaning", "bad superblock", "nput/output error")
-"""How mount(8) speaks of damage."""
+"""Phrases in the output of mount(8) that indicate damage."""
 
 
 def check_identity(resource: Resource, disk: str, found: FileSystem, *, exclusive: bool) -> None:
-    """It is the file system that it was; the first one that is seen is noted.
+    """Check that the disk holds the expected file system. The first one seen is stored in Signature.
 
-    Unless the disk is this node's ``alone`` by its own means, the cluster must have taken that note: it refuses one
-    that another resource has, under whatever name of the disk. Raises ClusterError(``other-disk``).
+    Unless a lock or reservation makes the disk ``exclusive`` to this node, wait until the cluster has stored the
+    signature. The cluster refuses a signature that another resource has, under any name of the disk. Raises
+    ClusterError(``other-disk``).
     """
     wanted, known = text_property(resource, "FileSystem"), text_property(resource, "Signature")
     if wanted and wanted != found.kind:
-        raise ClusterError("other-disk", f"{disk} holds {found.kind}, and not {wanted} as its property FileSystem says")
+        raise ClusterError("other-disk", f"{disk} holds {found.kind}, but its property FileSystem is {wanted}")
     if known and found.uuid and known != found.uuid:
         raise ClusterError(
             "other-disk",
-            f"{disk} holds another file system than before ({found.uuid}, and not {known}). If it was replaced,"
-            f' take it for the old one: cluster res "{resource.name}" /priv Signature={found.uuid}',
+            f"{disk} holds the file system {found.uuid} instead of {known}. If the disk was replaced, accept the new "
+            f'one: cluster res "{resource.name}" /priv Signature={found.uuid}',
         )
     if found.uuid and not known:
         resource.properties["Signature"] = found.uuid
@@ -54,15 +55,15 @@ def check_identity(resource: Resource, disk: str, found: FileSystem, *, exclusiv
             except ClusterError as error:
                 raise ClusterError(
                     "other-disk",
-                    f"the cluster does not take {disk} for a disk of this resource. If another one has it, the log of"
-                    " the service on this node names that one: choose another disk",
+                    f"the cluster did not accept {disk} as the disk of this resource. If another resource has it, "
+                    "this node's service log names that resource: choose another disk",
                 ) from error
 
 
 def check_before_mount(
     resource: Resource, disk: str, device: str, found: FileSystem, mount_briefly: Callable[[], None]
 ) -> None:
-    """Check it as the properties say. Raises ClusterError(``disk-damaged``) when it is not to be mounted.
+    """Check the file system as the properties require. Raises ClusterError(``disk-damaged``) if it must not be mounted.
 
     ``mount_briefly`` mounts and unmounts the file system.
     """
@@ -81,31 +82,31 @@ def check_before_mount(
         return
     log = _append_log(resource, argv[0], done.status, done.output)
     if verdict is FsckResult.REPAIRED:
-        resource.log_warning(f"{argv[0]} has repaired the file system of {disk}; what it did is in {log}")
+        resource.log_warning(f"{argv[0]} has repaired the file system of {disk}; its log is {log}")
         return
     fault = (
-        f"{argv[0]} has found damage on {disk} that it does not repair by itself"
+        f"{argv[0]} has found damage on {disk} that it cannot repair automatically"
         if verdict is FsckResult.DAMAGED
         else f"{argv[0]} could not check {disk} (status {done.status})"
     )
     if resource.properties.get("ConditionalMount") != 0:
-        raise ClusterError("disk-damaged", f"{fault}; its own log is {log}. {_repair_advice(found)}")
-    resource.log_error(f"{fault}; its own log is {log}. It is mounted all the same, since ConditionalMount is 0")
+        raise ClusterError("disk-damaged", f"{fault}; its log is {log}. {_repair_advice(found)}")
+    resource.log_error(f"{fault}; its log is {log}. The disk is mounted anyway, because ConditionalMount is 0")
 
 
-def diagnose_mount_failure(resource: Resource, device: str, found: FileSystem, said: str) -> str:
-    """What more there is to say of a file system that could not be mounted; ``said``: the words of mount(8)."""
+def diagnose_mount_failure(resource: Resource, device: str, found: FileSystem, output: str) -> str:
+    """Run a read-only check if the ``output`` of a failed mount(8) indicates damage. Return a suffix for the error."""
     argv = found.tools.read_only_check
-    if argv and any(sign in said for sign in DAMAGE_SIGNS):
+    if argv and any(sign in output for sign in DAMAGE_SIGNS):
         with contextlib.suppress(ClusterError):
             done = resource.run((*argv, device), limit_ms=DIAGNOSE_TIMEOUT_MS, environment={"LC_ALL": "C"})
             log = _append_log(resource, argv[0], done.status, done.output)
-            return f". What {argv[0]} says of it is in {log}. {_repair_advice(found)}"
+            return f". The output of {argv[0]} is in {log}. {_repair_advice(found)}"
     return ""
 
 
 def run_with_progress(resource: Resource, argv: Sequence[str], device: str) -> Finished:
-    """Run a command to its end while the resource is pending, however long it takes, as long as the disk works."""
+    """Run a long command while the resource is pending. Progress is reported as long as the device completes I/O."""
     done = threading.Event()
 
     def say_so() -> None:
@@ -124,7 +125,7 @@ def run_with_progress(resource: Resource, argv: Sequence[str], device: str) -> F
 
 
 def _append_log(resource: Resource, program: str, status: int, output: str) -> Path:
-    """Beside the outputs of the resource's programs, which are kept from growing."""
+    """Append a checker's output to a log beside the resource's output files, whose size is bounded."""
     path = resource.run_folder / "log" / f"{quote(resource.id, safe='')}.chkdsk.log"
     path.parent.mkdir(mode=0o700, exist_ok=True)
     with path.open("a", encoding="utf-8") as log:
@@ -134,6 +135,6 @@ def _append_log(resource: Resource, program: str, status: int, output: str) -> P
 
 def _repair_advice(found: FileSystem) -> str:
     return (
-        f"Save what you can, and repair it by hand ({found.tools.repair}) while the group is offline;"
-        " ConditionalMount=0 mounts it as it is"
+        f"Back up what you can, and repair the file system manually ({found.tools.repair}) while the group is "
+        "offline; ConditionalMount=0 mounts it as it is"
     )

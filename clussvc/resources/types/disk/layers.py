@@ -1,16 +1,14 @@
-"""What lies between a disk and its file system, made so that one node at a time has it.
+"""Storage layers between a disk and its file system (loop device, SCSI reservation, LVM, LUKS).
 
-======================  ===============================================================================================
-the disk is             other nodes are kept from it by
-======================  ===============================================================================================
-a plain file            a lock that the kernel holds as long as the file is shown as a device
-a disk, or its only     a persistent reservation, where the disk knows them; else nothing but the cluster's own rules
-partition
-VG/LV                   the system ID of the volume group
-======================  ===============================================================================================
+Other nodes are kept from using the disk as follows:
 
-An encrypted disk (LUKS) is opened on top of that. Each step is written down before it is taken, and ``give_back``
-undoes them in the opposite order.
+- A plain file: the kernel holds a lock for as long as the file is attached to a loop device.
+- A disk, or its only partition: a persistent reservation, if the disk supports them. Otherwise only the cluster's own
+  rules protect it.
+- A logical volume (VG/LV): the system ID of the volume group.
+
+An encrypted disk (LUKS) is opened on top of that. Each step is added to the undo record before it is taken, and
+``release_layers`` undoes the steps in reverse order.
 """
 
 from __future__ import annotations
@@ -44,32 +42,32 @@ from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.resources.types.base import Resource, text_property
 
 LOCK_TIMEOUT_MS: Final = 100_000
-"""How long the lock of another node is waited for: NFS keeps that of a dead one for up to 90 s."""
+"""Timeout for another node's lock. NFS keeps the lock of a dead node for up to 90 s."""
 
 GROWTH_BYTES_MIN: Final = 1 << 20
-"""Less is rounding."""
+"""A smaller difference is rounding."""
 
 SEARCH_S: Final = 2.0
 """How long a probe searches for processes that have the device open."""
 
 RecordStep = Callable[..., None]
-"""Writes down what is about to be made, by name."""
+"""Adds keyword arguments to the undo record, before the step that they describe."""
 
 
 def acquire(
     resource: Resource, disk: str, run: Run, record_step: RecordStep, until_mounted: contextlib.ExitStack
 ) -> tuple[str, FileSystem]:
-    """The device on which the file system lies, for this node alone, and what it is.
+    """Acquire the disk exclusively. Return the device that holds the file system, and the file system's identity.
 
     Raises ClusterError: ``no-disk``, ``disk-in-use``, ``owned-elsewhere``, ``locked``, ``no-file-system``.
     """
     device = _device_of(resource, disk, record_step, until_mounted)
     record_step(below=device)
     if not is_free(device):
-        raise ClusterError("disk-in-use", f"{disk} is in use on this node already: {_use_of(device)}")
+        raise ClusterError("disk-in-use", f"{disk} is already in use on this node: {_use_of(device)}")
     if is_write_protected(device) and "ro" not in text_property(resource, "MountOptions").split(","):
         raise ClusterError(
-            "disk-read-only", f"{disk} is write-protected on this node; MountOptions=ro mounts it as it is"
+            "disk-read-only", f"{disk} is write-protected on this node; set MountOptions=ro to mount it read-only"
         )
     found = recognise(device, run)
     if found.kind == ENCRYPTED:
@@ -93,12 +91,12 @@ def _device_of(resource: Resource, disk: str, record_step: RecordStep, until_mou
             device, descriptor = resource.wait_until(lambda: loop_devices.attach(disk), limit_ms=timeout_ms)
             until_mounted.callback(os.close, descriptor)
             if others := [each for each in loop_devices.devices_of(disk) if each != device]:
-                raise ClusterError("disk-in-use", f"{disk} is in use on this node already: {_use_of(others[0])}")
+                raise ClusterError("disk-in-use", f"{disk} is already in use on this node: {_use_of(others[0])}")
             record_step(file=disk, attachment=loop_devices.attachment(device))
             return device
     except OSError as error:
         raise ClusterError(
-            "no-disk", f"this node does not reach the disk {disk}: {error.strerror}{_renamed_disk_hint(resource)}"
+            "no-disk", f"this node cannot access the disk {disk}: {error.strerror}{_renamed_disk_hint(resource)}"
         ) from error
     if not stat.S_ISBLK(kind):
         raise ClusterError("no-disk", f"{disk} is neither a block device nor a plain file")
@@ -115,11 +113,11 @@ def _reserve(resource: Resource, disk: str, record_step: RecordStep) -> None:
             return
         record_step(reserved="")
     record_step(shared=True)
-    resource.log_information(f"{disk} has no reservation of its own: the cluster alone keeps other nodes from it")
+    resource.log_information(f"{disk} has no SCSI reservation: only the cluster keeps other nodes from using it")
 
 
 def find_fault(record: Mapping[str, Any], size_before: int) -> str:
-    """Whether the disk has shrunk or another machine has taken it; empty: no. Raises OSError if it cannot be read."""
+    """Report a disk that has shrunk or lost its reservation; else return "". Raises OSError if it cannot be read."""
     read_directly(record["device"])
     size = size_of(record["below"])
     if file := record.get("file"):
@@ -135,9 +133,9 @@ def find_fault(record: Mapping[str, Any], size_before: int) -> str:
 
 
 def follow_growth(resource: Resource, record: Mapping[str, Any], before: int) -> int:
-    """When the disk has grown, have all layers and the file system grow as well, while it is used.
+    """Grow all layers and the mounted file system if the disk has grown. Return the size of the disk.
 
-    ``before`` is what this returned last: the size of the disk; 0: it was never asked. Raises OSError.
+    ``before`` is the previous result, or 0 on the first call. Raises OSError.
     """
     below = record["below"]
     if (file := record.get("file")) and os.stat(file).st_size - size_of(below) >= GROWTH_BYTES_MIN:
@@ -145,7 +143,7 @@ def follow_growth(resource: Resource, record: Mapping[str, Any], before: int) ->
     rescan_size(below)
     size = size_of(below)
     if before and size - before >= GROWTH_BYTES_MIN:
-        resource.log_information(f"the disk has grown to {size >> 20} MB; the file system follows")
+        resource.log_information(f"the disk has grown to {size >> 20} MB; growing the file system")
         if name := record.get("crypt"):
             try:
                 volumes.update_size(below, name, text_property(resource, "Passphrase"))
@@ -161,7 +159,7 @@ def follow_growth(resource: Resource, record: Mapping[str, Any], before: int) ->
 def release_layers(
     record: Mapping[str, Any], *, grace_s: float, sync_s: float | None, tell: Callable[[str], None]
 ) -> None:
-    """Unmount it and undo every layer. Raises ClusterError(``still-running``) when something is left."""
+    """Unmount the disk and undo every layer. Raises ClusterError(``still-running``) if anything remains."""
     if device := record.get("device"):
         disk = MountedDisk(
             device=device,
@@ -181,7 +179,7 @@ def release_layers(
 
 
 def find_use(disk: str) -> str | Activity:
-    """How this node uses the disk now; empty if it does not. The cluster never ends or adopts such a use."""
+    """Return how this node uses the disk now; empty if it does not. The cluster never ends or adopts such a use."""
     names = volumes.split_name(disk)
     path = volumes.device_of(*names) if names else disk
     if not os.path.exists(path):
@@ -199,7 +197,9 @@ def find_use(disk: str) -> str | Activity:
 
 
 def _stays_claimed(device: str) -> bool:
-    """The test for a claim is itself a brief claim, so one refusal may come from a concurrent test."""
+    """Test repeatedly whether the device is claimed. The test is itself a brief claim, so a concurrent one
+    can fail it.
+    """
     for _ in range(3):
         if is_free(device):
             return False
@@ -211,11 +211,11 @@ def _use_of(device: str) -> str:
     points = [mount.point for mount in mounts() if mount.shows(device)]
     if points:
         return f"it is mounted at {points[0]}"
-    return "something is built on it, or it is mounted in another mount namespace"
+    return "another device is stacked on it, or it is mounted in another mount namespace"
 
 
 def _renamed_disk_hint(resource: Resource) -> str:
-    """A disk that is missing may be there under another name."""
+    """Return a hint if the file system of a missing disk exists under another device name."""
     known = text_property(resource, "Signature")
     found = os.path.join("/dev/disk/by-uuid", known)
     if not known or not os.path.exists(found):

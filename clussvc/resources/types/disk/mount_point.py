@@ -1,4 +1,4 @@
-"""The folder where a disk is mounted: it hides nothing, and does not vanish below the disk."""
+"""Mount point checks: a mount must hide no files, and its directory must not disappear with another disk."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ DISK: Final = "Physical Disk"
 
 
 def prepare(resource: Resource, point: str) -> None:
-    """Make the folder if it is missing. Raises ClusterError: ``mount-point-used``, ``no-dependency``."""
+    """Create the directory if it is missing. Raises ClusterError: ``mount-point-used``, ``no-dependency``."""
     _check_below(resource, point)
     try:
         os.makedirs(point, exist_ok=True)
@@ -26,9 +26,9 @@ def prepare(resource: Resource, point: str) -> None:
 
 
 def problem_with(point: str) -> str:
-    """Why nothing can be mounted at this directory now; empty if it can, or if it only has to be created."""
+    """Return why nothing can be mounted at this directory now; empty if it can, or if it only has to be created."""
     if mount_at(point) is not None:
-        return f"something is mounted at {point} already: unmount that, or choose another folder"
+        return f"something is already mounted at {point}: unmount it, or choose another directory"
     try:
         inside = sorted(os.listdir(point))
     except FileNotFoundError:
@@ -38,27 +38,32 @@ def problem_with(point: str) -> str:
     if not inside:
         return ""
     names = ", ".join(inside[:3]) + (", ..." if len(inside) > 3 else "")
-    return f"{point} is not empty; the mount would hide what is there ({names}): move it away, or choose another folder"
+    return (
+        f"{point} is not empty; the mount would hide its contents ({names}): move them away, or choose another "
+        "directory"
+    )
 
 
 def _check_below(resource: Resource, point: str) -> None:
-    """A folder on another disk of the cluster is there only when that disk is, so there must be a dependency."""
+    """Require a dependency if the mount point is on another cluster disk, since it exists only while that is
+    mounted.
+    """
     mine = {os.path.realpath(str(each.properties["MountPoint"])) for each in resource.providers(DISK)}
     below = [each for each in mine if point.startswith(f"{each}/")]
     missing = [each for each in below if mount_at(each) is None]
     if missing:
-        raise ClusterError("no-disk", f"{point} lies on the disk of {missing[0]}, which is not mounted")
+        raise ClusterError("no-disk", f"{point} is on the disk of {missing[0]}, which is not mounted")
     over = mount_over(point)
     if over is not None and over.point not in (point, *mine) and over.point in set(_cluster_mount_points(resource)):
         raise ClusterError(
             "no-dependency",
-            f"{point} lies on the disk that is mounted at {over.point}: have both in one group, and let this resource"
-            f' depend on that disk (cluster res "{resource.name}" /adddep:NAME)',
+            f"{point} is on the disk that is mounted at {over.point}: put both in one group, and make this resource "
+            f'depend on that disk (cluster res "{resource.name}" /adddep:NAME)',
         )
 
 
 def _cluster_mount_points(resource: Resource) -> Iterator[str]:
-    """Where disks of the cluster are mounted on this node, by what all monitors have written down."""
+    """Yield the mount points of cluster disks on this node, from the undo records of all monitors."""
     for path in resource.run_folder.parent.glob("*/state/*.json"):
         try:
             record = json.loads(path.read_text(encoding="utf-8"))

@@ -1,10 +1,10 @@
-"""Physical Disk: a file system on a disk that several nodes reach, mounted on the one that owns the group.
+"""Physical Disk resource type: a file system on shared storage, mounted on the node that owns the group.
 
-Online finds the disk, makes sure that nobody else has it, recognises and checks what lies on it, and mounts it. Offline
-ends whoever still uses it and unmounts. It counts as offline only when the kernel confirms that the device is free; see
-:mod:`clussvc.linux.storage.unmounting`.
+Online finds the disk, acquires it exclusively, identifies and checks its file system, and mounts it. Offline kills the
+remaining users and unmounts it. The resource counts as offline only when the kernel confirms that the device is free;
+see :mod:`clussvc.linux.unmounting`.
 
-What keeps other nodes from it is told at :mod:`clussvc.resources.types.disk.layers`.
+:mod:`.layers` describes how other nodes are kept from using the disk.
 """
 
 from __future__ import annotations
@@ -35,19 +35,19 @@ from clussvc.resources.types.disk.fsck import (
 from clussvc.resources.types.needs import missing
 
 GRACE_S: Final = 1.0
-"""How long who still uses the disk has to end by himself, where nothing hurries."""
+"""Grace period for the remaining users of the disk in a clean stop."""
 SYNC_S: Final = 2.0
-"""How long what was written has to reach the disk when it is terminated."""
+"""Timeout for flushing written data when the resource is terminated."""
 RUNDOWN_SYNC_S: Final = 0.05
-"""The same when the node has lost its lease: others take over when its release budget is over."""
+"""Timeout for flushing after the node has lost its lease. Other nodes take over when its release budget expires."""
 
 
 class PhysicalDisk(ResourceType):
-    """See the module."""
+    """A file system on a shared disk."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="Physical Disk",
-        description="A file system on a disk that all possible owners reach, mounted where its group is.",
+        description="A file system on a shared disk, mounted on the node that owns its group.",
         private=(
             PropertyInfo(
                 name="Disk",
@@ -59,12 +59,14 @@ class PhysicalDisk(ResourceType):
                 name="MountPoint",
                 kind="S",
                 required=True,
-                doc="The folder where it is mounted, the same on all nodes; made if it is missing, else empty.",
+                doc="The mount point, the same on all nodes. It must be empty, and is created if it is missing.",
             ),
             PropertyInfo(
-                name="FileSystem", kind="S", default="", doc="ext4, xfs, btrfs, ...; empty: whatever is recognised."
+                name="FileSystem", kind="S", default="", doc="ext4, xfs, btrfs, ... If empty, it is detected."
             ),
-            PropertyInfo(name="MountOptions", kind="S", default="", doc="As of mount(8), such as noatime,nodev."),
+            PropertyInfo(
+                name="MountOptions", kind="S", default="", doc="Options as for mount(8), such as noatime,nodev."
+            ),
             PropertyInfo(
                 name="SkipChkdsk", kind="D", default=0, maximum=1, doc="1: mount without any check. 0: check first."
             ),
@@ -73,28 +75,29 @@ class PhysicalDisk(ResourceType):
                 kind="D",
                 default=1,
                 maximum=1,
-                doc="1: mount only what is whole, or could be repaired. 0: mount a damaged file system as well.",
+                doc="1: mount only a clean or repaired file system. 0: mount a damaged one as well.",
             ),
             PropertyInfo(
                 name="DiskRunChkDsk",
                 kind="D",
                 default=0,
                 maximum=5,
-                doc="0: the check that belongs before a mount. 1, 2: a full check, which repairs ext2, ext3 and ext4"
-                " and only reports damage of XFS and btrfs. 4: none. 5: a full check without repairs.",
+                doc="0: the usual check before a mount. 1, 2: a full check, which repairs ext2, ext3 and ext4 "
+                "and only reports damage of XFS and btrfs. 4: none. 5: a full check without repairs.",
             ),
             PropertyInfo(
                 name="Signature",
                 kind="S",
                 default="",
-                doc="The UUID of the file system, by which the disk is known again; filled in by the first online.",
+                doc="The UUID of the file system, which identifies the disk. Set by the first online.",
             ),
             PropertyInfo(
                 name="Passphrase",
                 kind="S",
                 default="",
                 secret=True,
-                doc="Of an encrypted disk (LUKS) that no token in its header opens. It lies on the disks of all nodes.",
+                doc="The passphrase of an encrypted disk (LUKS) that no token in its header opens. It is stored "
+                "on all nodes.",
             ),
         ),
         resource_class="Storage",
@@ -105,25 +108,27 @@ class PhysicalDisk(ResourceType):
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
         self._undo_record: dict[str, str] | None = None
-        """What was written down of what this resource has made; see :mod:`clussvc.resources.types.disk.layers`."""
+        """The undo record of the layers and the mount; see :mod:`.layers`."""
         self._size = 0
-        """Bytes of the disk when it was looked last."""
+        """The size of the disk in bytes at the last check."""
 
-    # --- questions without a resource -----------------------------------------------------------------------------
+    # --- validation and probing ---------------------------------------------------------------------------------------
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """The forms of Disk and MountPoint, and the checks that there are."""
+        """Check the syntax of Disk and MountPoint, and the value of DiskRunChkDsk."""
         problems = []
         point, disk = str(values["MountPoint"]), str(values["Disk"])
         if not os.path.isabs(point) or os.path.normpath(point) in ("/", "//"):
             problems.append(
-                f"MountPoint is {point!r}; it must be the absolute path of a folder of its own, such as /srv/data"
+                f"MountPoint is {point!r}; it must be the absolute path of a dedicated directory, such as /srv/data"
             )
         if not os.path.isabs(disk) and disk.count("/") != 1:
             problems.append(f"Disk is {disk!r}; it must be the absolute path of a device or of a file, or VG/LV")
         if values["DiskRunChkDsk"] not in CHECK_MODES:
-            problems.append(f"DiskRunChkDsk is {values['DiskRunChkDsk']}; there are {', '.join(map(str, CHECK_MODES))}")
+            problems.append(
+                f"DiskRunChkDsk is {values['DiskRunChkDsk']}; it must be one of {', '.join(map(str, CHECK_MODES))}"
+            )
         return problems
 
     @classmethod
@@ -133,29 +138,29 @@ class PhysicalDisk(ResourceType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Whether the node reaches the disk, has what its file system needs, and can use the mount point."""
+        """Check that the node can access the disk, has the tools for its file system, and can use the mount point."""
         disk, problem = str(values["Disk"]), mount_point.problem_with(os.path.realpath(str(values["MountPoint"])))
         of_point = (problem,) if problem else ()
         if volumes.split_name(disk):
             return (*missing(programs=("lvm",)), *of_point)
         if not os.path.exists(disk):
-            return (f"this node does not reach the disk {disk}", *of_point)
+            return (f"this node cannot access the disk {disk}", *of_point)
         tools = file_systems.KINDS.get(str(values["FileSystem"]), file_systems.UNKNOWN_KIND)
         return (*missing(programs=("mount", "blkid", *tools.quick[:1])), *of_point)
 
     def find_running(self) -> str | Activity:
-        """Whether this node uses the disk, at any mount point and under any name."""
+        """Report any use of the disk on this node, at any mount point and under any name."""
         return layers.find_use(text_property(self.resource, "Disk"))
 
     # --- online ---------------------------------------------------------------------------------------------------
 
     def online(self) -> None:
-        """Find, check, mount."""
+        """Acquire the disk, check its file system, and mount it."""
         disk, point = text_property(self.resource, "Disk"), os.path.realpath(text_property(self.resource, "MountPoint"))
         if self.resource.instance:
             raise ClusterError(
                 "one-node",
-                "a disk is mounted on one node at a time, and its group runs on several: use disks of the nodes",
+                "a disk is mounted on one node at a time, but its group runs on several: use the nodes' local disks",
             )
         mount_point.prepare(self.resource, point)
         self._record(point=point)
@@ -165,10 +170,10 @@ class PhysicalDisk(ResourceType):
             check_before_mount(self.resource, disk, device, found, lambda: self._replay_log(disk, device, point, found))
             self._mount(disk, device, point, found)
         if not os.statvfs(point).f_bavail:
-            self.resource.log_warning(f"{disk} is full: programs that write to {point} will fail until there is room")
+            self.resource.log_warning(f"{disk} is full: programs that write to {point} will fail until space is freed")
 
     def _record(self, **more: Any) -> None:
-        """Write down what is about to be made."""
+        """Add the next step to the undo record."""
         held = {**(self._undo_record or {}), **more}
         self.resource.remember(held)
         self._undo_record = held
@@ -178,14 +183,14 @@ class PhysicalDisk(ResourceType):
         self._mount(disk, device, point, found)
         mounted = unmounting.MountedDisk(device=device, point=point)
         unmounting.release(mounted, grace_s=GRACE_S, warn=self.resource.log_warning)
-        # From here on, whoever uses the device did not get it from this resource.
+        # From here on, a user of the device did not get it from this resource.
         self._record(device="", mount_id=None)
 
     def _mount(self, disk: str, device: str, point: str, found: FileSystem) -> None:
         self._record(device=device, kind=found.kind)
         options = text_property(self.resource, "MountOptions")
         if found.kind.startswith("ext") and "errors=" not in options:
-            # Else damage that the kernel meets would be written over, and nobody would know.
+            # Otherwise the kernel would keep writing to a damaged file system unnoticed.
             options = ",".join(filter(None, (options, "errors=remount-ro")))
         wanted = () if "ro" in options.split(",") else ("-w",)
         argv = ("mount", *wanted, "-t", found.kind, "-o", options or "defaults", device, point)
@@ -200,14 +205,14 @@ class PhysicalDisk(ResourceType):
         done = self.resource.run(words, environment={"LC_ALL": "C"})
         return done.status, done.output
 
-    # --- while it is online ---------------------------------------------------------------------------------------
+    # --- health checks ------------------------------------------------------------------------------------------------
 
     def looks_alive(self) -> bool:
-        """Whether it is mounted, and can be written to if it could."""
+        """Check that the disk is mounted and has not become read-only."""
         return self._find_fault() is None
 
     def is_alive(self) -> bool:
-        """The same, and whether the disk is still this node's and takes what is written. Raises what is wrong."""
+        """Also check that this node still owns the disk and can write to it. Raises an error with the fault."""
         fault = self._find_fault()
         if fault is None and self._undo_record is not None:
             try:
@@ -215,7 +220,7 @@ class PhysicalDisk(ResourceType):
                 fault = layers.find_fault(self._undo_record, self._size) or None
                 self._size = layers.follow_growth(self.resource, self._undo_record, self._size)
             except OSError as error:
-                fault = f"the disk does not answer: {error.strerror}"
+                fault = f"the disk does not respond: {error.strerror}"
         if fault is not None:
             raise ClusterError("disk-lost", fault)
         return True
@@ -226,27 +231,27 @@ class PhysicalDisk(ResourceType):
             return "the disk is not mounted"
         mount = mounts.mount_at(held["point"], held.get("device", ""))
         if mount is None:
-            return f"{held['point']} was unmounted by somebody else"
+            return f"{held['point']} was unmounted outside the cluster"
         if mount.read_only and "ro" not in text_property(self.resource, "MountOptions").split(","):
             return (
-                f"the kernel writes no more to {held['point']}, since it has met damage or the disk has failed: its"
-                " messages (dmesg) tell which"
+                f"the kernel has made {held['point']} read-only, because the file system is damaged or the disk has "
+                "failed: see the kernel log (dmesg)"
             )
         return None
 
-    # --- the end --------------------------------------------------------------------------------------------------
+    # --- stopping -----------------------------------------------------------------------------------------------------
 
     def prepare_offline(self) -> None:
-        """Write what is in memory, as long as that gets on, so that the rest is short."""
+        """Flush cached writes for as long as the disk makes progress, so that the unmount is quick."""
         if self._undo_record is not None:
             run_with_progress(self.resource, ("sync", "-f", self._undo_record["point"]), self._undo_record["device"])
 
     def offline(self) -> None:
-        """Unmount; who still uses it is asked to end, and then ended."""
+        """Unmount the disk. Remaining users get SIGTERM and are then killed."""
         self._release(GRACE_S, None)
 
     def terminate(self) -> None:
-        """The same without a grace. A node that must let go of everything has no time to write much."""
+        """Unmount without a grace period. A node that has lost its lease has little time to flush."""
         self._release(0, RUNDOWN_SYNC_S if self.resource.reason is StateChangeReason.RUNDOWN else SYNC_S)
 
     def _release(self, grace_s: float, sync_s: float | None) -> None:
@@ -256,11 +261,11 @@ class PhysicalDisk(ResourceType):
             self.resource.forget()
 
     def service_runs(self) -> bool:
-        """Whether what this resource has mounted is there."""
+        """Return whether the mount that this resource made still exists."""
         held = self._undo_record or {}
         return bool(held.get("device")) and mounts.mount_at(held["point"], held["device"]) is not None
 
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
-        """Give back what a dead monitor had taken."""
+        """Release the disk that a dead monitor acquired."""
         layers.release_layers(record, grace_s=0, sync_s=SYNC_S, tell=lambda text: None)

@@ -1,4 +1,4 @@
-"""Compares the properties of a Physical Disk with the disk and the kernel, before they are stored and in validation."""
+"""Validation of a Physical Disk's properties against the disk and the kernel, before they are stored."""
 
 from __future__ import annotations
 
@@ -13,7 +13,9 @@ from clussvc.resources.types.config_check import Trial
 
 
 def problems(values: Mapping[str, PropertyValue], trial: Trial) -> Iterator[str]:
-    """What would make the next mount fail. A change is not refused for a property that it leaves alone."""
+    """Yield the problems that would fail the next mount. A change is not refused for a property that it does
+    not set.
+    """
     changed = {name.casefold() for name in trial.changed}
     if changed and not changed & {"disk", "filesystem", "mountoptions", "signature"}:
         return
@@ -37,7 +39,7 @@ def problems(values: Mapping[str, PropertyValue], trial: Trial) -> Iterator[str]
 
 
 def _file_system_on(disk: str, trial: Trial) -> FileSystem | None:
-    """None if the disk is unreachable, empty or encrypted."""
+    """Identify the file system. Return None if the disk is inaccessible, empty or encrypted."""
 
     def run(argv: Sequence[str]) -> tuple[int, str]:
         done = trial.run(argv)

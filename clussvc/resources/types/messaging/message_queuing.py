@@ -1,8 +1,8 @@
-"""Message Queuing: a RabbitMQ of its own at the address of the group, with its messages on the disk of the group.
+"""Message Queuing resource type: a RabbitMQ broker at the group's address, with its messages on the group's disk.
 
-Its data are tied to its name, which is therefore the same on every node. It has a name server of Erlang (epmd) for
-itself, on loopback: the usual one would be shared by all brokers of a node and end with the first of them. RabbitMQ's
-own tools find it through the script ``rabbitmqctl`` in its folder.
+RabbitMQ ties its data to its node name, so that name is the same on every node. Each broker has its own Erlang port
+mapper (epmd) on loopback. The default one would be shared by all brokers of a node, and be killed with the first of
+them. RabbitMQ's tools reach the broker through the script ``rabbitmqctl`` in its data directory.
 """
 
 from __future__ import annotations
@@ -33,13 +33,13 @@ from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
 
 PROGRAMS: Final = "/usr/lib/rabbitmq/bin"
-"""Those in /usr/sbin are for the machine's own broker."""
+"""The wrappers in /usr/sbin are for the machine's own broker."""
 USER: Final = "rabbitmq"
 GREETING: Final = b"AMQP\0\0\x09\x01"
 QUERY_TIMEOUT_S: Final = 10.0
 FREE_BYTES_MIN: Final = 256 << 10
 NO_BUSY_WAIT: Final = "+sbwt none +sbwtdcpu none +sbwtdio none"
-"""Erlang would spin while it waits, on a machine that it shares."""
+"""Flags that keep Erlang from busy-waiting on a shared machine."""
 REJECTED: Final = 3
 CHECK: Final = f"""
 Reject = fun(Errors) ->
@@ -54,32 +54,37 @@ case cuttlefish_conf:files(["rabbitmq.conf"]) of
         end
 end.
 """
-"""Erlang that reads rabbitmq.conf as the broker does at its start, with the schemas of all installed plugins."""
+"""Erlang code that parses rabbitmq.conf as the broker does at its start, with the schemas of all installed plugins."""
 
 
 class MessageQueuing(ServerType):
-    """See the module."""
+    """A RabbitMQ broker that moves with its group."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="Message Queuing",
-        description="A message broker (RabbitMQ) whose durable queues follow the group; each group may have one.",
+        description="A message broker (RabbitMQ) whose durable queues move with the group. Each group may have one.",
         private=(
             PropertyInfo(
                 name="Folder",
                 kind="S",
                 default="queues",
-                doc="Of its data: absolute, or from the mount point of the disk on which it depends.",
+                doc="The data directory: absolute, or relative to the mount point of the disk on which the "
+                "resource depends.",
             ),
-            PropertyInfo(name="Port", kind="D", default=5672, minimum=1, maximum=65_535, doc="Where it listens."),
-            PropertyInfo(name="Account", kind="S", default="admin", doc="The first account, made at the first start."),
-            PropertyInfo(name="Password", kind="S", required=True, secret=True, doc="With which that is made."),
+            PropertyInfo(name="Port", kind="D", default=5672, minimum=1, maximum=65_535, doc="The TCP port."),
+            PropertyInfo(
+                name="Account", kind="S", default="admin", doc="The first account, created at the first start."
+            ),
+            PropertyInfo(
+                name="Password", kind="S", required=True, secret=True, doc="The initial password of that account."
+            ),
             PropertyInfo(name="Settings", kind="M", default=(), doc="Further lines of rabbitmq.conf."),
             PropertyInfo(
                 name="FailIfFull",
                 kind="D",
                 default=0,
                 maximum=1,
-                doc="It takes no messages for want of disk or memory. 1: that is a failure. 0: a warning.",
+                doc="If the broker refuses messages for lack of disk space or memory: 1 is a failure, 0 a warning.",
             ),
         ),
         required_dependencies=("IP Address",),
@@ -90,7 +95,7 @@ class MessageQueuing(ServerType):
 
     @classmethod
     def check(cls, values: Values) -> Sequence[str]:
-        """Everything can be written into the settings."""
+        """Check that the values can be written into the configuration file."""
         return check_single_line(values, "Folder", "Settings")
 
     @classmethod
@@ -111,17 +116,17 @@ class MessageQueuing(ServerType):
         return ()
 
     def start(self) -> None:
-        """The name server and the broker."""
+        """Write the configuration, and start epmd and the broker."""
         directory = data_directory(self.resource, self.text("Folder"), user=USER)
         if shutil.disk_usage(directory).free < FREE_BYTES_MIN:  # It would exit with status 0 and no useful message.
             raise ClusterError(
-                "disk-full", f"the disk of {directory} is full, and RabbitMQ cannot start: make room there"
+                "disk-full", f"the disk of {directory} is full, and RabbitMQ cannot start: free some space"
             )
         runtime = runtime_directory(self.resource)
         runtime.chmod(0o755)
         settings = _settings(self.values, addresses(self.resource, or_local=True))
         write_atomically(runtime / "rabbitmq.conf", settings.encode(), mode=0o600)
-        # As numbers, since rabbitmq.conf cannot say every password.
+        # Written as byte values, because rabbitmq.conf cannot express every password.
         user, password = (",".join(map(str, self.text(name).encode())) for name in ("Account", "Password"))
         first = f"[{{rabbit, [{{default_user, <<{user}>>}}, {{default_pass, <<{password}>>}}]}}].\n"
         write_atomically(runtime / "advanced.config", first.encode(), mode=0o600)
@@ -140,21 +145,26 @@ class MessageQueuing(ServerType):
             )
 
     def health_check(self) -> bool:
-        """Whether it begins to talk to a client."""
+        """Check that the broker begins the AMQP handshake."""
         with socket.create_connection((self.address, self.number("Port")), QUERY_TIMEOUT_S) as connection:
-            # It names its own version to one that it does not know, and sees no lost client in that.
+            # The broker replies to an unknown version with its own, and does not count that as a lost client.
             connection.sendall(b"AMQP\0\0\0\0")
             return connection.recv(len(GREETING)).startswith(GREETING[:4])
 
     def is_alive(self) -> bool:
-        """And whether it takes messages. That takes a second to find out, for which no failover waits."""
+        """Also check for resource alarms. That takes a second, so it is skipped right after a start to keep failover
+        fast.
+        """
         just_started, self._just_started = self._just_started, False
         if just_started:
             return self.health_check()
         argv = [f"{PROGRAMS}/rabbitmq-diagnostics", "--quiet", "--timeout", "20", "check_local_alarms"]
         done = self.resource.run(argv, user=USER, environment=self._environment)
         if done.status and " alarm" in done.output:
-            reason = f"it is full and takes no messages ({done.output.splitlines()[-1]}): make room, or let it be read"
+            reason = (
+                f"the broker is full and accepts no messages ({done.output.splitlines()[-1]}): free some space, "
+                "or let consumers drain it"
+            )
             if self.number("FailIfFull"):
                 raise ClusterError("queue-full", f"{reason} with FailIfFull=0")
             self.resource.raise_warning("full", reason)
@@ -163,11 +173,11 @@ class MessageQueuing(ServerType):
         return self.health_check()
 
     def reload(self, changed: Sequence[str]) -> bool:
-        """FailIfFull applies at once, and everything else at the next start."""
+        """Apply FailIfFull at once. All other changes take effect at the next start."""
         return {name.casefold() for name in changed} == {"failiffull"}
 
     def offline(self) -> None:
-        """The broker first, which needs its helpers to the end."""
+        """Stop the broker first, because it needs its helper processes until it exits."""
         if self._broker.ended is None:
             os.kill(self._broker.pid, signal.SIGTERM)
             self._broker.wait(self.resource.pending_timeout_ms * 3 // 4)
@@ -175,7 +185,7 @@ class MessageQueuing(ServerType):
 
 
 def _settings(values: Values, where: Sequence[str]) -> str:
-    """The text of rabbitmq.conf."""
+    """Return the text of rabbitmq.conf."""
     lines = [f"listeners.tcp.{at} = {each}:{values['Port']}" for at, each in enumerate(where, 1)]
     return "\n".join([*lines, "distribution.listener.interface = 127.0.0.1", *items(values, "Settings"), ""])
 

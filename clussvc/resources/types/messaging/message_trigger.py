@@ -1,6 +1,4 @@
-"""Message Trigger: a program that is started for each message of a queue
-(:mod:`clussvc.resources.types.messaging.trigger_main`).
-"""
+"""Message Trigger resource type: runs a program for each message of a queue (see :mod:`.trigger_main`)."""
 
 from __future__ import annotations
 
@@ -19,34 +17,43 @@ from clussvc.resources.types.needs import missing
 
 
 class MessageTrigger(ServerType):
-    """See the module."""
+    """A queue consumer that moves with its broker."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="Message Trigger",
-        description="A program, started for each message of a queue, one after the other, and reads it as input.",
+        description="Runs a program for each message of a queue, one at a time, with the message on standard input.",
         private=(
-            PropertyInfo(name="Queue", kind="S", required=True, doc="Made, as a durable one, if it is not there."),
+            PropertyInfo(
+                name="Queue",
+                kind="S",
+                required=True,
+                doc="The queue. It is created as a durable queue if it does not exist.",
+            ),
             PropertyInfo(
                 name="CommandLine",
                 kind="S",
                 required=True,
-                doc="No shell is run. If it fails, the message goes to QUEUE.failed. If it is interrupted, the message"
-                " comes again, with MESSAGE_REDELIVERED=1.",
+                doc="The program; no shell is run. If it fails, the message goes to QUEUE.failed. If it is "
+                "interrupted, the message is redelivered with MESSAGE_REDELIVERED=1.",
             ),
-            PropertyInfo(name="User", kind="S", default="nobody", doc="Who runs the program."),
+            PropertyInfo(name="User", kind="S", default="nobody", doc="The user that runs the program."),
             PropertyInfo(
-                name="TimeLimit", kind="D", default=600, minimum=1, doc="After so many seconds it has failed."
+                name="TimeLimit",
+                kind="D",
+                default=600,
+                minimum=1,
+                doc="Seconds after which the program is killed and counts as failed.",
             ),
-            PropertyInfo(name="Account", kind="S", default="admin", doc="At the broker."),
-            PropertyInfo(name="Password", kind="S", required=True, secret=True, doc="Of the account."),
-            PropertyInfo(name="VirtualHost", kind="S", default="/", doc="Of the queue."),
+            PropertyInfo(name="Account", kind="S", default="admin", doc="The account at the broker."),
+            PropertyInfo(name="Password", kind="S", required=True, secret=True, doc="The password of the account."),
+            PropertyInfo(name="VirtualHost", kind="S", default="/", doc="The virtual host of the queue."),
         ),
         required_dependencies=("Message Queuing",),
     )
 
     @classmethod
     def check(cls, values: Values) -> Sequence[str]:
-        """The command can be read."""
+        """Check the syntax of CommandLine."""
         try:
             return () if shlex.split(str(values["CommandLine"])) else ["CommandLine names no program"]
         except ValueError as error:
@@ -54,11 +61,11 @@ class MessageTrigger(ServerType):
 
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:
-        """Whether the program and the user are there."""
+        """Check that the program and the user exist."""
         return missing(programs=shlex.split(str(values["CommandLine"]))[:1], users=[str(values["User"])])
 
     def start(self) -> None:
-        """What waits for messages."""
+        """Start the consumer process."""
         if problems := self.ready(self.values):
             raise ClusterError("not-ready", "; ".join(problems))
         self._ready_file.unlink(missing_ok=True)
@@ -68,7 +75,7 @@ class MessageTrigger(ServerType):
         self.resource.start_process(argv, environment={"CLUSSVC_SETTINGS": settings})
 
     def health_check(self) -> bool:
-        """Whether it has begun to wait; it ends when it cannot go on."""
+        """Check that the consumer has started. It exits if it cannot continue."""
         return self._ready_file.exists()
 
     @property

@@ -1,7 +1,7 @@
-"""The process of a Message Trigger. It finds the properties of its resource in CLUSSVC_SETTINGS.
+"""Consumer process of a Message Trigger. It reads the resource's properties from CLUSSVC_SETTINGS.
 
 A message is acknowledged when its program has succeeded, or when the broker has confirmed its copy in the queue of
-failed ones. So none is lost, and one that cannot be handled does not hold up the others.
+failed messages (dead-letter queue). No message is lost, and one that cannot be handled does not block the others.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ import pika
 
 
 def serve(settings: Mapping[str, Any]) -> None:
-    """Until the queue is deleted. Raises pika's errors, and OSError when the program cannot be started."""
+    """Consume until the queue is deleted. Raises pika's errors, and OSError if the program cannot be started."""
     account = pika.PlainCredentials(settings["Account"], settings["Password"])
     parameters = pika.ConnectionParameters(
         settings["Address"], settings["Port"], settings["VirtualHost"], account, blocked_connection_timeout=60
@@ -32,7 +32,7 @@ def serve(settings: Mapping[str, Any]) -> None:
     queue, failed = settings["Queue"], f"{settings['Queue']}.failed"
     for name in (queue, failed):
         try:
-            _declare(parameters, name, passive=True)  # One that is there may have been declared in any way.
+            _declare(parameters, name, passive=True)  # An existing queue may have any options.
         except pika.exceptions.ChannelClosedByBroker:
             _declare(parameters, name, passive=False)
     broker = pika.BlockingConnection(parameters)
@@ -59,7 +59,7 @@ def serve(settings: Mapping[str, Any]) -> None:
 
 
 def _declare(parameters: Any, name: str, *, passive: bool) -> None:
-    """In a connection of its own, since pika raises a refusal once more at a later call."""
+    """Declare a queue on a separate connection, since pika raises a refusal again at a later call."""
     with pika.BlockingConnection(parameters) as broker:
         broker.channel().queue_declare(name, passive=passive, durable=True)
 
@@ -67,7 +67,7 @@ def _declare(parameters: Any, name: str, *, passive: bool) -> None:
 def _run(
     settings: Mapping[str, Any], body: bytes, variables: Mapping[str, str], service_connection: Callable[[], None]
 ) -> str:
-    """Why the program has failed; empty: it has not."""
+    """Run the program for one message. Return why it failed; empty if it succeeded."""
     user, deadline_s = pwd.getpwnam(settings["User"]), time.monotonic() + settings["TimeLimit"]
     kept = {name: value for name, value in os.environ.items() if name.startswith(("PATH", "LANG", "CLUSSVC_"))}
     with tempfile.TemporaryFile() as message:
@@ -85,12 +85,13 @@ def _run(
     while time.monotonic() < deadline_s:
         with contextlib.suppress(subprocess.TimeoutExpired):
             if program.wait(1) in (-signal.SIGTERM, -signal.SIGKILL):
-                time.sleep(1)  # If the resource is being stopped, this process is next, and the message comes again.
+                # If the resource is stopping, this process is killed next, and the message is redelivered.
+                time.sleep(1)
             return f"exit status {program.returncode}" if program.returncode else ""
         service_connection()
     os.killpg(program.pid, signal.SIGKILL)
     program.wait()
-    return f"it has not ended within its TimeLimit of {settings['TimeLimit']} s"
+    return f"it exceeded its TimeLimit of {settings['TimeLimit']} s"
 
 
 if __name__ == "__main__":
@@ -99,4 +100,4 @@ if __name__ == "__main__":
     except pika.exceptions.ProbableAuthenticationError:
         sys.exit("the broker refuses Account and Password: correct them")
     except (pika.exceptions.AMQPError, OSError) as error:
-        sys.exit(f"it cannot go on: {error!r}")
+        sys.exit(f"the trigger cannot continue: {error!r}")

@@ -1,18 +1,18 @@
-"""What the types of addresses have in common: an address that is on one node's interface while its group is there.
+"""Virtual IP address (VIP, floating IP): the base class of the types IP Address and IPv6 Address.
 
-Online asks the network whether somebody has the address, adds it, and announces it so that neighbours and switches
-send to this node at once. What is added is written down first, so that a later monitor can take it away. A link that
-goes down is told by the kernel and is a failure in the same moment.
+Online checks the network for a duplicate, adds the address, and announces it (gratuitous ARP or neighbour
+advertisement) so that neighbours and switches send to this node at once. An undo record is written first, so that a
+later monitor can remove the address. The kernel reports a link that goes down, which fails the resource immediately.
 
 Network managers remove addresses that they did not configure. The resource then adds its address again and stays
 online, provided that the node still holds its lease and no other host has taken the address.
 
-When nobody is left who could remove the address, it goes away by itself (:mod:`clussvc.linux.net.expiring_address`). A
-node that takes over asks again until it is gone.
+If no process is left to remove the address, it expires by itself (:mod:`clussvc.linux.kept_address`). A node that takes
+over repeats the duplicate check until the address is gone.
 
-It gets the prefix of the subnet that the interface has, whatever was typed: with a shorter one the node would look for
-hosts behind its routers on the segment, and with a longer one its own connections to neighbours would begin at the
-address, and break when it moves.
+The address gets the prefix length of the interface's subnet, whatever was configured. With a shorter prefix the node
+would look on the local segment for hosts that are behind its routers. With a longer one its own connections to
+neighbours would use the address as their source, and break when it moves.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from clussvc.linux.net.interface_choice import InterfaceChoice, choose_interface
 from clussvc.linux.net.rtnetlink import Address, Link
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.resource_type import ExclusiveClaim as Claimed
+from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import STILL_RUNNING, Resource, ResourceType, text_property
 from clussvc.resources.types.config_check import Trial
@@ -41,46 +41,51 @@ from clussvc.resources.types.network.interface_check import missing_interface
 
 DUPLICATE_PAUSE_S: Final = 0.1
 DUPLICATE_TIMEOUT_S: Final = LIFETIME_S + 2.0
-"""How long a duplicate is asked for again: the last owner's kernel removes it soon after its lifetime."""
+"""Time for which the duplicate check is retried. The previous owner's kernel removes the address soon after its
+lifetime.
+"""
 RESTORES_MAX: Final = 20
 RESTORES_PERIOD_S: Final = 60.0
 """An address that is removed more often within this period fails, so that its group can move."""
 SUBNET_TIMEOUT_S: Final = 2.0
 SUBNET_POLL_S: Final = 0.02
-"""How long a removed address waits for the node's own address in its subnet. If it came first it would become the
-interface's primary address, and the node's own connections would break when it moves."""
+"""Time that a removed address waits for the node's own address in its subnet. If it were added first it would become
+the interface's primary address, and the node's own connections would break when it moves.
+"""
 
 NETWORK: Final = PropertyInfo(
     name="Network",
     kind="S",
     default="",
-    doc="The network interface; empty: the one that has an address in the same subnet.",
+    doc="The network interface. If empty, the one that has an address in the same subnet.",
 )
 DUPLICATE_CHECK: Final = PropertyInfo(
     name="DuplicateCheck",
     kind="D",
     default=1,
     maximum=1,
-    doc="1: before the address is taken, ask the network whether somebody has it. 0: do not.",
+    doc="1: check the network for a duplicate before adding the address. 0: do not.",
 )
-CLAIMS: Final = (Claimed(kind="address", properties=("Address",)),)
+CLAIMS: Final = (ExclusiveClaim(kind="address", properties=("Address",)),)
 
 
 class Announcer(Protocol):
-    """Claims one address on one card."""
+    """Announces one address on one network interface."""
 
     def announce(self) -> None:
-        """Tell all neighbours now, and again for some seconds. Raises OSError."""
+        """Announce the address to all neighbours now, and repeat that for some seconds. Raises OSError."""
 
     def end(self) -> None:
-        """Claim it no more."""
+        """Stop announcing the address."""
 
 
 class AddressType(ResourceType):
-    """Private properties: Address, Network, DuplicateCheck, and the length of the prefix in words of the type's own."""
+    """Base class of address types. Private properties: Address, Network, DuplicateCheck, and one for the
+    prefix length.
+    """
 
     address_flags = 0
-    """How the kernel is to add the address; see :mod:`clussvc.linux.net.rtnetlink`."""
+    """Flags with which the kernel adds the address; see :mod:`clussvc.linux.rtnetlink`."""
 
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
@@ -94,38 +99,38 @@ class AddressType(ResourceType):
         self._restoring = threading.Lock()
         self._restored_s: deque[float] = deque(maxlen=RESTORES_MAX)
 
-    # --- what differs ---------------------------------------------------------------------------------------------
+    # --- implemented by subclasses ------------------------------------------------------------------------------------
 
     @abstractmethod
     def configured_address(self) -> tuple[ipaddress.IPv4Address | ipaddress.IPv6Address, int]:
-        """The address, and the length of the prefix that was typed."""
+        """Return the configured address and prefix length."""
 
     @abstractmethod
     def find_duplicate(self, link: Link, own: Collection[bytes]) -> str:
-        """The hardware address of another host that has the address; empty: nobody answered. Raises OSError."""
+        """Return the hardware address of another host that has the address; empty if none replies. Raises OSError."""
 
     @abstractmethod
     def make_announcer(self, link: Link) -> Announcer:
-        """Who announces the address there; nothing is announced yet."""
+        """Create the announcer for this link. Nothing is announced yet."""
 
     def prepare(self, place: InterfaceChoice) -> None:
-        """What the interface needs before it gets the address."""
+        """Prepare the interface before the address is added."""
 
     def wait_until_usable(self) -> None:
         """Wait until programs can use the address that was added."""
 
     def on_links_checked(self, links: list[Link]) -> None:
-        """All is well with the address, and the machine has these interfaces."""
+        """Handle the node's current interfaces. Called after a check has found the address healthy."""
 
     # --- entry points ---------------------------------------------------------------------------------------------
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
-        """Whether this node has the interface that is named or, for a running resource, one in the address's subnet."""
+        """Check that this node has the named interface or, for a running resource, one in the address's subnet."""
         return missing_interface(trial, ("Network", "Address"), lambda: cls.ready(values))
 
     def find_running(self) -> str:
-        """Whether an interface of this node has the address."""
+        """Report an interface of this node that has the address."""
         address = self.configured_address()[0]
         for known in rtnetlink.own_addresses():
             if known.address == address:
@@ -134,14 +139,14 @@ class AddressType(ResourceType):
         return ""
 
     def online(self) -> None:
-        """Check, add, announce."""
+        """Check for a duplicate, add the address, and announce it."""
         address, configured_prefix = self.configured_address()
         place = find_interface(address, text_property(self.resource, "Network"), configured_prefix)
         check_peers_stay_reachable(address, place, self.resource.peer_addresses)
         link, self._in_subnet = place.link, place.in_subnet
         if place.prefix != configured_prefix:
             self.resource.log_information(
-                f"{address} gets the prefix length {place.prefix}, as {link.name} has it, and not {configured_prefix}"
+                f"{address} uses the prefix length {place.prefix} of {link.name} instead of {configured_prefix}"
             )
         self._check_free(address, link)
         self.prepare(place)
@@ -154,23 +159,23 @@ class AddressType(ResourceType):
             self._announcer.announce()
 
     def offline(self) -> None:
-        """Take the address away."""
+        """Remove the address."""
         self._remove()
 
     def terminate(self) -> None:
-        """Take the address away; it is the same work."""
+        """Remove the address, as ``offline`` does."""
         self._remove()
 
     def close(self) -> None:
-        """Nothing is held after offline or terminate; this is for the case that neither came."""
+        """Stop watching the interface, in case neither ``offline`` nor ``terminate`` was called."""
         self._stop_watching()
 
     def looks_alive(self) -> bool:
-        """Whether the address is there and the link works."""
+        """Return whether the address is present and the link is up."""
         return self._poll() is None
 
     def is_alive(self) -> bool:
-        """Whether the address is there and the link works; says why not."""
+        """Check as ``looks_alive`` does, and log the fault."""
         fault = self._poll()
         if fault is not None:
             self.resource.log_error(fault)
@@ -188,7 +193,7 @@ class AddressType(ResourceType):
         return fault
 
     def network_healed(self) -> None:
-        """Announce the address again, several times, to hosts that could not hear it before."""
+        """Announce the address again, several times, for hosts that were unreachable before."""
         claim = self._announcer
         if claim is not None:
             # A link that goes down meanwhile is reported by the kernel's event.
@@ -197,7 +202,7 @@ class AddressType(ResourceType):
 
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
-        """Take away an address that a dead monitor had added."""
+        """Remove an address that a dead monitor added."""
         link = next((link for link in rtnetlink.links() if link.name == record["interface"]), None)
         if link is not None:
             address = ipaddress.ip_address(record["address"])
@@ -207,7 +212,7 @@ class AddressType(ResourceType):
 
     @property
     def checks_duplicates(self) -> bool:
-        """Whether the word of other hosts counts."""
+        """Whether duplicate address detection is enabled."""
         return self.resource.properties.get("DuplicateCheck") != 0
 
     def _check_free(self, address: ipaddress.IPv4Address | ipaddress.IPv6Address, link: Link) -> None:
@@ -215,12 +220,12 @@ class AddressType(ResourceType):
         for known in rtnetlink.own_addresses():
             if known.address == address:
                 where = next((other.name for other in links if other.index == known.index), "an interface")
-                # What was there first in its subnet is how the machine itself is reached.
+                # The first address in a subnet is the node's own.
                 remedy = (
                     f"remove it there ('ip address delete {address}/{known.prefix} dev {where}'), and the cluster will"
                     " add it where the group is"
                     if known.secondary
-                    else "if that is how the machine itself is reached, give the resource another address"
+                    else "if that is the node's own address, give the resource another address"
                 )
                 raise ClusterError(
                     "address-in-use",
@@ -250,18 +255,18 @@ class AddressType(ResourceType):
 
     @property
     def interface_index(self) -> int:
-        """The number of the interface that has the address; 0: none."""
+        """The index of the interface that has the address, or 0."""
         held = self._held
         return held.address.index if held is not None else 0
 
     def on_conflict(self, other: str, link: Link) -> None:
-        """Another host, of that hardware address, insists on having the address."""
+        """Fail the resource because the host with hardware address ``other`` keeps claiming the address."""
         held = self._held
         if held is not None and not self._stopping.is_set():
             self._stop_watching()
             self.resource.failed(_conflict_message(held.address.address, other, link))
 
-    # --- the rest -------------------------------------------------------------------------------------------------
+    # --- removal and monitoring ---------------------------------------------------------------------------------------
 
     def _remove(self) -> None:
         self._stopping.set()
@@ -274,21 +279,21 @@ class AddressType(ResourceType):
                 try:
                     held.remove()
                 except OSError as error:
-                    # It is extended no more, so it goes away by itself soon.
+                    # Its lifetime is no longer renewed, so the address expires soon.
                     message = f"{held.address.address} cannot be removed yet: {error.strerror}"
                     raise ClusterError(STILL_RUNNING, message) from error
                 self._held = None
                 self.resource.forget()
 
     def _find_fault(self) -> str | None:
-        """What is wrong; None: nothing, or nobody can say at this moment."""
+        """Return the fault, or None if there is none or the kernel cannot be queried now."""
         held = self._held
         if held is None:
-            return "the address is not held"
+            return "the address is not configured"
         try:
             links, present = rtnetlink.links(), held.present
         except OSError as error:
-            self.resource.log_warning(f"the system does not tell of its addresses: {error.strerror}")
+            self.resource.log_warning(f"cannot query the node's addresses: {error.strerror}")
             return None
         link = next((link for link in links if link.index == held.address.index), None)
         if link is None:
@@ -301,7 +306,7 @@ class AddressType(ResourceType):
         return None
 
     def _restore(self, held: ExpiringAddress, link: Link, own: Collection[bytes]) -> str | None:
-        """Add the removed address again. Returns why that is not possible, or None."""
+        """Add the removed address again. Return why that is not possible, or None."""
         address = held.address.address
         removed = f"{address} was removed from {link.name} by another program"
         with self._restoring:
@@ -320,8 +325,8 @@ class AddressType(ResourceType):
             self._restored_s.append(time.monotonic())
         self.network_healed()
         self.resource.report_event(
-            f"{removed}, probably a network manager, and has been added again. To avoid the gap, tell the manager to"
-            " keep foreign addresses (systemd-networkd: KeepConfiguration=yes)"
+            f"{removed}, probably a network manager, and has been added again. To avoid the outage, configure the "
+            "manager to keep foreign addresses (systemd-networkd: KeepConfiguration=yes)"
         )
         return None
 

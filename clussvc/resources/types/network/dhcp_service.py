@@ -1,7 +1,8 @@
-"""DHCP Service: Kea at the address of the group, with its leases on the disk of the group.
+"""DHCP Service resource type: Kea at the group's address, with its leases on the group's disk.
 
-Clients know their server by that address, so they renew their leases wherever it is. Kea does not wait for the disk
-before it answers; the folder is marked so that the file system does, or an address could be given twice after a crash.
+Clients know their server by that address, so they can renew their leases after a failover. Kea does not sync its lease
+file before it replies. The directory is therefore marked synchronous; otherwise an address could be leased twice after
+a crash.
 """
 
 from __future__ import annotations
@@ -30,11 +31,11 @@ EXAMPLE_SCOPE: Final = "192.0.2.0/24 192.0.2.100-192.0.2.199 routers=192.0.2.1"
 
 
 class DHCPService(ServerType):
-    """See the module."""
+    """A Kea DHCPv4 server that moves with its group."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="DHCP Service",
-        description="A DHCP server for IPv4 (Kea) whose leases follow the group.",
+        description="A DHCP server for IPv4 (Kea) whose leases move with the group.",
         private=(
             PropertyInfo(
                 name="Scopes",
@@ -43,14 +44,15 @@ class DHCPService(ServerType):
                 doc=f"Each a network, its ranges, and options by Kea's names, which may be repeated: {EXAMPLE_SCOPE}.",
             ),
             PropertyInfo(name="Reservations", kind="M", default=(), doc="Each HARDWARE-ADDRESS=ADDRESS."),
-            PropertyInfo(name="LeaseTime", kind="D", default=86_400, minimum=10, doc="In seconds."),
+            PropertyInfo(name="LeaseTime", kind="D", default=86_400, minimum=10, doc="The lease time in seconds."),
             PropertyInfo(
                 name="DatabasePath",
                 kind="S",
                 default="dhcp",
-                doc="The folder of the leases: absolute, or from the mount point of the disk on which it depends.",
+                doc="The lease directory: absolute, or relative to the mount point of the disk on which the "
+                "resource depends.",
             ),
-            PropertyInfo(name="Settings", kind="S", default="", doc="Further members of Kea's Dhcp4, as JSON."),
+            PropertyInfo(name="Settings", kind="S", default="", doc="Further members of Kea's Dhcp4 object, as JSON."),
         ),
         required_dependencies=("IP Address",),
     )
@@ -58,7 +60,7 @@ class DHCPService(ServerType):
 
     @classmethod
     def check(cls, values: Values) -> Sequence[str]:
-        """All of it can be read, and fits together."""
+        """Check the syntax and consistency of the properties."""
         try:
             _subnet_settings(values)
         except ValueError as error:
@@ -67,7 +69,7 @@ class DHCPService(ServerType):
 
     @classmethod
     def check_config(cls, values: Values, trial: Trial) -> Sequence[str]:
-        """Run ``kea-dhcp4 -t``, without an interface, which this node need not have yet."""
+        """Run ``kea-dhcp4 -t`` without an interface, since this node may not have the address yet."""
         path = trial.write("kea.json", json.dumps(_configuration(values, [], trial.folder, trial.folder), indent=1))
         trial.folder.chmod(0o750)  # Kea 2.6.3 and later require that of the directory of the control socket.
         done = trial.run(["kea-dhcp4", "-t", str(path)], environment=_environment(trial.folder, trial.folder))
@@ -77,18 +79,18 @@ class DHCPService(ServerType):
         return missing_directory(trial, "DatabasePath", str(values["DatabasePath"]), is_created=True)
 
     def start(self) -> None:
-        """With settings that are written anew."""
+        """Write the configuration and start Kea."""
         directory = data_directory(self.resource, self.text("DatabasePath"), mode=0o750)
         if self.resource.run(["chattr", "+S", str(directory), *map(str, directory.glob("leases.csv"))]).status:
             self.resource.log_warning(f"{directory} cannot be marked synchronous: a crash may lose the newest leases")
-        # The numbers in these files may mean other processes by now.
+        # The process ids in these files may have been reused.
         for stale in (*directory.glob("*.pid"), *runtime_directory(self.resource).glob("*.pid")):
             stale.unlink()
         words = ["kea-dhcp4", "-c", str(self._write(self._configuration()))]
         self.resource.start_process(words, environment=self._environment)
 
     def reload(self, changed: Sequence[str]) -> bool:
-        """Other scopes and reservations count at once, if Kea has nothing against them."""
+        """Apply new scopes and reservations at once, if Kea accepts them."""
         if "databasepath" in map(str.casefold, changed):
             return False
         configuration = self._configuration()
@@ -97,7 +99,7 @@ class DHCPService(ServerType):
         return self._command("config-reload")
 
     def health_check(self) -> bool:
-        """Whether it answers."""
+        """Query Kea's status through its control socket."""
         return self._command("status-get")
 
     def _command(self, name: str, arguments: object = None) -> bool:
@@ -107,7 +109,7 @@ class DHCPService(ServerType):
             connection.sendall(json.dumps({"command": name, "arguments": arguments or {}}).encode())
             answer = json.loads(answers.read(REPLY_BYTES_MAX))
         if answer["result"]:
-            raise ClusterError("command-failed", f"Kea says: {answer.get('text')}")
+            raise ClusterError("command-failed", f"Kea reports: {answer.get('text')}")
         return True
 
     def _configuration(self) -> dict[str, Any]:
@@ -123,7 +125,10 @@ class DHCPService(ServerType):
         for link in rtnetlink.links():
             if link.index in having:
                 return f"{link.name}/{self.address}"
-        raise ClusterError("no-provider", f"{self.address} is no IPv4 address here: let it depend on an IP Address")
+        raise ClusterError(
+            "no-provider",
+            f"{self.address} is not an IPv4 address of this node: make the resource depend on an IP Address",
+        )
 
     @property
     def _lease_directory(self) -> Path:
@@ -151,7 +156,7 @@ def _configuration(values: Values, interfaces: Sequence[str], data: Path, runtim
 
 
 def _subnet_settings(values: Values) -> dict[str, Any]:
-    """Raises ValueError."""
+    """Return the part of Kea's configuration that comes from the properties. Raises ValueError."""
     scopes: dict[IPv4Network, dict[str, Any]] = {}
     for text in items(values, "Scopes"):
         try:
@@ -186,10 +191,10 @@ def _scope(text: str) -> tuple[IPv4Network, dict[str, Any]]:
             continue
         low, high = map(IPv4Address, word.partition("-")[::2])
         if not network[0] < low <= high < network[-1]:
-            raise ValueError(f"{word} is no range within {network}")
+            raise ValueError(f"{word} is not a range within {network}")
         pools.append({"pool": word})
     return network, {
-        "id": int(network[0]),  # Leases name it, so it must not change with the order of the scopes.
+        "id": int(network[0]),  # Leases refer to the id, so it must not change with the order of the scopes.
         "subnet": str(network),
         "pools": pools,
         "option-data": [{"name": name, "data": ",".join(data)} for name, data in options.items()],

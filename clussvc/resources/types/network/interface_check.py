@@ -1,4 +1,4 @@
-"""The entry point ``check_config`` of the types that put an address on a network interface."""
+"""Network interface check: the entry point ``check_config`` of the types that put an address on an interface."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from clussvc.resources.types.config_check import Trial
 
 
 def missing_interface(trial: Trial, properties: Collection[str], find: Callable[[], object]) -> list[str]:
-    """A problem if one of the properties is being set and ``find`` raises ClusterError(``no-interface``).
+    """Report a problem if one of ``properties`` is being set and ``find`` raises ClusterError(``no-interface``).
 
-    A link that is merely down is no typing error.
+    An interface that exists but is down is not reported.
     """
     if not {name.casefold() for name in properties} & {name.casefold() for name in trial.changed}:
         return []

@@ -1,9 +1,9 @@
-"""IP Address: an IPv4 address that is on one node's interface while its group is there.
+"""IP Address resource type: an IPv4 virtual IP address (VIP, floating IP) on the node that owns the group.
 
-What all addresses have in common is in :mod:`clussvc.resources.types.network.address_base`.
+The logic shared with IPv6 is in :mod:`.address_base`.
 
-An address of a subnet that the interface has already becomes a secondary one. The interface is told to promote
-secondary addresses, or deleting the first of several cluster addresses would silently delete the others.
+An address in a subnet that the interface already has becomes a secondary address. The interface is set to promote
+secondary addresses. Otherwise deleting the first of several cluster addresses would silently delete the others.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from clussvc.resources.value_rules import check_ip_address, prefix_length
 
 
 class IPAddress(AddressType):
-    """Private properties: Address, SubnetMask, Network, DuplicateCheck."""
+    """An IPv4 address. Private properties: Address, SubnetMask, Network, DuplicateCheck."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="IP Address",
@@ -45,11 +45,11 @@ class IPAddress(AddressType):
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
         self._working_links: frozenset[int] = frozenset()
-        """The other cards that worked when it was looked last."""
+        """Indexes of the interfaces that were up at the last check."""
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Whether the node has a working interface for the address."""
+        """Check that the node has a working interface for the address."""
         configured_prefix = prefix_length(str(values.get("SubnetMask") or ""))
         address = ipaddress.IPv4Address(str(values.get("Address") or "").strip())
         find_interface(address, str(values.get("Network") or "").strip(), configured_prefix or 32)
@@ -57,21 +57,21 @@ class IPAddress(AddressType):
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
-        """Address and mask are those of a host."""
+        """Check that the address and mask describe a host address."""
         return check_ip_address(values)
 
     def configured_address(self) -> tuple[ipaddress.IPv4Address, int]:
-        """The address, and the length of the mask that was typed."""
+        """Return the configured address and the prefix length of SubnetMask."""
         configured_prefix = prefix_length(text_property(self.resource, "SubnetMask"))
         assert configured_prefix is not None, "the properties have been checked"
         return ipaddress.IPv4Address(text_property(self.resource, "Address")), configured_prefix
 
     def find_duplicate(self, link: Link, own: Collection[bytes]) -> str:
-        """Who answers to ARP."""
+        """Probe for the address with ARP."""
         return arp.find_duplicate(link.name, link.hardware, own, self.configured_address()[0])
 
     def make_announcer(self, link: Link) -> Announcer:
-        """It also defends the address, and keeps other cards from answering for it."""
+        """Create an ARP announcer, which also defends the address and keeps other interfaces from replying for it."""
         return Ipv4Claim(
             link,
             self.configured_address()[0],
@@ -81,14 +81,16 @@ class IPAddress(AddressType):
         )
 
     def prepare(self, place: InterfaceChoice) -> None:
-        """Other addresses of the cluster may stand behind the first one in the subnet."""
+        """Enable ``promote_secondaries``, since other cluster addresses may be secondary to this one."""
         with contextlib.suppress(OSError):
             setting = Path(f"/proc/sys/net/ipv4/conf/{place.link.name}/promote_secondaries")
             if setting.read_text().strip() == "0":
                 setting.write_text("1")
 
     def on_links_checked(self, links: list[Link]) -> None:
-        """Another card that came up may be on the same segment, and answer for the address."""
+        """Announce the address again if another interface came up. It may be on the same segment and reply for the
+        address.
+        """
         others = frozenset(link.index for link in links if link.works and link.uses_arp)
         new, self._working_links = others - self._working_links, others
         if new:

@@ -1,10 +1,10 @@
-"""IPv6 Address: an IPv6 address that is on one node's interface while its group is there.
+"""IPv6 Address resource type: an IPv6 virtual IP address (VIP, floating IP) on the node that owns the group.
 
-What all addresses have in common is in :mod:`clussvc.resources.types.network.address_base`.
+The logic shared with IPv4 is in :mod:`.address_base`.
 
-The kernel asks the network whether somebody has the address, which takes it a second or two. The address is used
-meanwhile, since nobody has answered our own question; should the kernel hear somebody, it takes the address away, and
-the resource has failed. The machine's own connections do not begin at the address as long as it has another.
+The kernel's duplicate address detection (DAD) takes a second or two. The address is used during that time, since our
+own probe has found no duplicate. If the kernel finds one, it removes the address and the resource fails. The node does
+not use the address as the source of its own connections as long as it has another.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from clussvc.resources.value_rules import check_ipv6_address
 
 
 class IPv6Address(AddressType):
-    """Private properties: Address, PrefixLength, Network, DuplicateCheck."""
+    """An IPv6 address. Private properties: Address, PrefixLength, Network, DuplicateCheck."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="IPv6 Address",
@@ -41,7 +41,7 @@ class IPv6Address(AddressType):
                 default=64,
                 minimum=1,
                 maximum=127,
-                doc="Counts where the interface has no other address in the subnet.",
+                doc="Used if the interface has no other address in the subnet.",
             ),
             NETWORK,
             DUPLICATE_CHECK,
@@ -52,27 +52,27 @@ class IPv6Address(AddressType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Whether the node has a working interface for the address."""
+        """Check that the node has a working interface for the address."""
         address = ipaddress.IPv6Address(str(values.get("Address") or "").strip())
         find_interface(address, str(values.get("Network") or "").strip(), int(str(values.get("PrefixLength") or 64)))
         return ()
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
-        """The address is that of a host."""
+        """Check that the address is a host address."""
         return check_ipv6_address(values)
 
     def configured_address(self) -> tuple[ipaddress.IPv6Address, int]:
-        """The address, and the length of the prefix that was typed."""
+        """Return the configured address and prefix length."""
         configured_prefix = int(text_property(self.resource, "PrefixLength"))
         return ipaddress.IPv6Address(text_property(self.resource, "Address")), configured_prefix
 
     def find_duplicate(self, link: Link, own: Collection[bytes]) -> str:
-        """Who answers to neighbour discovery."""
+        """Probe for the address with neighbour discovery."""
         return ndp.find_duplicate(link, own, self.configured_address()[0])
 
     def make_announcer(self, link: Link) -> Announcer:
-        """It also asks again whether somebody else has the address."""
+        """Create a neighbour discovery announcer, which also repeats the duplicate check."""
         return ndp.Ipv6Claim(
             link,
             self.configured_address()[0],
@@ -81,18 +81,18 @@ class IPv6Address(AddressType):
         )
 
     def prepare(self, place: InterfaceChoice) -> None:
-        """Nothing changes in how the machine reaches a subnet that it knows."""
+        """Choose flags that leave the routes of a known subnet unchanged, and enable optimistic DAD."""
         self.address_flags = (OPTIMISTIC if self.checks_duplicates else NO_DUPLICATE_CHECK) | (
             NO_ROUTE if place.in_subnet else 0
         )
-        # Without this permission the address can be used when the kernel has asked. It counts for new addresses only.
+        # Without this setting the address is usable only after the kernel's DAD. It affects only new addresses.
         with contextlib.suppress(OSError):
             setting = Path(f"/proc/sys/net/ipv6/conf/{place.link.name}/optimistic_dad")
             if setting.read_text().strip() == "0":
                 setting.write_text("1")
 
     def wait_until_usable(self) -> None:
-        """No program can be bound to an address of which the kernel is not sure."""
+        """Wait until a socket can be bound to the address, which is impossible while it is tentative."""
         self.resource.wait_until(self._can_be_bound, every_ms=20)
 
     def _can_be_bound(self) -> bool:

@@ -1,4 +1,4 @@
-"""Whether a file of Kerberos keys is that of a virtual server."""
+"""Kerberos keytab check for a Network Name."""
 
 from __future__ import annotations
 
@@ -12,17 +12,20 @@ KINIT_TIMEOUT_MS: Final = 30_000
 
 
 def verify_keytab(resource: Resource, keytab: str, name: str, *, required: bool) -> None:
-    """Servers take tickets without a word with the realm, so a failover waits for it only where that is wanted."""
+    """Check that the keytab has a key for ``name``, and if ``required`` that the realm accepts it.
+
+    Servers accept tickets without contacting the realm, so by default a failover does not wait for it.
+    """
     try:
         listed = resource.run(["klist", "-k", keytab])
         own = re.findall(rf"(?im) (\S+/{re.escape(name)}(?:\.\S+)?@\S+|{re.escape(name)}\$@\S+)$", listed.output)
         if not own:
             raise ClusterError("no-identity", f"{keytab} has no key of {name}: add one (kadmin, ktadd host/NAME)")
-        # In an Active Directory only the account of the computer may log in.
+        # In Active Directory only the computer account may log in.
         argv = ["kinit", "-c", "MEMORY:", "-kt", keytab, min(own, key=lambda each: "/" in each)]
         if required and (done := resource.run(argv, limit_ms=KINIT_TIMEOUT_MS)).status:
-            raise ClusterError("no-identity", f"the realm does not take the keys in {keytab}: {done.output}")
+            raise ClusterError("no-identity", f"the realm does not accept the keys in {keytab}: {done.output}")
     except ClusterError as error:
         if required:
             raise
-        resource.log_warning(f"nobody can log in by ticket: {error.message}")
+        resource.log_warning(f"Kerberos logins will fail: {error.message}")

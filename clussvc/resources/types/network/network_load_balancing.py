@@ -1,16 +1,16 @@
-"""Network Load Balancing: this node is a host of a load-balanced cluster while its instance of the resource is online.
+"""Network Load Balancing (NLB) resource type: makes this node a host of an NLB cluster while it is online.
 
-Online starts the *host process* (``clussvc.balancer.main``) and waits until it takes part: the service has told it
-what it must know, its filter is attached to the adapter, and it has heard or missed the other hosts. The process holds
-all that makes the machine a host in ways that end with it: its filter by a descriptor, link addresses and groups by
-sockets, virtual addresses by a lifetime of three seconds. What does not end by itself, settings of the kernel for
-adapters, is written down first and undone here.
+Online starts the *host process* (``clussvc.balancer.main``) and waits until it participates: it has its configuration
+from the service, its filter is attached to the interface, and the other hosts have been detected or have timed out.
+Everything that makes the machine a host ends with that process. It holds the filter by a descriptor, MAC addresses and
+multicast groups by sockets, and virtual addresses by a lifetime of three seconds. The kernel's interface settings do
+not revert by themselves, so they are written to the undo record first and restored here.
 
-Offline drains the host first if ``DrainSeconds`` says so; then it has the process say goodbye, whereupon the others
-take its share at once. Terminate kills it; then the others notice its silence, or are told by the cluster that the node
-is down.
+Offline first drains the host if ``DrainSeconds`` is set. The process then announces that it is leaving, and the other
+hosts take over its share at once. Terminate kills the process. The other hosts then miss its heartbeats, or learn from
+the cluster that the node is down.
 
-It may be in a group of its own or beside other resources, and is meant for a parallel group: one instance on each node.
+The resource is meant for a parallel group, with one instance on each node. It may share the group with other resources.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from clussvc.nlb.config.parameters import CLUSTER_DEFAULTS
 from clussvc.nlb.config.properties import TYPE_NAME, NlbProperties, read_properties
 from clussvc.nlb.host.control_socket import HostConnection
 from clussvc.nlb.nic import interface
-from clussvc.nlb.nic import sysctl as card_settings
+from clussvc.nlb.nic import sysctl
 from clussvc.nlb.protocol.heartbeat import MTU_MIN
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Process, Resource, ResourceType
@@ -40,17 +40,17 @@ from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.network.interface_check import missing_interface
 
 READY_POLL_S: Final = 0.05
-"""How often online looks whether the host process is ready."""
+"""Interval at which online checks whether the host process is ready."""
 DRAIN_POLL_S: Final = 0.2
 STOP_GRACE_MS: Final = 2_000
-"""How long the host process may take to say goodbye; it takes a few milliseconds."""
+"""Time for the host process to announce that it is leaving. It takes a few milliseconds."""
 HOST_PROCESS: Final = "clussvc.balancer.main"
 
 
 def _nlb_property(
     name: str, kind: PropertyKind, doc: str, *, required: bool = False, minimum: int = 0, maximum: int = DWORD_MAX
 ) -> PropertyInfo:
-    """A parameter of a load-balanced cluster, whose default is known where parameters are read."""
+    """Declare a parameter of an NLB cluster, with the default that the NLB parameter parser uses."""
     default = None if required else CLUSTER_DEFAULTS[name]
     return PropertyInfo(
         name=name, kind=kind, doc=doc, required=required, default=default, minimum=minimum, maximum=maximum
@@ -58,11 +58,11 @@ def _nlb_property(
 
 
 class NetworkLoadBalancing(ResourceType):
-    """Private properties: ClusterIPAddress, PortRules, HostParameters and those of nlb params; see the type's table."""
+    """One host of an NLB cluster. Private properties: ClusterIPAddress, PortRules, HostParameters and others."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name=TYPE_NAME,
-        description="Shares the clients of virtual addresses among all nodes on which it is online.",
+        description="Distributes the clients of virtual addresses among all nodes on which it is online.",
         private=(
             _nlb_property(
                 "ClusterIPAddress",
@@ -72,21 +72,23 @@ class NetworkLoadBalancing(ResourceType):
             ),
             _nlb_property("ClusterNetworkMask", "S", "255.255.255.0, or the prefix length 24."),
             _nlb_property("VirtualIPAddresses", "M", "Further virtual addresses, each with its prefix: 192.0.2.11/24."),
-            _nlb_property("ClusterName", "S", "The full Internet name, for people."),
-            _nlb_property("OperationMode", "S", "unicast, multicast or igmp: which link address the hosts share."),
+            _nlb_property("ClusterName", "S", "The full Internet name; informational only."),
+            _nlb_property(
+                "OperationMode", "S", "unicast, multicast or igmp: the kind of MAC address that the hosts share."
+            ),
             _nlb_property(
                 "ClusterNetworkAddress",
                 "S",
-                "The shared link address; empty: the one that follows from ClusterIPAddress.",
+                "The shared MAC address. If empty, it is derived from ClusterIPAddress.",
             ),
             _nlb_property(
-                "MaskSourceMAC", "D", "1: in the mode unicast no frame is sent from the shared link address.", maximum=1
+                "MaskSourceMAC", "D", "1: in unicast mode, no frame is sent from the shared MAC address.", maximum=1
             ),
-            _nlb_property("IGMPVersion", "D", "The version of group reports in the mode igmp.", minimum=1, maximum=3),
+            _nlb_property("IGMPVersion", "D", "The version of IGMP reports in igmp mode.", minimum=1, maximum=3),
             _nlb_property(
                 "BucketCount",
                 "D",
-                "Into how many buckets clients fall: 60 as in the original, or 960 for evenness.",
+                "The number of hash buckets: 60 as in Windows NLB, or 960 for a more even distribution.",
                 maximum=960,
             ),
             _nlb_property(
@@ -111,7 +113,7 @@ class NetworkLoadBalancing(ResourceType):
                 maximum=100,
             ),
             _nlb_property(
-                "FilterICMP", "D", "1: ICMP is shared like other traffic. 0: every host takes it.", maximum=1
+                "FilterICMP", "D", "1: ICMP is balanced like other traffic. 0: every host receives it.", maximum=1
             ),
             _nlb_property(
                 "TCPConnectionTimeout",
@@ -128,37 +130,42 @@ class NetworkLoadBalancing(ResourceType):
                 maximum=604_800,
             ),
             _nlb_property(
-                "TeamID", "S", "Instances of one team (bi-directional affinity) decide alike; empty: no team."
+                "TeamID",
+                "S",
+                "Instances of one team (bi-directional affinity) make the same decisions; empty: no team.",
             ),
-            _nlb_property("Master", "D", "1: the team decides by the state of this instance.", maximum=1),
-            _nlb_property(
-                "ReverseHash", "D", "1: source and destination change places before the decision.", maximum=1
-            ),
+            _nlb_property("Master", "D", "1: the team uses the state of this instance.", maximum=1),
+            _nlb_property("ReverseHash", "D", "1: source and destination are swapped before hashing.", maximum=1),
             PropertyInfo(
                 name="Interface",
                 kind="S",
                 default="",
-                doc="The network interface; empty: the one with an address in the subnet of ClusterIPAddress.",
+                doc="The network interface. If empty, the one with an address in the subnet of ClusterIPAddress.",
             ),
-            PropertyInfo(name="HostInterfaces", kind="M", default=(), doc="NODE INTERFACE for hosts with another one."),
+            PropertyInfo(
+                name="HostInterfaces",
+                kind="M",
+                default=(),
+                doc="NODE INTERFACE for each host that uses another interface.",
+            ),
             PropertyInfo(
                 name="FilterMode",
                 kind="S",
                 default="auto",
-                doc="auto, generic or native: whether the kernel or the adapter's driver runs the packet filter.",
+                doc="auto, generic or native: whether the kernel or the interface's driver runs the packet filter.",
             ),
             PropertyInfo(
                 name="DrainSeconds",
                 kind="D",
                 default=0,
                 maximum=86_400,
-                doc="How long going offline waits for open connections to end; 0: they are lost.",
+                doc="Seconds that going offline waits for open connections to end; 0: they are dropped.",
             ),
             PropertyInfo(
                 name="HostStates",
                 kind="M",
                 default=(),
-                doc="What was commanded with nlb: NODE stop, NODE drain RULE, ... Use nlb to change it.",
+                doc="The states set with nlb: NODE stop, NODE drain RULE, ... Use nlb to change them.",
             ),
         ),
         resource_class="Network",
@@ -178,12 +185,12 @@ class NetworkLoadBalancing(ResourceType):
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
-        """All parameters, port rules and commands can be read."""
+        """Check the syntax of all parameters, port rules and host states."""
         return tuple(problem.rstrip(".") for problem in read_properties(values)[1])
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
-        """Whether this node has the interface that is named for it."""
+        """Check that this node has the interface that is configured for it."""
         instance = read_properties(values)[0]
         if instance is None or not ((name := instance.interface_on(trial.node)) or trial.online):
             return ()
@@ -191,7 +198,7 @@ class NetworkLoadBalancing(ResourceType):
         return missing_interface(trial, properties, lambda: interface.find_link(name, instance.address))
 
     def online(self) -> None:
-        """Prepare the adapter, start the host process, and wait until it takes part."""
+        """Prepare the interface, start the host process, and wait until it participates."""
         instance = self._instance()
         self._fixed = instance.restart_settings
         node = self.resource.node_name
@@ -211,8 +218,8 @@ class NetworkLoadBalancing(ResourceType):
             "vips": [str(vip) for vip in instance.cluster.all_vips],
         }
         self.resource.remember(self._undo_record)
-        card_settings.acquire_settings(
-            directory, self.resource.id, card_settings.settings_for(link, links(), instance.cluster)
+        sysctl.acquire_settings(
+            directory, self.resource.id, sysctl.settings_for(link, links(), instance.cluster)
         )
         self._process = self.resource.start_process(
             [sys.executable, "-m", HOST_PROCESS, "--resource", self.resource.id, "--interface", link.name]
@@ -220,24 +227,24 @@ class NetworkLoadBalancing(ResourceType):
         self._wait_until_ready()
 
     def reload(self, changed: Sequence[str]) -> bool:
-        """Nearly everything is learned by the host process from the service; the rest waits."""
+        """Return whether the changes can apply online. The host process gets nearly all of them from the service."""
         return self._instance().restart_settings == self._fixed
 
     def offline(self) -> None:
-        """Drain, if that is wished; say goodbye; then undo."""
+        """Drain the host if configured, stop its process, and undo the settings."""
         with contextlib.suppress(ClusterError):
-            # One that does not answer has nothing to drain.
+            # A process that does not reply has nothing to drain.
             self._drain()
         self.resource.stop_processes(min(self.resource.pending_timeout_ms, STOP_GRACE_MS))
         self._undo()
 
     def terminate(self) -> None:
-        """End the process and undo; what the process held ends with it."""
+        """Kill the host process, which releases all that it holds, and undo the settings."""
         self.resource.stop_processes(0)
         self._undo()
 
     def looks_alive(self) -> bool:
-        """Whether the host process runs and the MTU of its interface is sufficient."""
+        """Check that the host process runs and the MTU of its interface is sufficient."""
         try:
             self._check_mtu()
         except ClusterError:
@@ -245,7 +252,7 @@ class NetworkLoadBalancing(ResourceType):
         return self._process is not None and self._process.ended is None
 
     def is_alive(self) -> bool:
-        """Whether the host process answers and its filter is attached."""
+        """Check that the host process replies and its filter is attached."""
         if self._process is not None and self._process.ended is not None:
             self.resource.log_error(self._process.describe_end())
             return False
@@ -256,10 +263,10 @@ class NetworkLoadBalancing(ResourceType):
 
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
-        """Undo what a dead monitor had made; its processes have been killed."""
+        """Undo the settings of a dead monitor. Its processes have been killed."""
         _undo(record)
 
-    # --- the rest ---------------------------------------------------------------------------------------------------
+    # --- helpers ------------------------------------------------------------------------------------------------------
 
     def _instance(self) -> NlbProperties:
         values = {name: self.resource.properties[name] for name in self.resource.properties}
@@ -289,10 +296,10 @@ class NetworkLoadBalancing(ResourceType):
             if step % 20 == 0:
                 self.resource.report_progress(step)
             time.sleep(READY_POLL_S)
-        raise ClusterError("host-not-ready", f"the host process does not take part: {reason}", retryable=True)
+        raise ClusterError("host-not-ready", f"the host process is not ready: {reason}", retryable=True)
 
     def _drain(self) -> None:
-        """Wait until open connections have ended, or for as long as the property DrainSeconds says."""
+        """Wait until open connections have ended, for at most DrainSeconds."""
         deadline_s = time.monotonic() + float(self._query("drain").get("limit_s", 0))
         step = 0
         while time.monotonic() < deadline_s and not self._query().get("drained"):
@@ -316,7 +323,7 @@ class NetworkLoadBalancing(ResourceType):
 
     def _describe_exit(self) -> str:
         assert self._process is not None
-        return f"{self._process.describe_end()}; the log of the resource in the run folder has its words"
+        return f"{self._process.describe_end()}; see the resource's log in the run directory"
 
     def _undo(self) -> None:
         self._process = None
@@ -327,14 +334,14 @@ class NetworkLoadBalancing(ResourceType):
 
 
 def run_folder_of_node(resource: Resource) -> Path:
-    """Where host processes of this node listen: the folder that holds the run folders of the monitors."""
+    """Return the directory of the hosts' control sockets, which is the parent of the monitors' run directories."""
     return resource.run_folder.parent
 
 
 def _undo(record: Mapping[str, Any]) -> None:
     interface.remove_addresses(ip_address(vip) for vip in record["vips"])
     if "settings" in record:
-        # An earlier release wrote down what they were before.
-        card_settings.restore_settings(record["settings"])
+        # An earlier release recorded the previous values here.
+        sysctl.restore_settings(record["settings"])
     else:
-        card_settings.release_settings(Path(record["folder"]), record["holder"])
+        sysctl.release_settings(Path(record["folder"]), record["holder"])

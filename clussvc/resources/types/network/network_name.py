@@ -1,12 +1,12 @@
-"""Network Name: the name of a virtual server, under which clients find its group wherever that is.
+"""Network Name resource type: the host name of a virtual server, optionally published by dynamic DNS.
 
-The programs of the group can take it for the name of their machine, also where no DNS server is known. With one the
-name, its aliases and services are published there (:mod:`clussvc.resources.types.network.dns`). The records mean the
-addresses, which follow the group, so a failover finds them as they must be. They go away when an administrator takes
-the name offline; else it is soon back, and who had asked meanwhile would remember that there is no such name.
+The programs of the group can use it as their host name, even without a DNS server. If DNS servers are configured, the
+name, its aliases and its services are published there (:mod:`.dns`). The records point to addresses that move with the
+group, so a failover need not change them. They are removed only when an administrator takes the name offline. In all
+other cases the name returns soon, and clients would otherwise cache a negative answer.
 
-A DNS server that is slow or down holds up nobody, unless RequireDNS is 1: a thread asks again later. The same
-thread verifies the records while the name is online, and publishes them again when they are wrong.
+A slow or unreachable DNS server does not delay the group unless RequireDNS is 1; a thread retries later. The same
+thread verifies the records while the name is online, and publishes them again if they are wrong.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 DNS_WAIT_MS: Final = 1_000
 """How long online waits for a DNS server that is not required."""
 RETRY_S: Final = (5.0, 600.0)
-"""The first pause after a failure, which doubles each time, and the longest."""
+"""Initial and maximum pause after a failure. The pause doubles each time (backoff)."""
 REFRESH_S: Final = 86_400.0
 """Once a day the records are published even if they seem correct."""
 VERIFY_S: Final = (1.0, 2.0, 5.0, 15.0, 60.0)
@@ -47,7 +47,7 @@ NETBIOS_MAX: Final = 15
 
 
 class NetworkName(ResourceType):
-    """See the module."""
+    """The name of a virtual server."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="Network Name",
@@ -59,21 +59,21 @@ class NetworkName(ResourceType):
                 name="DnsServers",
                 kind="M",
                 default=(),
-                doc="Servers that take changes of the domain, by address; the first that works is used.",
+                doc="Addresses of servers that accept updates of the domain. The first that works is used.",
             ),
             PropertyInfo(
                 name="TsigKey",
                 kind="S",
                 default="",
                 secret=True,
-                doc="The key that signs changes, NAME:SECRET or hmac-sha512:NAME:SECRET, as nsupdate -y takes it.",
+                doc="The key that signs updates, NAME:SECRET or hmac-sha512:NAME:SECRET, as for nsupdate -y.",
             ),
             PropertyInfo(
                 name="RequireDNS",
                 kind="D",
                 default=0,
                 maximum=1,
-                doc="1: not online unless the DNS has the name. 0: warn, and try again in the background.",
+                doc="1: the resource fails unless the name is published. 0: warn, and retry in the background.",
             ),
             PropertyInfo(
                 name="HostRecordTTL",
@@ -81,17 +81,22 @@ class NetworkName(ResourceType):
                 default=1200,
                 minimum=1,
                 maximum=604_800,
-                doc="For how many seconds others may remember the records.",
+                doc="The time to live of the records, in seconds.",
             ),
             PropertyInfo(
-                name="PublishPTRRecords", kind="D", default=0, maximum=1, doc="1: the addresses lead to the name, too."
+                name="PublishPTRRecords",
+                kind="D",
+                default=0,
+                maximum=1,
+                doc="1: also publish PTR records for the addresses.",
             ),
             PropertyInfo(name="Aliases", kind="M", default=(), doc="Further names in the same domain."),
             PropertyInfo(
                 name="Services",
                 kind="M",
                 default=(),
-                doc="What it offers, such as '_postgresql._tcp 5432', with notes such as 'path=/shop' behind.",
+                doc="Services to publish, such as '_postgresql._tcp 5432', optionally followed by attributes "
+                "such as 'path=/shop'.",
             ),
             PropertyInfo(name="Keytab", kind="S", default="", doc="The file with the Kerberos keys of this name."),
             PropertyInfo(
@@ -99,7 +104,8 @@ class NetworkName(ResourceType):
                 kind="D",
                 default=0,
                 maximum=1,
-                doc="1: not online unless the realm takes these keys. 0: warn if the file has none of this name.",
+                doc="1: the resource fails unless the realm accepts these keys. 0: warn if the file has no key "
+                "of this name.",
             ),
         ),
         required_dependencies=(ADDRESS_TYPE,),
@@ -119,24 +125,24 @@ class NetworkName(ResourceType):
         self._attempted = threading.Event()
         self._lock = threading.Lock()
         self._fatal_error: ClusterError | None = None
-        """Why the name cannot go online."""
+        """The error that keeps the name from coming online."""
         self._reloads: list[queue.SimpleQueue[ClusterError | None]] = []
-        """Where reloads wait for the outcome of the next publication."""
+        """Queues in which reloads wait for the outcome of the next publication."""
         self._thread: threading.Thread | None = None
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """The forms of names, servers and the key."""
+        """Check the syntax of the names, servers and key."""
         lacks = values.get("RequireKerberos") == 1 and not values.get("Keytab")
         return [*check_names(values), *check_absolute(values, "Keytab"), *["RequireKerberos needs a Keytab"] * lacks]
 
     def open(self) -> None:
-        """Have the library ready before a failover needs it."""
+        """Import the DNS library before a failover needs it."""
         if self.resource.properties.get("DnsServers"):
             self._publisher()
 
     def online(self) -> None:
-        """Publish, and wait for that as long as it is worth it."""
+        """Start publishing. Wait for the result if RequireDNS is set, and otherwise only briefly."""
         self._names = self._configured_names()
         name = self._names[0]
         if len(name) > NETBIOS_MAX:
@@ -151,7 +157,7 @@ class NetworkName(ResourceType):
             if self._required:
                 self.resource.wait_until(self._attempted.is_set, every_ms=10)
             elif not self._attempted.wait(DNS_WAIT_MS / 1000):
-                self.resource.log_warning(f"the DNS servers do not answer yet; {name} goes online without them")
+                self.resource.log_warning(f"the DNS servers have not answered yet; {name} goes online without them")
         with self._lock:
             if self._fatal_error is not None:
                 raise self._fatal_error
@@ -177,7 +183,7 @@ class NetworkName(ResourceType):
         return True
 
     def offline(self) -> None:
-        """The programs of the group have ended. The records stay, unless the name is not to be used for now."""
+        """Stop publishing. The records are removed only if an administrator has taken the name offline."""
         self.terminate()
         if self._thread is None or not self.resource.properties.get("DnsServers"):
             return
@@ -190,18 +196,18 @@ class NetworkName(ResourceType):
             self._withdrawing = False
 
     def terminate(self) -> None:
-        """Publish nothing more."""
+        """Stop publishing."""
         self._online = self._withdrawing = False
         self._stopping.set()
         self._wake.set()
 
     def looks_alive(self) -> bool:
-        """A name lives as long as its address."""
+        """Return whether the name is online. It cannot fail independently of its address."""
         return self._online
 
     is_alive = looks_alive
 
-    # --- the DNS --------------------------------------------------------------------------------------------------
+    # --- DNS publication ----------------------------------------------------------------------------------------------
 
     @property
     def _required(self) -> bool:
@@ -235,7 +241,7 @@ class NetworkName(ResourceType):
             self._wake.wait(wait_s)
 
     def _synchronize(self, *, force: bool) -> bool:
-        """Publish the records if they are wrong, or in any case; return whether they were published."""
+        """Publish the records if they are wrong or ``force`` is set. Return whether they were published."""
         published, taken = False, {}
         if self.resource.properties.get("DnsServers"):
             publisher = self._publisher()
@@ -244,7 +250,7 @@ class NetworkName(ResourceType):
                 for warning in publisher.publish():
                     self.resource.log_warning(warning)
                 again = "" if force else " again; its records were out of date"
-                self.resource.log_information(f"the DNS has {self._server().full_name}{again}")
+                self.resource.log_information(f"published {self._server().full_name} in the DNS{again}")
             taken = publisher.taken_aliases
         self.resource.clear_warning("dns")
         if taken:
@@ -263,7 +269,9 @@ class NetworkName(ResourceType):
                 raise
 
     def _is_fatal(self, error: ClusterError) -> bool:
-        """Whether the name cannot go online for that; a name that is online stays so."""
+        """Record an error that keeps the name from coming online, and return whether it does. An online name stays
+        online.
+        """
         with self._lock:
             if self._online or not (self._required or error.code == "name-taken"):
                 return False
@@ -276,7 +284,7 @@ class NetworkName(ResourceType):
             for warning in self._publisher().withdraw():
                 self.resource.log_warning(warning)
         except ClusterError as error:
-            self.resource.log_warning(f"the DNS still has {self._server().full_name}: {error.message}")
+            self.resource.log_warning(f"{self._server().full_name} was not removed from the DNS: {error.message}")
 
     def _publisher(self, names: tuple[str, str] | None = None) -> Publisher:
         from clussvc.resources.types.network.dns.publisher import Publisher

@@ -1,4 +1,4 @@
-"""The actions of an OCF agent, called for a resource or for a mere question."""
+"""OCF agent actions (start, stop, monitor, promote, notify), run for a resource or for a standalone query."""
 
 from __future__ import annotations
 
@@ -16,24 +16,24 @@ from clussvc.model.resources.ocf_agents import INSTANCE, describe_score
 from clussvc.model.resources.replicas import Primary, ReplicaStatus
 from clussvc.resources.sdk.run_command import CommandResult, run_command
 from clussvc.resources.types.base import CANNOT_ASK, Finished, Resource, text_property
-from clussvc.resources.types.ocf import clones as roles
+from clussvc.resources.types.ocf import clones
 from clussvc.resources.types.ocf import program as ocf
 from clussvc.resources.types.ocf.crm_shims import install_shims, take_unanswered
 
 TIMEOUT_SHARE: Final = 0.9
-"""The part of a limit that an agent gets, so that what went wrong can still be said."""
+"""The share of a timeout that an agent gets, which leaves time to report an error."""
 POLL_TIMEOUT_MS: Final = 27_000
 FOLLOW_TIMEOUT_MS: Final = 10_000
-"""Some wait until they have all data, and cannot be promoted meanwhile. They are told again."""
+"""Some agents block until they have all data, and cannot be promoted meanwhile. The notification is repeated."""
 MONITOR_INTERVAL_MS: Final = 10_000
-"""How often a monitor is repeated, as agents are told: whether it is repeated at all is what they look at."""
+"""The monitor interval passed to agents. They only test whether it is zero, which means a probe."""
 
 
 class AgentActions:
-    """One agent with its parameters, in the hands of a resource."""
+    """Runs the actions of one agent, with its parameters, for a resource."""
 
     def __init__(self, resource: Resource, agent: ocf.Agent, parameters: Mapping[str, str]) -> None:
-        """Raises what ``Agent.metadata`` raises."""
+        """Raises the errors of ``Agent.metadata``."""
         self._resource = resource
         self.agent = agent
         self.metadata = agent.metadata()
@@ -45,45 +45,46 @@ class AgentActions:
         self._environment = agent.environment(instance, spelled, resource.node_name, self._shim_directory)
         self._instance = instance
         self._promoted: bool | None = None
-        """None: it is no copy."""
+        """Whether the service is promoted; None if the agent is not promotable."""
         self._reported_score: int | None = None
         if resource.instance:
             count = max(resource.instances, resource.copies, resource.instance)
-            self._environment |= roles.clone_environment(count, resource.instance, promotable=agent.needs_promotion)
+            self._environment |= clones.clone_environment(count, resource.instance, promotable=agent.needs_promotion)
         if agent.needs_promotion:
             self._promoted = False
             install_shims(self._shim_directory)
-            roles.publish_primary(self._shim_directory, instance, None)
+            clones.publish_primary(self._shim_directory, instance, None)
 
     def record(self, *, started: bool) -> dict[str, Any]:
-        """What ``end_left`` needs."""
+        """Return the undo record for ``stop_after_crash``."""
         return {"agent": str(self.agent), "environment": self._environment, "started": started}
 
     def run_long_action(self, action: str) -> Finished:
-        """Start or stop: it has the time that its metadata ask for, or the pending timeout if that is longer.
+        """Run an action such as start or stop, with the timeout from the metadata or the pending timeout if that is
+        longer.
 
-        It has all of that, however long the questions before it took.
+        The action gets the whole timeout, however long the preceding queries took.
         """
         advised_ms = self.metadata.timeouts_ms.get(action, 0)
         with _progress(self._resource):
             return self.call(action, max(advised_ms, int(self._resource.pending_timeout_ms * TIMEOUT_SHARE)))
 
     def monitor(self, depth: int) -> None:
-        """Have it look at its service. Raises ClusterError(``not-alive``)."""
+        """Run the monitor action at this depth. Raises ClusterError(``not-alive``)."""
         limit_ms = min(POLL_TIMEOUT_MS, int(self._resource.pending_timeout_ms * TIMEOUT_SHARE))
         answer = self.call("monitor", limit_ms, depth=depth, every_ms=MONITOR_INTERVAL_MS)
         self._report_score()
         if answer.status not in ocf.ALIVE:
-            raise ClusterError("not-alive", f"monitor of the agent {self.agent} answers {self.describe(answer)}")
+            raise ClusterError("not-alive", f"monitor of the agent {self.agent} returned {self.describe(answer)}")
         if self._promoted is not None and self._promoted != (answer.status in ocf.PROMOTED):
-            detail = "is not promoted though it leads" if self._promoted else "is promoted though it does not lead"
-            raise ClusterError("not-alive", f"the agent {self.agent} says that its service {detail}")
+            detail = "is not promoted, but should be" if self._promoted else "is promoted, but should not be"
+            raise ClusterError("not-alive", f"the agent {self.agent} reports that its service {detail}")
 
     def change_role(self, action: str) -> None:
-        """``promote`` or ``demote`` between its two notices; the agent's monitor has to confirm it."""
-        roles.publish_primary(self._shim_directory, self._instance, None)
+        """Run ``promote`` or ``demote`` between its two notifications, and confirm the new role with monitor."""
+        clones.publish_primary(self._shim_directory, self._instance, None)
         if action == "promote":
-            self._notify("post", "demote", "another")  # Some take up then what they have received and not applied.
+            self._notify("post", "demote", "another")  # Some agents then apply the data that they have received.
         self._notify("pre", action, self._resource.node_name)
         self._require_success(action, self.run_long_action(action))
         self._notify("post", action, self._resource.node_name)
@@ -91,20 +92,20 @@ class AgentActions:
         self.monitor(self.metadata.depths[0])
 
     def follow(self, leader: Primary) -> None:
-        """Tell it that another one was promoted."""
-        roles.publish_primary(self._shim_directory, self._instance, leader)
+        """Notify the agent that another replica was promoted."""
+        clones.publish_primary(self._shim_directory, self._instance, leader)
         for when in ("pre", "post"):
             self._notify(when, "promote", leader.node, FOLLOW_TIMEOUT_MS)
 
     @property
     def score(self) -> int:
-        """How much it wants to be promoted."""
+        """The agent's promotion score."""
         if self.agent.type == "mariadb":
-            return roles.gtid_score(self._shim_directory, self._instance)
-        return roles.score(self._shim_directory)
+            return clones.gtid_score(self._shim_directory, self._instance)
+        return clones.score(self._shim_directory)
 
     def promotion_obstacle(self) -> str:
-        """Why the agent does not want to be promoted now; empty if it does. Runs ``monitor``, which sets the score."""
+        """Return why the agent refuses a promotion now, or "". Runs ``monitor``, which sets the score."""
         self.monitor(self.metadata.depths[0])
         if (score := self.score) >= 0:
             return ""
@@ -119,15 +120,15 @@ class AgentActions:
     def _notify(self, when: str, operation: str, node: str, limit_ms: int = POLL_TIMEOUT_MS) -> None:
         if "notify" in self.metadata.timeouts_ms:
             self._require_success(
-                "notify", self.call("notify", limit_ms, more=roles.notify_environment(when, operation, node))
+                "notify", self.call("notify", limit_ms, more=clones.notify_environment(when, operation, node))
             )
 
     def _require_success(self, action: str, answer: Finished) -> None:
         if answer.status != 0:
-            raise ClusterError("agent-failed", f"{action} of the agent {self.agent} answers {self.describe(answer)}")
+            raise ClusterError("agent-failed", f"{action} of the agent {self.agent} returned {self.describe(answer)}")
 
     def probe(self, limit_ms: int) -> Finished:
-        """What it says of a service that may or may not run. Raises ClusterError(``cannot-ask``)."""
+        """Run monitor as a probe of a service that may be stopped. Raises ClusterError(``cannot-ask``)."""
         try:
             return self.call("monitor", limit_ms)
         except ClusterError as error:
@@ -138,7 +139,7 @@ class AgentActions:
     def call(
         self, action: str, limit_ms: int, *, depth: int = 0, every_ms: int = 0, more: Mapping[str, str] | None = None
     ) -> Finished:
-        """Any action. Raises what ``Resource.run`` raises."""
+        """Run any action. Raises the errors of ``Resource.run``."""
         install_shims(self._shim_directory)
         with contextlib.suppress(OSError):
             ocf.STATE_DIRECTORY.mkdir(mode=0o1755, exist_ok=True)
@@ -147,30 +148,30 @@ class AgentActions:
         return self._resource.run(argv, limit_ms=limit_ms, environment={**self._environment, **detail, **(more or {})})
 
     def describe(self, answer: Finished) -> str:
-        """An answer for people."""
+        """Describe the result of an action for a message."""
         return ocf.describe_exit(answer.status, answer.output) + self._unanswered()
 
     def _unanswered(self) -> str:
         asked = take_unanswered(self._shim_directory)
-        return f"; it has asked Pacemaker, which does not run here: {asked}" if asked else ""
+        return f"; it sent a query that only Pacemaker can answer: {asked}" if asked else ""
 
 
 def query_agent(
     agent: ocf.Agent, parameters: Mapping[str, str], action: str, limit_ms: int, instance: str = ""
 ) -> CommandResult:
-    """An action that changes nothing, without a resource. Many agents find their service by ``instance``."""
+    """Run a read-only action without a resource. Many agents find their service by ``instance``."""
     with tempfile.TemporaryDirectory(prefix="clussvc-ocf-") as directory:
         install_shims(Path(directory))
         environment = agent.environment(
             instance or "question", agent.metadata().with_declared_names(parameters), "", Path(directory)
         )
         if agent.needs_promotion:
-            environment |= roles.clone_environment(2, 1, promotable=True)
+            environment |= clones.clone_environment(2, 1, promotable=True)
         return _run_standalone(agent, environment, action, limit_ms)
 
 
 def stop_after_crash(record: Mapping[str, Any], limit_ms: int) -> tuple[ocf.Agent, CommandResult, CommandResult] | None:
-    """Stop what a dead monitor has left running: the answers of stop and monitor; None: the agent is gone, too."""
+    """Stop a service that a dead monitor left. Return the results of stop and monitor, or None if the agent is gone."""
     agent, environment = ocf.find_agent(str(record["agent"])), dict(record["environment"])
     if not agent.is_installed():
         return None
@@ -181,9 +182,9 @@ def stop_after_crash(record: Mapping[str, Any], limit_ms: int) -> tuple[ocf.Agen
 
 
 def describe_result(result: CommandResult) -> str:
-    """An answer for people."""
+    """Describe the result of a standalone action for a message."""
     if result.overflowed:
-        return "without end, and was killed"
+        return "endless output, and was killed"
     return ocf.describe_exit(result.status, (result.output + b"\n" + result.errors).decode(errors="replace"))
 
 
@@ -194,7 +195,7 @@ def _run_standalone(agent: ocf.Agent, environment: Mapping[str, str], action: st
 
 @contextlib.contextmanager
 def _progress(resource: Resource) -> Iterator[None]:
-    """Keep the pending timeout from passing meanwhile."""
+    """Report progress while the block runs, so that the pending timeout does not expire."""
     finished = threading.Event()
 
     def tell() -> None:

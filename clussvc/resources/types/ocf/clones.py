@@ -1,7 +1,7 @@
 """Clone metadata, notifications and promotion scores of OCF agents, as Pacemaker provides them.
 
-Under Pacemaker the promoted one writes where it is into an attribute of the cluster, ``INSTANCE_REPL_INFO``, and the
-others read it. Here the log knows who leads, and each copy finds that in its own attribute.
+Under Pacemaker the promoted instance writes its location to the cluster attribute ``INSTANCE_REPL_INFO``, which the
+others read. Here the replicated log records the primary, and each replica gets it in a local attribute of that name.
 """
 
 from __future__ import annotations
@@ -13,15 +13,15 @@ from typing import Final
 from clussvc.model.resources.replicas import Primary
 
 INFINITY: Final = 1_000_000
-"""Of Pacemaker's scores."""
+"""The value of INFINITY in Pacemaker's scores."""
 NO_SCORE: Final = -1
-"""An agent that has no score does not want to be promoted."""
+"""An agent without a score must not be promoted."""
 
 
 def clone_environment(instances: int, number: int, *, promotable: bool) -> dict[str, str]:
-    """The clone metadata of instance ``number`` in a parallel group.
+    """Return the clone variables of instance ``number`` in a parallel group.
 
-    Agents rely on it for their own safety checks: Filesystem refuses to mount ext4 as a clone.
+    Agents rely on them for their own safety checks: Filesystem refuses to mount ext4 as a clone.
     """
     clone = _meta(clone=str(number - 1), clone_max=str(instances), clone_node_max="1", globally_unique="false")
     if not promotable:
@@ -32,12 +32,12 @@ def clone_environment(instances: int, number: int, *, promotable: bool) -> dict[
 
 
 def notify_environment(when: str, operation: str, node: str) -> dict[str, str]:
-    """For the action ``notify``: before (``pre``) or after (``post``) that node is promoted or demoted."""
+    """Return the variables of ``notify``, before (``pre``) or after (``post``) that node is promoted or demoted."""
     return _meta(notify_type=when, notify_operation=operation, **{f"notify_{operation}_uname": node})
 
 
 def publish_primary(shims: Path, instance: str, leader: Primary | None) -> None:
-    """Have the stand-ins answer that this other node leads, or that none does."""
+    """Make the shims report this other node as the primary, or that there is none."""
     attribute = shims / "attributes" / f"{instance}_REPL_INFO"
     if leader is None:
         attribute.unlink(missing_ok=True)
@@ -49,7 +49,7 @@ def publish_primary(shims: Path, instance: str, leader: Primary | None) -> None:
 
 
 def score(shims: Path) -> int:
-    """How much the agent wants to be promoted here."""
+    """Return the promotion score that the agent has set on this node."""
     try:
         return int((shims / "attributes" / "promotion").read_text().upper().replace("INFINITY", str(INFINITY)))
     except (OSError, ValueError):
@@ -57,7 +57,7 @@ def score(shims: Path) -> int:
 
 
 def gtid_score(shims: Path, instance: str) -> int:
-    """The promotion score of the mariadb agent: the sum of the sequence numbers in its GTID position.
+    """Return the promotion score of the mariadb agent: the sum of the sequence numbers in its GTID position.
 
     That agent publishes its position and gives a score only to the node with the highest one. It cannot read the
     positions of its peers here, so the cluster compares them instead. A new database has no position and scores 0.

@@ -1,9 +1,9 @@
-"""Stand-ins for the commands of Pacemaker, which agents call though it does not run here.
+"""Shims for Pacemaker's commands (crm_attribute, crm_node, crm_master and others), which OCF agents call.
 
-They lie first in the PATH of an agent, and answer from what its resource knows: the name of the node, and the
-attributes that the agent itself has set. Attributes last as long as the folder. A question that only Pacemaker could
-answer fails, and is written down, since many agents do not pass on what they are told. That includes reading or writing
-an attribute of another node, and a clone's request for the list of nodes.
+The shims come first in an agent's PATH. They answer from local knowledge: the node name, and the attributes that the
+agent itself has set. Attributes last as long as the shim directory. A query that only Pacemaker could answer fails, and
+is recorded, because many agents hide such errors. That includes reading or writing an attribute of another node, and a
+clone's request for the list of nodes.
 """
 
 from __future__ import annotations
@@ -107,7 +107,7 @@ esac
 
 
 def install_shims(directory: Path) -> None:
-    """Make the folder, unless it is there."""
+    """Create the shim directory, unless it exists."""
     if (directory / _COMMANDS[-1]).exists():
         return
     (directory / "attributes").mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -120,7 +120,7 @@ def install_shims(directory: Path) -> None:
 
 
 def take_unanswered(directory: Path) -> str:
-    """What the agent has asked Pacemaker in vain since the last call; empty: nothing."""
+    """Return and clear the last query that the shims could not answer; empty if there is none."""
     note = directory / "unanswered"
     try:
         text = note.read_text(errors="replace").strip()

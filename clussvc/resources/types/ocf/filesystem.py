@@ -1,6 +1,6 @@
-"""Makes sure that the disk of the OCF agent Filesystem is free after its stop, as for a Physical Disk.
+"""OCF Filesystem agent: verifies that its disk is free after the stop, as for a Physical Disk.
 
-The agent only looks at its own mount point. It reports success while a container or a lazy unmount keeps the disk.
+The agent checks only its own mount point. It reports success while a container or a lazy unmount still holds the disk.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ EXCLUSIVE: Final = frozenset({"ext2", "ext3", "ext4", "xfs", "btrfs", "vfat", "e
 
 
 def mounted_by(agent_type: str, parameters: Mapping[str, str]) -> dict[str, Any]:
-    """A record of the disk that the agent has just mounted; empty for other agents and for what is not a whole disk."""
+    """Return a record of the disk that the agent has just mounted; empty for other agents and for part of a disk."""
     values = {name.casefold(): value for name, value in parameters.items()}
     if agent_type != "Filesystem" or "directory" not in values:
         return {}

@@ -1,7 +1,7 @@
-"""What an OCF agent says of itself: its parameters, and its actions with the times that they may take.
+"""OCF agent metadata: the parameters of an agent, and its actions with their timeouts.
 
-The metadata are XML that a program prints, so nothing of them is taken on trust: names must be such that a shell can
-have them, and times such that somebody could wait for them.
+The metadata are XML printed by a program, so they are validated: parameter names must be valid shell variable names,
+and timeouts are capped.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from clussvc.model.monitor_messages import PropertyValue
 
 PARAMETERS_MAX: Final = 500
 TIMEOUT_MS: Final = 20_000
-"""What Pacemaker gives an action that says nothing itself."""
+"""Pacemaker's default for an action that declares no timeout."""
 TIMEOUT_MS_MAX: Final = 3_600_000
 _UNITS: Final = {"": 1000, "s": 1000, "sec": 1000, "ms": 1, "msec": 1, "m": 60_000, "min": 60_000, "h": 3_600_000}
 _TRUE_OR_FALSE: Final = frozenset({"true", "false", "yes", "no", "on", "off", "1", "0", "y", "n"})
@@ -29,63 +29,63 @@ class Parameter:
 
     name: str
     kind: str
-    """As the agent calls it: string, boolean, integer, ..."""
+    """The declared content type, such as string, boolean or integer."""
     required: bool
     reloadable: bool
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Metadata:
-    """What the cluster needs to know of an agent."""
+    """The parts of an agent's metadata that the cluster uses."""
 
     parameters: Mapping[str, Parameter]
-    """By name in lower case."""
+    """The parameters by lower-case name."""
     timeouts_ms: Mapping[str, int]
-    """By action."""
+    """The timeout of each action."""
     depths: tuple[int, ...]
-    """Of its monitor, the cheapest first."""
+    """The depths of the monitor action, lowest first."""
 
     @property
     def promotable(self) -> bool:
-        """Whether it knows a second state above *started*."""
+        """Whether the agent has a promoted role."""
         return "promote" in self.timeouts_ms
 
     def with_declared_names(self, given: Mapping[str, str]) -> dict[str, str]:
-        """These values under the names that the agent reads."""
+        """Return the values under the parameter names as the agent spells them."""
         known = {name: self.parameters.get(name.casefold()) for name in given}
         return {found.name: given[name] for name, found in known.items() if found is not None}
 
     def problems(self, agent: str, given: Mapping[str, str]) -> Iterator[str]:
-        """What is wrong with these values, as far as the metadata tell."""
+        """Yield the problems of these values according to the metadata."""
         folded = {name.casefold(): value for name, value in given.items()}
         for name, value in given.items():
             known = self.parameters.get(name.casefold())
             if known is None:
                 names = ", ".join(each.name for each in self.parameters.values()) or "none"
-                yield f"{name} is no parameter of the agent {agent}, which has: {names}"
+                yield f"{name} is not a parameter of the agent {agent}, which has: {names}"
             elif known.kind == "integer" and not re.fullmatch(r"[+-]?\d+ *[A-Za-z%]*", value):
-                yield f"{known.name} is {value!r}; the agent {agent} wants a number"
+                yield f"{known.name} is {value!r}; the agent {agent} requires a number"
             elif known.kind == "boolean" and value.casefold() not in _TRUE_OR_FALSE:
-                yield f"{known.name} is {value!r}; the agent {agent} wants true or false"
+                yield f"{known.name} is {value!r}; the agent {agent} requires true or false"
         for folded_name, known in self.parameters.items():
             if known.required and not folded.get(folded_name):
                 yield f"{known.name} is required by the agent {agent} and is not set"
 
 
 def as_text(value: PropertyValue) -> str:
-    """A private property as an agent gets it."""
+    """Convert a private property to the text that an agent receives."""
     return " ".join(value) if isinstance(value, tuple) else str(value)
 
 
 def parse_metadata(agent: str, text: str) -> Metadata:
-    """Raises ClusterError(``agent-broken``)."""
+    """Parse the XML of an agent's metadata. Raises ClusterError(``agent-broken``)."""
     start = text.find("<?xml")
     try:
         if "<!ENTITY" in text:
             raise ValueError("they define entities")
         root = ElementTree.fromstring(text[max(start, 0) :].strip())  # noqa: S314 -- without entities it is harmless
         if root.tag != "resource-agent":
-            raise ValueError(f"they are of a {root.tag!r}")
+            raise ValueError(f"their root element is {root.tag!r}")
         parameters = [_parameter(each) for each in root.iterfind("parameters/parameter")]
         if len(parameters) > PARAMETERS_MAX:
             raise ValueError(f"they name {len(parameters)} parameters")
@@ -111,7 +111,7 @@ def _parameter(element: ElementTree.Element) -> Parameter:
     return Parameter(
         name=name,
         kind=content.get("type", "string") if content is not None else "string",
-        # Some say that a parameter is required and what it is when it is not set.
+        # Some agents mark a parameter as required and also give it a default.
         required=element.get("required") in ("1", "true") and not has_default,
         reloadable=element.get("reloadable") in ("1", "true"),
     )

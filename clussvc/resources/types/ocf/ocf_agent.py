@@ -1,12 +1,13 @@
-"""OCF Agent: a resource agent as Pacemaker uses them.
+"""OCF Agent resource type: runs an Open Cluster Framework resource agent as Pacemaker does.
 
-The private properties beside those declared are the parameters of the agent. Its metadata tell which there are, how
-long its actions take, and how deep its monitor can look; an agent that advises more time than the pending timeout gets
-it.
+All private properties other than the declared ones are parameters of the agent. The agent's metadata list its
+parameters, the timeouts of its actions and the depths of its monitor action. An agent that advises a timeout longer
+than the pending timeout gets it.
 
-Whether the service runs is asked of the agent's monitor alone: after a stop it must say that nothing runs (7). Some
-never say so again once their service was killed, as they find its old files. So where none of its processes can live,
-because they were killed or never started, a stop that succeeds is believed unless the monitor says that it runs.
+Only the agent's monitor action determines whether the service runs: after a stop it must return 7 (not running). Some
+agents never do so once their service was killed, because they find its stale files. If none of the service's processes
+can be alive, because they were killed or never started, a successful stop is therefore trusted unless monitor reports
+the service as running.
 """
 
 from __future__ import annotations
@@ -37,18 +38,20 @@ from clussvc.resources.types.ocf.metadata import as_text
 VALIDATE_TIMEOUT_MS: Final = 7_000
 READY_TIMEOUT_MS: Final = 1_700
 GRACE_S: Final = 1.0
-"""How long the remaining users of a file system have to end after the stop of its agent."""
+"""Grace period for the remaining users of a file system after its agent has stopped."""
 PROBE_TIMEOUT_MS: Final = 7_500
 MONITOR_TIMEOUT_MS: Final = 9_000
-"""How long the state may be asked for where nothing hurries."""
+"""Timeout for the monitor action when there is no hurry."""
 URGENT_STOP_TIMEOUT_MS: Final = 2_500
-"""How long the first stop may take where everything hurries."""
+"""Timeout for the first stop of a termination."""
 RETRY_STOP_TIMEOUT_MS: Final = 1_000
-"""How long each further stop may take then, once the processes are killed, and each question whether anything runs."""
+"""Timeout for each further stop of a termination, after the processes were killed, and for each confirming monitor."""
 
 
 class OcfAgent(ResourceType):
-    """Private properties: Agent, CheckLevel, AdoptRunning, ResourceInstance, and the parameters of the agent."""
+    """An OCF agent. Private properties: Agent, CheckLevel, AdoptRunning, ResourceInstance, and the agent's
+    parameters.
+    """
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="OCF Agent",
@@ -64,14 +67,14 @@ class OcfAgent(ResourceType):
                 name="CheckLevel",
                 kind="D",
                 maximum=1000,
-                doc="How deep is_alive looks (OCF_CHECK_LEVEL). By default as deep as the agent can.",
+                doc="The monitor depth of is_alive (OCF_CHECK_LEVEL). By default, all depths that the agent supports.",
             ),
             PropertyInfo(
                 name="AdoptRunning",
                 kind="D",
                 default=0,
                 maximum=1,
-                doc="0: a service that runs before the cluster has started it is stopped first. 1: it is taken over.",
+                doc="0: a service that is already running is stopped first. 1: it is adopted.",
             ),
             PropertyInfo(
                 name=INSTANCE,
@@ -89,17 +92,17 @@ class OcfAgent(ResourceType):
         self._calls: AgentActions | None = None
         self._started = False
         self._disk: Mapping[str, Any] = {}
-        """The disk that the agent Filesystem has mounted; see :mod:`clussvc.resources.types.ocf.filesystem`."""
+        """The disk that the Filesystem agent has mounted; see :mod:`.filesystem`."""
         self._terminations = 0
-        """How often it was terminated since then. From the second time on its processes have been killed."""
+        """Number of calls of ``terminate`` since the start. From the second call on, the processes have been killed."""
         self._known_stopped = False
-        """The agent has just said so, and nothing was started since."""
+        """Whether the agent has reported the service as stopped, and nothing was started since."""
         self._depths: dict[int, bool] = {}
-        """Deeper looks than the cheapest: whether they have succeeded since the service was started."""
+        """For each monitor depth beyond the lowest, whether it has succeeded since the service was started."""
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Names and kinds by the metadata, then the agent's own ``validate-all``, if this node has the agent."""
+        """Check names and kinds against the metadata and run ``validate-all``, if this node has the agent."""
         agent, parameters = ocf.find_agent(str(values.get("Agent") or "")), _agent_parameters(values)
         if (instance := _instance(values)) != instance_name(instance):
             return (f"{INSTANCE} is {instance!r}; use ASCII letters, digits, '_', and after the first also '.' or '-'",)
@@ -109,16 +112,16 @@ class OcfAgent(ResourceType):
         if problems or "validate-all" not in agent.metadata().timeouts_ms or _waits_for_a_disk(parameters):
             return problems
         result = query_agent(agent, parameters, "validate-all", VALIDATE_TIMEOUT_MS, instance)
-        # The other answers speak of this node, which need not be an owner.
+        # The other statuses concern this node, which may not be a possible owner.
         if result.status not in (ocf.BAD_ARGUMENTS, ocf.NOT_CONFIGURED):
             return ()
-        return (f"the agent {agent} does not take these values: it answers {describe_result(result)}",)
+        return (f"the agent {agent} rejects these values: it returned {describe_result(result)}",)
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
-        """The same on the owner, which has the agent even if the node that took the command has not.
+        """Repeat ``check`` on the owner, which has the agent even if the node that received the command does not.
 
-        Where the resource is online its disk is mounted, so a missing file or program is a mistake too.
+        Where the resource is online its disk is mounted, so a missing file or program is an error too.
         """
         agent, parameters = ocf.find_agent(str(values.get("Agent") or "")), _agent_parameters(values)
         if not agent.is_installed():
@@ -137,22 +140,22 @@ class OcfAgent(ResourceType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Whether the agent and its programs are there. It is only asked for the state of its service."""
+        """Check that the agent and its programs are installed. Only its monitor action is run."""
         agent, parameters = ocf.find_agent(str(values.get("Agent") or "")), _agent_parameters(values)
         if (problems := _problems(agent, parameters)) or _waits_for_a_disk(parameters):
             return problems
         result = query_agent(agent, parameters, "monitor", READY_TIMEOUT_MS, _instance(values))
         if result.status not in ocf.CANNOT_RUN:
             return ()
-        return (f"the agent {agent} cannot run its service on this node: it answers {describe_result(result)}",)
+        return (f"the agent {agent} cannot run its service on this node: it returned {describe_result(result)}",)
 
     def check_again(self) -> None:
-        """Only what the metadata tell: the agent's start looks at the rest itself."""
+        """Check only against the metadata. The agent's start validates the rest."""
         if problems := _problems(self._agent(), self._parameters()):
             raise ClusterError("bad-property", "; ".join(problems))
         if self._agent().needs_promotion and not self.resource.copies:
-            remedy = "put it into a parallel group, and let a resource of type Leadership lead it"
-            raise ClusterError("bad-property", f"the agent {self._agent()} serves only where it is promoted: {remedy}")
+            remedy = "put it in a parallel group, and promote it with a resource of type Leadership"
+            raise ClusterError("bad-property", f"the agent {self._agent()} works only when it is promoted: {remedy}")
 
     def online(self) -> None:
         """Start the service."""
@@ -162,19 +165,21 @@ class OcfAgent(ResourceType):
         self.resource.remember(calls.record(started=False))
         answer = calls.run_long_action("start")
         if answer.status != 0:
-            raise ClusterError("agent-failed", f"start of the agent {calls.agent} answers {calls.describe(answer)}")
+            raise ClusterError("agent-failed", f"start of the agent {calls.agent} returned {calls.describe(answer)}")
         self._started = True
         self._disk = mounted_by(calls.agent.type, self._parameters())
         self.resource.remember({**calls.record(started=True), "disk": self._disk})
 
     def offline(self) -> None:
-        """Stop the service in order."""
+        """Stop the service cleanly."""
         if self._may_run():
             self._confirm_stopped(self._actions().run_long_action("stop"), MONITOR_TIMEOUT_MS)
         self._release(GRACE_S)
 
     def terminate(self) -> None:
-        """Have the agent stop it in a short time. Its processes are not killed before that: agents look for them."""
+        """Run the agent's stop with a short timeout. Its processes are not killed first, because agents look
+        for them.
+        """
         self._terminations += 1
         if self._may_run():
             self._confirm_stopped(self._actions().call("stop", URGENT_STOP_TIMEOUT_MS), RETRY_STOP_TIMEOUT_MS)
@@ -186,29 +191,31 @@ class OcfAgent(ResourceType):
         self.resource.forget()
 
     def promote(self) -> None:
-        """Have the agent do it."""
+        """Run the agent's promote action."""
         if not self._agent().needs_promotion:
             raise ClusterError("cannot-lead", f"the agent {self._agent()} cannot be promoted in this cluster")
         self._actions().change_role("promote")
 
     def promotion_obstacle(self) -> str:
-        """A negative or missing promotion score is how an agent reports that its data is stale."""
+        """Report a negative or missing promotion score, by which an agent indicates that its data is stale."""
         return self._actions().promotion_obstacle() if self._agent().needs_promotion else ""
 
     def demote(self) -> None:
-        """The same."""
+        """Run the agent's demote action."""
         self._actions().change_role("demote")
 
     def follow(self, leader: Primary) -> None:
-        """Notify the agent."""
+        """Notify the agent of a new primary."""
         self._actions().follow(leader)
 
     def fitness(self) -> int | None:
-        """The promotion score that the agent has set."""
+        """Return the promotion score that the agent has set."""
         return self._actions().score if self._agent().needs_promotion else None
 
     def reload(self, changed: Sequence[str]) -> bool:
-        """Have the agent take over parameters of which it says that it can; not a copy, which would forget its role."""
+        """Run ``reload-agent`` if all changed parameters are reloadable. A replica is excluded: it would forget its
+        role.
+        """
         if self.resource.copies:
             return False
         calls = AgentActions(self.resource, self._agent(), self._parameters())
@@ -217,13 +224,13 @@ class OcfAgent(ResourceType):
             return False
         answer = calls.call("reload-agent", POLL_TIMEOUT_MS)
         if answer.status != 0:
-            raise ClusterError("agent-failed", f"reload of the agent {calls.agent} answers {calls.describe(answer)}")
+            raise ClusterError("agent-failed", f"reload of the agent {calls.agent} returned {calls.describe(answer)}")
         self.resource.remember({**calls.record(started=True), "disk": self._disk})
         self._calls = calls
         return True
 
     def service_runs(self) -> bool:
-        """Ask the agent."""
+        """Run the agent's monitor action, unless the service is known to be stopped."""
         if not self._known_stopped:
             status = self._actions().probe(MONITOR_TIMEOUT_MS).status
             self._known_stopped = status == ocf.NOT_RUNNING or (status in ocf.CANNOT_RUN and not self._started)
@@ -234,7 +241,7 @@ class OcfAgent(ResourceType):
         agent, parameters = self._agent(), self._parameters()
         if not agent.is_installed():
             return ""
-        # Without the property, the agent is known by the id of the resource; see AgentCalls.
+        # Without the property, the instance name is the id of the resource; see AgentActions.
         instance = text_property(self.resource, INSTANCE) or instance_name(self.resource.id)
         result = query_agent(agent, parameters, "monitor", PROBE_TIMEOUT_MS, instance)
         if result.status in ocf.ALIVE:
@@ -242,18 +249,18 @@ class OcfAgent(ResourceType):
             return f"the agent {agent} reports that its service is {state}"
         if result.status in (ocf.NOT_RUNNING, *ocf.CANNOT_RUN) or _waits_for_a_disk(parameters):
             return ""
-        return Activity(text=f"the agent {agent} answers {describe_result(result)}", evidence=Evidence.UNKNOWN)
+        return Activity(text=f"the agent {agent} returned {describe_result(result)}", evidence=Evidence.UNKNOWN)
 
     def looks_alive(self) -> bool:
-        """The cheapest look that the agent offers."""
+        """Run the agent's monitor action at its lowest depth."""
         calls = self._actions()
         calls.monitor(calls.metadata.depths[0])
         return True
 
     def is_alive(self) -> bool:
-        """The look that was configured, or the cheapest and then the deeper ones.
+        """Run monitor at the depth CheckLevel, or else at every depth from the lowest up.
 
-        Many agents want to be configured before they can look deeper, so such a look counts once it has succeeded.
+        Many agents need extra configuration for deeper checks, so such a check counts only once it has succeeded.
         """
         calls, level = self._actions(), self.resource.properties.get("CheckLevel")
         cheapest, *deeper = calls.metadata.depths
@@ -265,16 +272,19 @@ class OcfAgent(ResourceType):
 
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
-        """Stop what a dead monitor has left running."""
+        """Stop the service that a dead monitor left running."""
         answers = stop_after_crash(record, RETRY_STOP_TIMEOUT_MS)
         if answers is None:
             if record.get("started"):
-                reason = "was removed from this node while its service ran: install it again, so that it can stop that"
+                reason = (
+                    "was removed from this node while its service was running: install it again, so that it can "
+                    "stop the service"
+                )
                 raise ClusterError(STILL_RUNNING, f"the agent {record['agent']} {reason}")
             return
         agent, stopped, monitored = answers
         if not _proves_stopped(stopped.status, monitored.status, killed=True):
-            raise ClusterError(STILL_RUNNING, f"after its stop the agent {agent} answers {describe_result(monitored)}")
+            raise ClusterError(STILL_RUNNING, f"after its stop the agent {agent} returned {describe_result(monitored)}")
         release_disk(record.get("disk", {}), 0, lambda text: None)
 
     def _agent(self) -> ocf.Agent:
@@ -284,7 +294,7 @@ class OcfAgent(ResourceType):
         return _agent_parameters({name: self.resource.properties[name] for name in self.resource.properties})
 
     def _actions(self) -> AgentActions:
-        """The agent with the parameters with which it was started."""
+        """Return the agent's actions, bound to the parameters with which it was started."""
         if self._calls is None:
             self._calls = AgentActions(self.resource, self._agent(), self._parameters())
         return self._calls
@@ -297,28 +307,28 @@ class OcfAgent(ResourceType):
             if self._depths.get(depth):
                 raise
             self._depths[depth] = False
-            self.resource.log_information(f"is_alive does without the look of depth {depth}: {error.message}")
+            self.resource.log_information(f"is_alive skips the check of depth {depth}: {error.message}")
 
     def _may_run(self) -> bool:
-        """Whether there may be anything to stop. An agent that was never asked has started nothing."""
+        """Return whether there may be anything to stop. An agent that was never called has started nothing."""
         self._known_stopped = self._known_stopped or self._calls is None
         return not self._known_stopped
 
     def _confirm_stopped(self, stopped: Finished, limit_ms: int) -> None:
-        """After a stop. Raises ClusterError(``still-running``) unless the agent says that nothing runs."""
+        """Confirm a stop. Raises ClusterError(``still-running``) unless the agent reports that nothing runs."""
         calls = self._actions()
         monitored = calls.probe(limit_ms)
         if not _proves_stopped(stopped.status, monitored.status, killed=self._terminations > 1 or not self._started):
             raise ClusterError(
                 STILL_RUNNING,
-                f"stop of the agent {calls.agent} answers {calls.describe(stopped)}, and then its monitor"
-                f" {calls.describe(monitored)}",
+                f"stop of the agent {calls.agent} returned {calls.describe(stopped)}, and then monitor returned "
+                f"{calls.describe(monitored)}",
             )
         self._known_stopped = True
 
 
 def _agent_parameters(values: Mapping[str, PropertyValue]) -> dict[str, str]:
-    """The parameters of the agent among these properties; an empty one counts as not set."""
+    """Return the agent's parameters among these properties. An empty one counts as not set."""
     own = {known.name.casefold() for known in OcfAgent.info.private}
     parameters = {name: as_text(value) for name, value in values.items() if name.casefold() not in own}
     return {name: text for name, text in parameters.items() if text}
@@ -329,18 +339,18 @@ def _instance(values: Mapping[str, PropertyValue]) -> str:
 
 
 def _problems(agent: ocf.Agent, parameters: Mapping[str, str]) -> tuple[str, ...]:
-    """What speaks against it by its metadata."""
+    """Return the problems that follow from the agent's metadata."""
     metadata = agent.metadata()
     return tuple(filter(None, (agent.refusal(parameters), *metadata.problems(str(agent), parameters))))
 
 
 def _waits_for_a_disk(parameters: Mapping[str, str]) -> bool:
-    """Whether what it is to look at may lie on a disk that another node has now."""
+    """Return whether a parameter names a path that may be on a disk which another node has now."""
     return any(may_come_with_a_disk(value) for value in parameters.values())
 
 
 def _proves_stopped(stopped: int, monitored: int, *, killed: bool) -> bool:
-    """Whether nothing runs, by the answers of stop and monitor; ``killed``: none of its processes can live."""
+    """Return whether the statuses of stop and monitor prove a stop. ``killed``: none of its processes can be alive."""
     if monitored in ocf.ALIVE or not killed:
         return monitored == ocf.NOT_RUNNING
     return stopped == 0 or monitored in (ocf.NOT_RUNNING, *ocf.CANNOT_RUN)

@@ -1,4 +1,4 @@
-"""The program of an OCF agent: where it is, how it is called, and what its answers mean."""
+"""OCF agent executable: its location, its environment variables, and the meaning of its exit statuses."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from clussvc.resources.sdk.run_command import run_command
 from clussvc.resources.types.ocf.metadata import TIMEOUT_MS, Metadata, parse_metadata
 
 METADATA_TIMEOUT_MS: Final = 5_000
-"""How long an agent may take to say what it is."""
+"""Timeout for the ``meta-data`` action."""
 STATE_DIRECTORY: Final = Path("/run/resource-agents")
 _REASON: Final = "ocf-exit-reason:"
 
@@ -27,27 +27,27 @@ NOT_CONFIGURED: Final = 6
 NOT_RUNNING: Final = 7
 PROMOTED: Final = frozenset({8, 191})
 ALIVE: Final = frozenset({RUNNING, 8, 190, 191})
-"""Running; as the promoted one; and both with a service that is worse than it should be."""
+"""Running, promoted, and the degraded variant of each."""
 CANNOT_RUN: Final = frozenset({BAD_ARGUMENTS, NOT_INSTALLED, NOT_CONFIGURED})
-"""The agent sees no service here, and no way to one."""
+"""Statuses by which the agent reports that its service cannot run on this node."""
 
 _MEANINGS: Final[Mapping[int, str]] = {
     0: "running",
-    1: "an error",
-    2: "bad arguments",
-    3: "an action that it does not know",
-    4: "no permission",
-    5: "something is not installed",
-    6: "wrongly configured",
+    1: "generic error",
+    2: "invalid arguments",
+    3: "unimplemented action",
+    4: "insufficient privileges",
+    5: "not installed",
+    6: "not configured",
     7: "not running",
-    8: "running as the promoted one",
-    9: "failed as the promoted one",
+    8: "promoted",
+    9: "failed while promoted",
 }
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Agent:
-    """An agent by its provider and type."""
+    """An OCF agent, identified by its provider and type."""
 
     provider: str
     type: str
@@ -57,15 +57,17 @@ class Agent:
 
     @property
     def path(self) -> Path:
-        """Where its program is, or would be."""
+        """The path of the executable, whether or not it exists."""
         return _root() / "resource.d" / self.provider / self.type
 
     def is_installed(self) -> bool:
-        """Whether this node has it."""
+        """Return whether this node has the agent."""
         return self.path.is_file() and os.access(self.path, os.X_OK)
 
     def metadata(self) -> Metadata:
-        """What it says of itself. Raises ClusterError: ``agent-not-installed``, ``agent-broken``, ``command-stuck``."""
+        """Return the agent's metadata. Raises ClusterError: ``agent-not-installed``, ``agent-broken``,
+        ``command-stuck``.
+        """
         if not self.is_installed():
             raise ClusterError(
                 "agent-not-installed",
@@ -77,16 +79,16 @@ class Agent:
 
     @property
     def needs_promotion(self) -> bool:
-        """Whether it serves only where it is promoted. Raises what ``metadata`` raises."""
+        """Whether the agent works only when it is promoted. Raises the errors of ``metadata``."""
         return self.metadata().promotable and self.type not in RUN_UNPROMOTED
 
     def refusal(self, parameters: Mapping[str, str]) -> str:
-        """Why this cluster cannot use it; empty: it can."""
+        """Return why this cluster cannot use the agent; empty if it can."""
         reason = why_unsupported(self.type, parameters)
         return f"the agent {self} does not work in this cluster: {reason}" if reason else ""
 
     def environment(self, instance: str, parameters: Mapping[str, str], node: str, shims: Path) -> dict[str, str]:
-        """What is the same for all of its actions."""
+        """Return the environment variables that are common to all actions."""
         path = f"{shims}:/usr/sbin:/usr/bin:/sbin:/bin:{os.environ.get('PATH', '')}"
         return {
             "PATH": path.rstrip(":"),
@@ -105,7 +107,7 @@ class Agent:
 
 
 def find_agent(name: str) -> Agent:
-    """``ocf:heartbeat:pgsql``, ``heartbeat/pgsql`` or ``pgsql``. Raises ClusterError(``bad-property``)."""
+    """Parse ``ocf:heartbeat:pgsql``, ``heartbeat/pgsql`` or ``pgsql``. Raises ClusterError(``bad-property``)."""
     parts = re.split(r"::?|/", name.strip())
     if parts[0] == "ocf":
         parts = parts[1:]
@@ -119,10 +121,10 @@ def find_agent(name: str) -> Agent:
 
 
 def action_environment(action: str, timeout_ms: int, *, depth: int = 0, every_ms: int = 0) -> dict[str, str]:
-    """What an agent is told of a single action. A monitor that is not repeated is a mere look (a *probe*).
+    """Return the environment variables for one action. A monitor with interval 0 is a *probe*.
 
-    It is told of no less time than Pacemaker gives: from that it reckons how often it tries, and some would not try at
-    all. One that uses more than it has is killed, and called again where that matters.
+    The agent is never given a timeout below Pacemaker's default. Agents derive their number of attempts from it, and
+    some would make none. An agent that exceeds the real timeout is killed, and called again where that matters.
     """
     return {
         "OCF_CHECK_LEVEL": str(depth),
@@ -133,13 +135,13 @@ def action_environment(action: str, timeout_ms: int, *, depth: int = 0, every_ms
 
 
 def describe_exit(status: int, output: str) -> str:
-    """An answer in words: what it means, and the reason that the agent gives."""
+    """Describe an exit status, with the reason that the agent printed."""
     reasons = [line.partition(_REASON)[2].strip() for line in output.splitlines() if _REASON in line]
     lines = [line.strip() for line in output.splitlines() if line.strip()]
     reason = "; ".join(dict.fromkeys(filter(None, reasons))) or (lines[-1] if lines and status != NOT_RUNNING else "")
     if status < 0:
-        return f"it was ended by signal {-status}" + (f": {reason[:500]}" if reason else "")
-    return f"{status} ({_MEANINGS.get(status, 'no answer that OCF knows')})" + (f": {reason[:500]}" if reason else "")
+        return f"no status (killed by signal {-status})" + (f": {reason[:500]}" if reason else "")
+    return f"{status} ({_MEANINGS.get(status, 'not an OCF status')})" + (f": {reason[:500]}" if reason else "")
 
 
 def _root() -> Path:
@@ -148,12 +150,12 @@ def _root() -> Path:
 
 @functools.lru_cache(maxsize=256)
 def _metadata(agent: Agent, changed_ns: int, size: int) -> Metadata:
-    """The file counts as another one when it was changed."""
+    """Run ``meta-data``. The modification time and size are part of the cache key."""
     environment = {**os.environ, **agent.environment("metadata", {}, "", Path("/nonexistent"))}
     result = run_command([str(agent.path), "meta-data"], environment, METADATA_TIMEOUT_MS)
     if result.overflowed:
-        raise ClusterError("agent-broken", f"the agent {agent} prints metadata without end")
+        raise ClusterError("agent-broken", f"the agent {agent} prints endless metadata")
     if result.status != 0:
         detail = describe_exit(result.status, result.errors.decode(errors="replace"))
-        raise ClusterError("agent-broken", f"the agent {agent} does not tell its metadata; it answers {detail}")
+        raise ClusterError("agent-broken", f"meta-data of the agent {agent} returned {detail}")
     return parse_metadata(str(agent), result.output.decode(errors="replace"))

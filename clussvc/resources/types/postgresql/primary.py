@@ -1,12 +1,13 @@
-"""PostgreSQL Leader: online means that the copy on this node leads, and accepts what clients write.
+"""PostgreSQL Primary resource type: promotes the replica on this node, which then accepts writes.
 
-It belongs into an ordinary group with the address that clients use, and depends on it: copies reach the leader by that
-address, and must still do so while it stops, to have everything then.
+The stored name of the type is ``PostgreSQL Leader``. The resource belongs in an ordinary group with the address that
+clients use, and depends on that address. Replicas reach the primary through it, and must still do so during a shutdown
+to receive all WAL.
 
-The order is that of :mod:`clussvc.resources.replicas.sync_set`: a term of the log, then the promotion of a server that
-acknowledges nothing, then one that waits for every other copy that may lead. From then on a :mod:`keeper
-<clussvc.resources.types.postgresql.replication.sync>` looks after the copies. A server that leads no more is ended with
-all its sessions; its copy starts it again, as a copy.
+The order of a promotion is that of :mod:`clussvc.resources.copies`: begin a term in the replicated log, promote the
+server while it acknowledges no commit, and then make commits wait for every other in-sync replica. From then on the
+:mod:`sync standby manager <.replication.sync>` maintains the synchronous set. To demote the server, it is stopped with
+all its sessions, and its replica resource restarts it as a standby.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ from clussvc.resources.types.postgresql.server.waiting import wait_for
 
 REPLICA_TYPE: Final = "PostgreSQL Copy"
 FREE_BYTES_MIN: Final = 16 << 20
-"""One file of its log."""
+"""The size of one WAL segment."""
 QUERY_TIMEOUT_MS: Final = 20_000
 RECOVERY_TIMEOUT_MS: Final = 30_000
 
@@ -41,29 +42,37 @@ T = TypeVar("T")
 
 
 class PostgreSQLPrimary(ResourceType):
-    """See the module."""
+    """The primary role of a replicated PostgreSQL database."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="PostgreSQL Leader",
-        description="Makes the PostgreSQL Copy on its node the leader of all; no commit is lost when another follows.",
+        description="Promotes the PostgreSQL Replica on its node to primary. With synchronous replication a failover "
+        "loses no commit.",
         private=(
-            PropertyInfo(name="Of", kind="S", required=True, doc="The PostgreSQL Copy that it leads, by name."),
+            PropertyInfo(
+                name="Of", kind="S", required=True, doc="The name of the PostgreSQL Replica resource to promote."
+            ),
             PropertyInfo(
                 name="Initialize",
                 kind="D",
                 default=0,
                 maximum=1,
-                doc="1: if nobody has led yet and this node has no data, a new database is made; then it becomes 0.",
+                doc="1: create a database if there has been no primary yet and this node has no data; it then "
+                "becomes 0.",
             ),
             PropertyInfo(
                 name="Asynchronous",
                 kind="D",
                 default=0,
                 maximum=1,
-                doc="1: commits wait for no copy, and the newest ones are lost at a failure. From the next online on.",
+                doc="1: commits wait for no replica, and a failover loses the newest ones. Takes effect at the "
+                "next online.",
             ),
             PropertyInfo(
-                name="Timeline", kind="D", default=1, doc="That of the data when they were first led; filled in then."
+                name="Timeline",
+                kind="D",
+                default=1,
+                doc="The timeline of the data at their first promotion. Set automatically.",
             ),
         ),
         looks_alive_interval_ms=1_000,
@@ -80,7 +89,7 @@ class PostgreSQLPrimary(ResourceType):
         self._pidfd = -1
 
     def online(self) -> None:
-        """Become the leader, in the order that loses nothing."""
+        """Promote the local replica, in an order that loses no acknowledged commit."""
         layout = ReplicaLayout.of(self.resource.provider(REPLICA_TYPE).properties)
         copies = self.resource.tell_copies(None)
         if not copies.nodes and not layout.has_data:
@@ -107,7 +116,7 @@ class PostgreSQLPrimary(ResourceType):
             every_ms=20,
         )
         for node in copies.nodes - {me}:
-            sync.query(create_slot_sql(node))  # They connect while this one is being promoted.
+            sync.query(create_slot_sql(node))  # The replicas connect while this server is being promoted.
         self._promote(layout, sync, copies, timeline)
         self._probe = WriteProbe(layout)
 
@@ -117,7 +126,10 @@ class PostgreSQLPrimary(ResourceType):
         if me in copies.nodes:
             copies = promotion.await_positions(self.resource, copies)
         if copies.nodes and me not in copies.nodes:
-            raise ClusterError("not-in-step", f"the data on {me} may lack commits. Move the group to a node in step")
+            raise ClusterError(
+                "not-in-step",
+                f"the replica on {me} is out of sync and may lack commits. Move the group to a node that is in sync",
+            )
         if copies.nodes == {me} and not data.version_of(layout.data):
             raise ClusterError(
                 "no-data",
@@ -127,13 +139,13 @@ class PostgreSQLPrimary(ResourceType):
         restoring = layout.has_data and origin_of(layout) is Origin.RESTORE
         while restoring and promotion.recorded_position(copies):
             copies = promotion.await_confirmation(self.resource, copies)
-        # Where others may lead, they need not wait for a server that has much to recover.
+        # If other replicas can be promoted, do not make clients wait for a long recovery here.
         limit_ms = NO_LIMIT_MS if restoring else RECOVERY_TIMEOUT_MS if len(copies.nodes) > 1 else None
 
         def standby_session() -> Session | None:
             return self._with_free_connection(layout, lambda: self._standby_session(layout))
 
-        problem = f"the copy on {me} must be online, but its server did not accept connections"
+        problem = f"the replica on {me} must be online, but its server did not accept connections"
         session = wait_for(self.resource, standby_session, problem, limit_ms=limit_ms, every_ms=20)
         assert session is not None
         with session:
@@ -163,12 +175,12 @@ class PostgreSQLPrimary(ResourceType):
             self.resource.properties["Timeline"] = sync.timeline - copies.term
 
     def prepare_offline(self) -> None:
-        """Write what is to be written while clients are still served."""
+        """Run a checkpoint while clients are still served."""
         with self._layout.connect(self.resource.pending_timeout_ms / 2_000) as session:
             session.query("checkpoint")
 
     def offline(self) -> None:
-        """Stop in order: then the copies have everything, and the next leader continues where this one ends."""
+        """Shut down cleanly, so that the replicas receive all WAL and the next primary continues from its end."""
         if self._record:
             layout, server = self._layout, int(self._record["server"])
             if self._sync is not None:
@@ -188,7 +200,7 @@ class PostgreSQLPrimary(ResourceType):
         self.terminate()
 
     def terminate(self) -> None:
-        """Accept nothing any more."""
+        """Kill the server, so that it accepts no more writes."""
         self._stop_threads()
         record = self._record
         if record:
@@ -197,14 +209,14 @@ class PostgreSQLPrimary(ResourceType):
             self.resource.forget()
 
     def close(self) -> None:
-        """Watch the server no more."""
+        """Stop watching the server process."""
         pidfd, self._pidfd = self._pidfd, -1
         if pidfd >= 0:
             self.resource.unwatch_fd(pidfd)
             os.close(pidfd)
 
     def looks_alive(self) -> bool:
-        """Whether the server that was promoted runs; and has room to write, if another one could lead instead."""
+        """Check that the promoted server runs and, if another replica could take over, that it has disk space."""
         if (
             (sync := self._sync)
             and sync.has_sync_standby
@@ -216,7 +228,7 @@ class PostgreSQLPrimary(ResourceType):
         return bool(self._record) and started_at(self._record["server"]) == self._record["started"]
 
     def is_alive(self) -> bool:
-        """Whether it leads and answers. A server that mends itself after the end of a session is waited for."""
+        """Check that the server answers as a primary. Waits for one that is in crash recovery after a backend died."""
         problem = "the server did not answer as a primary"
         return self.looks_alive() and bool(
             wait_for(self.resource, self.answers_as_primary, problem, limit_ms=QUERY_TIMEOUT_MS)
@@ -224,7 +236,7 @@ class PostgreSQLPrimary(ResourceType):
 
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
-        """End the server that led."""
+        """Kill the server that was the primary."""
         ReplicaLayout.of({"Folder": record["folder"], "Port": record["port"], "User": record["user"]}).kill_primary(
             record["server"], record["started"]
         )
@@ -241,11 +253,12 @@ class PostgreSQLPrimary(ResourceType):
         if not self.resource.properties["Initialize"]:
             raise ClusterError(
                 "no-data",
-                f"nobody has led yet, and there are no data in {layout.data}: move the group to the node that has them,"
-                " or set Initialize=1 to make a new database",
+                f"there has been no primary yet, and {layout.data} has no data: move the group to the node that has "
+                "them, or set Initialize=1 to create a new database",
             )
         programs = data.find_programs(str(self.resource.provider(REPLICA_TYPE).ProgramFolder))
-        # A new leader copies the last file of its log and sends it whole to each copy, while clients wait.
+        # Small segments: a new primary copies its last WAL segment and sends all of it to each replica while clients
+        # wait.
         data.initdb(
             self.resource,
             layout.data,
@@ -254,28 +267,30 @@ class PostgreSQLPrimary(ResourceType):
             "--wal-segsize=4",
             mark=lambda new: record_origin(layout, Origin.MADE, new),
         )
-        self.resource.log_information(f"a new database was made in {layout.data}")
+        self.resource.log_information(f"a new database was created in {layout.data}")
 
     def _begin_history(self, layout: ReplicaLayout, copies: Copies) -> Copies:
-        """Nobody has led yet: the data here are the first ones, and from now on only who has them may lead."""
+        """Make this node's data the start of the history. From now on only replicas of them can be promoted."""
         self.resource.properties["Timeline"] = newest_timeline(layout.data)
         self.resource.properties["Initialize"] = 0
         return self.resource.tell_copies({self.resource.node_name}, term=copies.term)
 
     def _standby_session(self, layout: ReplicaLayout) -> Session | None:
-        """A session with the server here if it is a standby. One that leads without the cluster comes back as one."""
+        """Return a session if the local server is a standby. One that was promoted outside the cluster is restarted as
+        one.
+        """
         session = layout.connect()
         if session.query("select pg_is_in_recovery()") == [("t",)]:
             return session
         session.close()
         server = layout.postmaster_pid()
-        self.resource.log_warning("somebody has promoted the database server, which the cluster undoes")
+        self.resource.log_warning("the database server was promoted outside the cluster, and is restarted as a standby")
         layout.clear_standby_mark()
         layout.kill_primary(server, started_at(server))
         return None
 
     def _with_free_connection(self, layout: ReplicaLayout, connect: Callable[[], T]) -> T:
-        """Call ``connect``. If readers use all connections, end some of them for the next attempt."""
+        """Call ``connect``. If readers use all connections, terminate some of them for the next attempt."""
         try:
             return connect()
         except ClusterError as error:
@@ -284,7 +299,7 @@ class PostgreSQLPrimary(ResourceType):
             raise
 
     def answers_as_primary(self) -> bool:
-        """Whether the server answers and is not in recovery. A failover would not help one that is only full."""
+        """Return whether the server answers and is not in recovery. A failover would not help one that is only full."""
         try:
             with self._layout.connect() as session:
                 primary = session.query("select not pg_is_in_recovery()") == [("t",)]
@@ -309,20 +324,20 @@ class PostgreSQLPrimary(ResourceType):
         )
         if can_fail_over:
             raise ClusterError("disk-stalled", problem)
-        self.resource.raise_warning("writes", f"{problem}. No other node is in step to take over")
+        self.resource.raise_warning("writes", f"{problem}. No other node is in sync to take over")
 
     def _on_exit(self) -> None:
         self.resource.unwatch_fd(self._pidfd)
         if self._sync is not None:
             self._sync.stop()
-        self.resource.failed("the database server has ended")
+        self.resource.failed("the database server has exited")
 
-    def _on_deposed(self, why: str) -> None:
-        """The log lets another one lead."""
+    def _on_deposed(self, reason: str) -> None:
+        """Kill the server, because the replicated log allows another replica to be promoted."""
         record = self._record
         if record:
             self.clean(record)
-        self.resource.failed(f"it leads no more: {why}")
+        self.resource.failed(f"this node is no longer the primary: {reason}")
 
     def _stop_threads(self) -> None:
         sync, self._sync = self._sync, None

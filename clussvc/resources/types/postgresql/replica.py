@@ -1,14 +1,15 @@
-"""PostgreSQL Copy: a database server that follows the leader of its group, on a disk of its own node.
+"""PostgreSQL Replica resource type: a standby server with streaming replication and data on a local disk.
 
-It belongs into a parallel group, one instance a node, and always starts as a copy; a PostgreSQL Leader makes one of
-them the leader. A node without data waits until there is a leader to copy from, or until it is the first to lead.
+The stored name of the type is ``PostgreSQL Copy``. The resource belongs in a parallel group, with one instance on each
+node. Its server always starts as a standby, and a PostgreSQL Primary resource promotes one of them. A node without data
+waits until there is a primary to take a base backup from, or until it becomes the first primary.
 
-A server that the leader's resource has ended comes back as a copy at once; any other end is a failure. A copy that
-cannot follow, since it has what the leader never had, is rewound, or made anew if the cluster had made it. That happens
-only when no commit waits for it: then the log does not let it lead (see :mod:`clussvc.resources.replicas.sync_set`),
-and nothing
-depends on its data. Data of any other :mod:`origin <clussvc.resources.types.postgresql.server.origin>` are compared
-with the leader before they are connected to it, and are kept if they have anything that it lacks.
+A server that the primary's resource has stopped is restarted as a standby at once. Any other exit is a failure.
+
+A replica that has diverged from the primary is rewound (pg_rewind), or replaced by a base backup if the cluster created
+it. That happens only while no commit waits for it. It is then outside the synchronous set and cannot be promoted (see
+:mod:`clussvc.resources.copies`), so nothing depends on its data. Data of any other :mod:`origin <.server.origin>` are
+compared with the primary before they are connected to it, and are kept if they contain anything that the primary lacks.
 """
 
 from __future__ import annotations
@@ -49,21 +50,21 @@ from clussvc.resources.value_rules import check_absolute
 
 SETTINGS_EVERY_S: Final = 2.0
 RESTARTS_APART_S: Final = 2 * SETTINGS_EVERY_S
-"""Copies that need a restart take turns, by the numbers of their instances."""
+"""Replicas that need a restart are staggered by their instance numbers."""
 RELOADABLE: Final = frozenset({"password", "settings", "access", "readable", "discard"})
 POLL_INTERVAL_S: Final = 0.05
 FAST_POLL_INTERVAL_S: Final = 0.02
 IDLE_POLL_INTERVAL_S: Final = 0.5
-"""A server that follows, or leads, is not asked again for so long, unless the leader's address moves."""
+"""Poll interval for a primary or a healthy standby. A move of the primary's address triggers a poll earlier."""
 FAST_POLL_PERIOD_S: Final = 3.0
-"""So long it looks more often after a start, and after the leader's address has moved."""
+"""Poll faster for this long after a start, and after the primary's address has moved."""
 RECONNECT_AFTER_S: Final = 0.3
-"""How long a connection may take meanwhile."""
+"""During that period, a WAL receiver that has not connected within this time is restarted."""
 NAME_AFTER_S: Final = 0.3
 REPAIR_AFTER_S: Final = 2.0
-"""How long a copy may be without a leader that answers before something is done about it."""
+"""Time without replication from a reachable primary after which a repair begins."""
 STEADY_POLLS: Final = 5
-"""Looks in a row at which a copy is sent its timeline; then it follows."""
+"""Number of consecutive polls with streaming on one timeline after which a replica counts as replicating."""
 REPLICATION_STATE: Final = f"""
 select {IS_PRIMARY},
        (select received_tli from pg_stat_wal_receiver where status = 'streaming'),
@@ -73,56 +74,66 @@ select {IS_PRIMARY},
 
 
 class PostgreSQLReplica(ResourceType):
-    """See the module."""
+    """One replica of a PostgreSQL database."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="PostgreSQL Copy",
-        description="A PostgreSQL server that follows a leader, with its data on the node; for parallel groups.",
+        description="A PostgreSQL replica with streaming replication and data on the node's own disk; for parallel "
+        "groups.",
         private=(
             PropertyInfo(
                 name="Folder",
                 kind="S",
                 required=True,
-                doc="A folder on every node, for this database alone; the data are in its folder data.",
+                doc="A directory on every node, for this database alone. The data are in its subdirectory data.",
             ),
+            PropertyInfo(name="LeaderAddress", kind="S", required=True, doc="The virtual address of the primary."),
             PropertyInfo(
-                name="LeaderAddress", kind="S", required=True, doc="The virtual address at which the leader is found."
+                name="Password",
+                kind="S",
+                required=True,
+                secret=True,
+                doc="The password with which replicas connect to the primary.",
             ),
+            PropertyInfo(name="Port", kind="D", default=5432, minimum=1, maximum=65_535, doc="The TCP port."),
             PropertyInfo(
-                name="Password", kind="S", required=True, secret=True, doc="By which copies reach the leader."
+                name="User", kind="S", default="postgres", doc="The user that runs the server and owns the directory."
             ),
-            PropertyInfo(name="Port", kind="D", default=5432, minimum=1, maximum=65_535, doc="Where it listens."),
-            PropertyInfo(name="User", kind="S", default="postgres", doc="Who runs it and owns the folder."),
             PropertyInfo(
                 name="Settings",
                 kind="M",
                 default=(),
-                doc="NAME=VALUE each, for all copies, over their postgresql.conf. Copies restart where that is needed.",
+                doc="Each NAME=VALUE, for all replicas; overrides their postgresql.conf. Standbys restart if "
+                "necessary.",
             ),
             PropertyInfo(
-                name="Access", kind="M", default=(), doc="Lines as in pg_hba.conf, for all copies, before their own."
+                name="Access",
+                kind="M",
+                default=(),
+                doc="Lines as in pg_hba.conf, for all replicas; they precede each replica's own.",
             ),
-            PropertyInfo(
-                name="Readable", kind="D", default=0, maximum=1, doc="1: clients may read at copies that do not lead."
-            ),
+            PropertyInfo(name="Readable", kind="D", default=0, maximum=1, doc="1: standbys accept read-only clients."),
             PropertyInfo(
                 name="KeepMB",
                 kind="D",
                 default=1024,
                 minimum=64,
                 maximum=10_000_000,
-                doc="How much of its log each server keeps for copies that were away; beyond it they are copied anew.",
+                doc="MB of WAL that each server retains for absent replicas. A replica that needs more takes a "
+                "new base backup.",
             ),
             PropertyInfo(
                 name="ProgramFolder",
                 kind="S",
                 default="",
-                doc=f"Where postgres and its tools are; empty: in {data.INSTALL_ROOT}, by the version of the data.",
+                doc=f"The directory of postgres and its tools. If empty, it is found in {data.INSTALL_ROOT} by "
+                "the version of the data.",
             ),
             PropertyInfo(
                 name="Discard",
                 kind="S",
-                doc="The code from the message of a failed copy. It gives up exactly the data that the message names.",
+                doc="The code from the error message of a failed replica. It discards exactly the data that the "
+                "message names.",
             ),
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",), everywhere=True),),
@@ -139,19 +150,19 @@ class PostgreSQLReplica(ResourceType):
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
-        """Have the server's programs check Settings and Access."""
+        """Check Settings and Access with the server's own programs."""
         return check_properties(values, trial)
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Rules that need no look at the node."""
+        """Check the rules that do not depend on the node."""
         directory = str(values.get("Folder") or "")
         problems = [*check_absolute(values, "ProgramFolder", "Folder"), *settings_problems(values)]
         return problems + data.property_problems({**values, "DataFolder": directory, "StopMode": "fast"})
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """The programs are installed, the user exists, and the port is free."""
+        """Check that the programs are installed, the user exists, and the port is free."""
         layout = ReplicaLayout.of(values)
         programs = data.find_programs(str(values["ProgramFolder"]), data.version_of(layout.data))
         runs = layout.data.exists() and data.processes_in(layout.data)  # Another instance of the same group.
@@ -163,13 +174,13 @@ class PostgreSQLReplica(ResourceType):
         )
 
     def find_running(self) -> str | Activity:
-        """Whether a server runs on the data directory of this node."""
+        """Report a server that runs on this node's data directory."""
         return find_server(
             ReplicaLayout.of({name: self.resource.properties[name] for name in self.resource.properties}).data
         )
 
     def online(self) -> None:
-        """Get data if there are none, start the server as a copy, and wait until it answers."""
+        """Get data if there are none, start the server as a standby, and wait until it answers."""
         self._layout = layout = ReplicaLayout.of(
             {name: self.resource.properties[name] for name in self.resource.properties}
         )
@@ -196,7 +207,7 @@ class PostgreSQLReplica(ResourceType):
         ).start()
 
     def offline(self) -> None:
-        """Stop in order."""
+        """Stop the server cleanly (fast shutdown)."""
         self._stopping.set()
         server = self._server
         if server is not None and server.ended is None:
@@ -207,19 +218,19 @@ class PostgreSQLReplica(ResourceType):
         self.close()
 
     def terminate(self) -> None:
-        """What is left is killed."""
+        """Stop the follower thread. The monitor kills the remaining processes."""
         self._stopping.set()
         self.close()
 
     def close(self) -> None:
-        """Watch the server no more."""
+        """Stop watching the server process."""
         pidfd, self._pidfd = self._pidfd, -1
         if pidfd >= 0:
             self.resource.unwatch_fd(pidfd)
             os.close(pidfd)
 
     def reload(self, changed: Sequence[str]) -> bool:
-        """Take over a password, rules and settings. Raises ClusterError(``bad-property``) for invalid ones."""
+        """Apply a changed password, rules and settings. Raises ClusterError(``bad-property``) for invalid ones."""
         names = {name.casefold() for name in changed}
         self._prepare()
         if names & {"settings", "access"} and not self._repair_attempts and (rejected := self._configure(names)):
@@ -227,12 +238,12 @@ class PostgreSQLReplica(ResourceType):
         return names <= RELOADABLE
 
     def looks_alive(self) -> bool:
-        """Whether the server runs, or is being started again."""
+        """Check that the server runs or is being restarted."""
         server = self._server
         return server is not None and (server.ended is None or self._layout.was_stopped(server.pid))
 
     def is_alive(self) -> bool:
-        """Whether it answers; not while it is rewound or copied anew, which takes its time."""
+        """Check that the server answers. Skipped during a rewind or base backup, which can take long."""
         if self._repair_attempts or not self.looks_alive():
             return bool(self._repair_attempts)
         return bool(wait_for(self.resource, self._layout.responds, "the server did not answer", limit_ms=20_000))
@@ -246,7 +257,7 @@ class PostgreSQLReplica(ResourceType):
         )
 
     def _get_data(self) -> None:
-        """Copy from the leader if there are no data, or if an administrator has discarded them."""
+        """Take a base backup of the primary if there are no data, or if an administrator has discarded them."""
         layout = self._layout
 
         def usable() -> bool:
@@ -256,7 +267,7 @@ class PostgreSQLReplica(ResourceType):
             settle_origin(layout)
         if not usable():
             self.resource.log_information(
-                f"{layout.data} has no usable data: it is filled as soon as there is a leader"
+                f"{layout.data} has no usable data: it will be filled as soon as there is a primary"
             )
         while not usable():
             self.resource.wait_until(
@@ -284,13 +295,13 @@ class PostgreSQLReplica(ResourceType):
             )
 
     def _stop(self) -> None:
-        """In order, to be started again."""
+        """Stop the server cleanly, marked for a restart."""
         server = self._server
         assert server is not None
         self._layout.mark_stopped(server.pid)
         os.kill(server.pid, signal.SIGINT)
         if server.wait(self.resource.pending_timeout_ms) is None:
-            raise ClusterError(STILL_RUNNING, "the server does not stop")
+            raise ClusterError(STILL_RUNNING, "the server did not stop")
 
     def _start(self) -> None:
         layout = self._layout
@@ -329,7 +340,7 @@ class PostgreSQLReplica(ResourceType):
             self.resource.failed(output or server.describe_end())
 
     def _await_server(self) -> None:
-        """Wait until the server answers, and give it its rules for clients."""
+        """Wait until the server answers, and apply its client access rules."""
         wait_for(self.resource, self._layout.responds, "the server did not accept connections", every_ms=10)
         self._settings.started()
         self._configure()
@@ -340,16 +351,18 @@ class PostgreSQLReplica(ResourceType):
             with self._layout.connect() as session:
                 return self._configuration.update(session, changed)
         except ClusterError:
-            return []  # The follower applies them when the server answers again.
+            return []  # The follower thread applies them when the server answers again.
 
-    # --- following ------------------------------------------------------------------------------------------------
+    # --- follower thread ----------------------------------------------------------------------------------------------
 
     def _run_follower(self, stopping: threading.Event, primary: Neighbour) -> None:
         with contextlib.closing(primary):
             self._follow_loop(stopping, primary)
 
     def _pause(self, stopping: threading.Event, primary: Neighbour, *, in_session: bool) -> bool:
-        """Wait for the next look; False: there is none. In calm times the kernel says when one is needed early."""
+        """Wait for the next poll, and return False if the thread must stop. When idle, a kernel event ends the wait
+        early.
+        """
         now_s, pidfd = time.monotonic(), self._pidfd
         if (
             in_session
@@ -362,7 +375,7 @@ class PostgreSQLReplica(ResourceType):
         return not stopping.wait(FAST_POLL_INTERVAL_S if now_s < self._fast_until_s else POLL_INTERVAL_S)
 
     def _follow_loop(self, stopping: threading.Event, primary: Neighbour) -> None:
-        """Start it again when it was stopped to lead no more; find the leader when it has moved; be able to follow."""
+        """Restart the server after a demotion, reconnect it when the primary moves, and repair broken replication."""
         mac, session = primary.mac_address(), None
         self._followed_s = settings_s = time.monotonic()
         while self._pause(stopping, primary, in_session=session is not None):
@@ -384,7 +397,7 @@ class PostgreSQLReplica(ResourceType):
                     self._apply_settings(session)
                     self._report_position(session)
                 if time.monotonic() - self._followed_s > REPAIR_AFTER_S and self._upstream.is_listening():
-                    self._followed_s = time.monotonic()  # Who is refused does not ask again at once.
+                    self._followed_s = time.monotonic()  # If the repair is refused, do not retry at once.
                     self._repair()
                     self._followed_s = time.monotonic()
             except (ClusterError, OSError) as error:
@@ -397,12 +410,12 @@ class PostgreSQLReplica(ResourceType):
                 session = None
                 if code not in ("no-answer", "query-failed", SERVER_FULL) and str(error) != self._last_warning:
                     self._last_warning = str(error)
-                    self.resource.log_warning(f"following the leader: {error}")
-                elif code == "leader-refuses":  # A new primary refuses for a moment; this is the second time.
+                    self.resource.log_warning(f"replicating from the primary: {error}")
+                elif code == "leader-refuses":  # A new primary refuses briefly, so warn only the second time.
                     self.resource.raise_warning("replication", str(error))
 
     def _apply_settings(self, session: Session) -> None:
-        """Have the server read what has changed. A copy restarts where that is not enough; the leader never does."""
+        """Reload changed settings. A standby restarts if a reload is not enough; the primary never does."""
         pending = ""
         if self._configuration.update_settings(session):
             pending = self._settings.outdated or (session.query(PENDING)[0][0] if self._steady > STEADY_POLLS else "")
@@ -411,7 +424,7 @@ class PostgreSQLReplica(ResourceType):
         elif self._restart_s is None:
             self._restart_s = time.monotonic() + RESTARTS_APART_S * (self.resource.instance - 1)
         elif time.monotonic() >= self._restart_s:
-            self.resource.log_information(f"the copy restarts to take {pending}")
+            self.resource.log_information(f"the replica restarts to apply {pending}")
             self._stop()
 
     def _report_position(self, session: Session) -> None:
@@ -425,19 +438,21 @@ class PostgreSQLReplica(ResourceType):
         session = self._layout.connect()
         session.query(
             f"prepare follows as {REPLICATION_STATE}"
-        )  # Planning it would cost several times what running it does.
+        )  # Planning it would cost several times as much as running it.
         return session
 
     def _follow(self, session: Session, *, moved: bool) -> None:
-        """Tell the leader by the copy's name which timeline it follows, when it does; only then its word counts."""
+        """Put the streamed timeline into the replica's application_name. Only then does the primary count its
+        confirmations.
+        """
         ((leads, timeline, pid, replayed),) = session.query("execute follows")
         self._configuration.update_access(session, leads=leads == "t")
         now_s = time.monotonic()
         if timeline != self._sent:
-            # One that it knew at its start may be that of a leader to be, who is about to begin its own.
+            # A timeline known at the start may be the old one of a future primary, which is about to begin its own.
             self._name_after_s = now_s + (0 if self._sent or int(timeline or 0) > self._known else NAME_AFTER_S)
             self._sent = timeline or self._sent
-        # One that cannot follow is sent what it has already, again and again.
+        # A diverged replica is repeatedly sent WAL that it already has.
         self._steady = self._steady + 1 if timeline and timeline == self._timeline else 0
         self._progress.update(replayed, sent=bool(timeline))
         if leads == "t" or (
@@ -454,13 +469,15 @@ class PostgreSQLReplica(ResourceType):
         if moved or timeline or new:
             self._tried_s = now_s
         if pid and (moved or (now_s - self._tried_s > RECONNECT_AFTER_S and now_s < self._fast_until_s)):
-            # It waits for the address at its old place, or for a packet that nobody took, and would do so for long.
+            # The receiver waits for the address on its old node, or for a lost packet, and would do so for a long time.
             self._tried_s = now_s
             with contextlib.suppress(ProcessLookupError):
                 os.kill(int(pid), signal.SIGTERM)
 
     def _repair(self) -> None:
-        """The leader answers, and does not send: have a place there first, then rewind, then copy."""
+        """Repair replication from a primary that is up but sends no WAL: create a slot, then rewind, then take a base
+        backup.
+        """
         layout = self._layout
         if not self._settings.origin.is_own:
             self._adopt()
@@ -482,7 +499,7 @@ class PostgreSQLReplica(ResourceType):
         if layout.has_data:
             self._start()
         else:
-            self.resource.failed(f"{layout.data} could neither be rewound nor copied anew")
+            self.resource.failed(f"{layout.data} could not be rewound or replaced by a base backup")
 
     def _adopt(self) -> None:
         """Restart data of another origin as a replica if they can be one. Otherwise stop the server and raise."""

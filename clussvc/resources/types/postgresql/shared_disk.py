@@ -1,15 +1,15 @@
-"""PostgreSQL: a database server whose data lie on a disk that follows the group.
+"""PostgreSQL resource type: a single server whose data directory is on a shared disk of the group.
 
-The one owner of the group is the only one who may run it, and so a ``postmaster.pid`` that a crash left behind says
-nothing: it is removed. What could run all the same is a server of this machine itself, started at boot by the
-distribution; it is looked for and named.
+Only the owner of the group may run the server, so a ``postmaster.pid`` left by a crash is stale and is removed. A
+server that the distribution started on this machine at boot could still be running; it is detected and reported.
 
-The server listens at the addresses of its group, and for the questions of the cluster at a socket in its data folder,
-which only its user can reach. It is stopped in order after a checkpoint, so that little is left
-to write while clients wait. When the node must let go at once it is killed like any process; the next start replays the
-log of the database, and nothing that was committed is lost.
+The server listens at the addresses of its group. For the cluster's health checks it also has a socket in its data
+directory, which only its user can reach. A clean stop begins with a checkpoint, so that little is left to write while
+clients wait. If the node must stop it at once, it is killed like any process. The next start replays the WAL, and no
+committed transaction is lost.
 
-A server that answers and refuses the *question* serves others: that is told, and is no reason to end it.
+A server that is up but refuses the connection of the health check still serves its clients. That causes a warning, not
+a failure.
 """
 
 from __future__ import annotations
@@ -38,17 +38,17 @@ from clussvc.resources.types.postgresql.server.probe import find_server
 from clussvc.resources.types.postgresql.server.waiting import wait_for
 
 QUERY_TIMEOUT_MS: Final = 10_000
-"""How long the health query may take."""
+"""Timeout for the health query."""
 CONNECT_TIMEOUT_S: Final = 3.0
 QUIT_TIMEOUT_MS: Final = 1_000
 RELOADABLE: Final = frozenset({"healthquery", "healthdatabase", "stopmode", "version", "initialize"})
-"""Properties that a running server need not know."""
+"""Properties that can change without restarting the server."""
 WILDCARD_TEST_ADDRESS: Final = "127.0.0.2"
-"""Whoever has taken a port of this address has taken it of all addresses."""
+"""A port that is in use at this address is assumed to be in use at all addresses."""
 
 
 class PostgreSQL(ResourceType):
-    """See the module."""
+    """A PostgreSQL server on a shared disk."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="PostgreSQL",
@@ -58,35 +58,43 @@ class PostgreSQL(ResourceType):
                 name="DataFolder",
                 kind="S",
                 required=True,
-                doc="The data; a relative path begins at the mount point of the Physical Disk that is needed.",
+                doc="The data directory. A relative path is on the Physical Disk on which the resource depends.",
             ),
-            PropertyInfo(name="Port", kind="D", default=5432, minimum=1, maximum=65_535, doc="Where it listens."),
-            PropertyInfo(name="User", kind="S", default="postgres", doc="Who runs it and owns the data folder."),
+            PropertyInfo(name="Port", kind="D", default=5432, minimum=1, maximum=65_535, doc="The TCP port."),
+            PropertyInfo(
+                name="User",
+                kind="S",
+                default="postgres",
+                doc="The user that runs the server and owns the data directory.",
+            ),
             PropertyInfo(
                 name="StopMode",
                 kind="S",
                 default="fast",
                 doc="fast: clients are disconnected. smart: first they may finish. immediate: the next start recovers.",
             ),
-            PropertyInfo(
-                name="HealthQuery", kind="S", default="select 1", doc="Asked as User to find out whether it works."
-            ),
-            PropertyInfo(name="HealthDatabase", kind="S", default="postgres", doc="The database that is asked."),
+            PropertyInfo(name="HealthQuery", kind="S", default="select 1", doc="The health check query, run as User."),
+            PropertyInfo(name="HealthDatabase", kind="S", default="postgres", doc="The database for the health check."),
             PropertyInfo(
                 name="ProgramFolder",
                 kind="S",
                 default="",
-                doc=f"Where postgres and psql are; empty: in {data.INSTALL_ROOT}, by the version of the data.",
+                doc=f"The directory of postgres and psql. If empty, it is found in {data.INSTALL_ROOT} by the "
+                "version of the data.",
             ),
             PropertyInfo(
-                name="Version", kind="S", default="", doc="That of the data, for other nodes; filled in at each online."
+                name="Version",
+                kind="S",
+                default="",
+                doc="The major version of the data, for checks on other nodes. Set at each online.",
             ),
             PropertyInfo(
                 name="Initialize",
                 kind="D",
                 default=0,
                 maximum=1,
-                doc="1: a data folder that is missing or empty is filled at the next online; then it becomes 0.",
+                doc="1: create a database at the next online if the data directory is missing or empty; it then "
+                "becomes 0.",
             ),
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
@@ -101,7 +109,7 @@ class PostgreSQL(ResourceType):
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Rules that need no look at the node."""
+        """Check the rules that do not depend on the node."""
         return data.property_problems(values)
 
     @classmethod
@@ -111,7 +119,7 @@ class PostgreSQL(ResourceType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """The server is installed, its user exists, and nobody has taken its port of all addresses."""
+        """Check that the server is installed, its user exists, and its port is not in use at all addresses."""
         programs = data.find_programs(str(values["ProgramFolder"]), str(values["Version"]))
         return missing(
             programs=[str(programs / name) for name in ("postgres", "psql")],
@@ -121,17 +129,17 @@ class PostgreSQL(ResourceType):
         )
 
     def find_running(self) -> str | Activity:
-        """Whether a server runs on the data directory."""
+        """Report a server that runs on the data directory."""
         return find_server(self._data_directory())
 
     def online(self) -> None:
-        """Look at the data, start the server, and wait until it answers a query."""
+        """Check the data directory, start the server, and wait until it answers a query."""
         directory, user = self._data_directory(), self._text("User")
         if self.resource.properties["Initialize"]:
             if data.is_empty(directory):
                 data.initdb(self.resource, directory, data.find_programs(self._text("ProgramFolder")), user)
-                self.resource.log_information(f"a new database was made in {directory}")
-            # Else a disk that is not there would be taken for an empty one some day.
+                self.resource.log_information(f"a new database was created in {directory}")
+            # Otherwise a disk that is not mounted could later be mistaken for an empty one.
             self.resource.properties["Initialize"] = 0
         data.check(directory, user)
         self.resource.properties["Version"] = data.version_of(directory)
@@ -148,7 +156,7 @@ class PostgreSQL(ResourceType):
             raise ClusterError("query-failed", fault)
 
     def prepare_offline(self) -> None:
-        """Write what is to be written while clients are still served."""
+        """Run a checkpoint while clients are still served."""
         if self._text("StopMode") == "immediate":
             return
         done = self._psql("checkpoint", self.resource.pending_timeout_ms // 2)
@@ -156,7 +164,7 @@ class PostgreSQL(ResourceType):
             self.resource.log_warning(f"no checkpoint before the stop: {done.output}")
 
     def offline(self) -> None:
-        """Stop in the way of StopMode; who waits for clients does not wait for ever."""
+        """Stop the server in its StopMode. A smart stop becomes a fast one after half of the timeout."""
         server = self._server
         if server is not None and server.ended is None:
             mode = self._text("StopMode")
@@ -171,7 +179,9 @@ class PostgreSQL(ResourceType):
         self.close()
 
     def terminate(self) -> None:
-        """Let it drop all at once, as it leaves shared memory behind when it is killed; but not when time matters."""
+        """Request an immediate shutdown, since a killed server leaves shared memory behind. Skipped after a
+        lost lease.
+        """
         server = self._server
         if server is not None and server.ended is None and self.resource.reason is not StateChangeReason.RUNDOWN:
             os.kill(server.pid, signal.SIGQUIT)
@@ -179,14 +189,16 @@ class PostgreSQL(ResourceType):
         self.close()
 
     def close(self) -> None:
-        """Watch the server no more."""
+        """Stop watching the server process."""
         pidfd, self._pidfd = self._pidfd, -1
         if pidfd >= 0:
             self.resource.unwatch_fd(pidfd)
             os.close(pidfd)
 
     def reload(self, changed: Sequence[str]) -> bool:
-        """What only the cluster reads counts at once. Raises ClusterError(``bad-property``) for a failing query."""
+        """Apply the properties that only the cluster reads. Raises ClusterError(``bad-property``) for a
+        failing query.
+        """
         if {"healthquery", "healthdatabase"} & {name.casefold() for name in changed}:
             done = self._psql(self._text("HealthQuery"), QUERY_TIMEOUT_MS)
             if done.status == 1:
@@ -194,7 +206,7 @@ class PostgreSQL(ResourceType):
         return all(name.casefold() in RELOADABLE for name in changed)
 
     def looks_alive(self) -> bool:
-        """Whether the server runs and has written down that it is ready."""
+        """Check that the server runs and its postmaster.pid shows it as ready."""
         if self._server is None or self._server.ended is not None:
             return False
         with contextlib.suppress(FileNotFoundError):
@@ -203,7 +215,7 @@ class PostgreSQL(ResourceType):
         return False
 
     def is_alive(self) -> bool:
-        """Whether it answers the query, and listens at every address."""
+        """Check that the server answers the health query and listens at every address."""
         fault = self._check_health()
         for address in addresses(self.resource) if not fault else ():
             try:
@@ -214,20 +226,20 @@ class PostgreSQL(ResourceType):
             self.resource.log_error(fault)
         return not fault
 
-    # --- the query ------------------------------------------------------------------------------------------------
+    # --- health query -------------------------------------------------------------------------------------------------
 
     def _check_health(self) -> str:
-        """What is wrong, or nothing. A server that mends itself after the end of one of its processes is waited for."""
+        """Return the fault, or "". Waits for a server that is in crash recovery after one of its processes died."""
         output = wait_for(
             self.resource, self._run_health_query, "the server did not answer", limit_ms=2 * QUERY_TIMEOUT_MS
         )
         return output[0] if output else ""
 
     def _run_health_query(self) -> tuple[str] | None:
-        """What is wrong; None: the server says that it is not ready."""
+        """Run the health query once. Return a tuple with the fault or "", or None if the server is not ready."""
         done = self._psql(self._text("HealthQuery"), QUERY_TIMEOUT_MS)
         warning = ""
-        if done.status == 2:  # There was no connection, and the language of the reason is the administrator's.
+        if done.status == 2:  # The connection failed, and the reason may be in any language.
             argv = [str(self._programs(self._data_directory()) / "pg_isready"), "-h", str(self._data_directory())]
             state = self.resource.run([*argv, "-p", str(self._port())], user=self._text("User")).status
             if state == 1:
@@ -236,8 +248,8 @@ class PostgreSQL(ResourceType):
                 warning = done.output
         if warning and warning != self._last_warning:
             self.resource.log_warning(
-                f"the server runs, but does not let the cluster ask whether it works: {warning}. Is there a line"
-                f" 'local all {self._text('User')} peer' first in its pg_hba.conf, and the database of HealthDatabase?"
+                f"the server is running, but refuses the health check: {warning}. Put the line 'local all "
+                f"{self._text('User')} peer' first in its pg_hba.conf, and check that HealthDatabase exists"
             )
         self._last_warning = warning
         return (done.output if done.status and not warning else "",)
@@ -247,7 +259,7 @@ class PostgreSQL(ResourceType):
         argv = ["-h", str(directory), "-p", str(self._port()), "-d", self._text("HealthDatabase"), "-XwAtc", query]
         return self.resource.run([str(self._programs(directory) / "psql"), *argv], user=user, limit_ms=limit_ms)
 
-    # --- the rest -------------------------------------------------------------------------------------------------
+    # --- helpers ------------------------------------------------------------------------------------------------------
 
     def _on_exit(self) -> None:
         self.resource.unwatch_fd(self._pidfd)

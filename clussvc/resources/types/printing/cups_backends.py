@@ -1,4 +1,4 @@
-"""Finds the CUPS queues whose current job has not reached its printer.
+"""CUPS backends: finds the queues whose current job has not reached its printer.
 
 CUPS reports such a job as printing. Debian's build hides the reason ``connecting-to-device``, and the status message is
 in the language of the job, so the connections of the backend processes are inspected instead.
@@ -16,7 +16,7 @@ SYN_SENT: Final = "02"
 
 
 def unconnected_queues(server_socket: Path) -> set[str]:
-    """The queues of the server at that socket whose job is for a network printer and has no TCP connection."""
+    """Return the queues of the server at that socket whose job is for a network printer and has no TCP connection."""
     connections, active, connected = _connections(), set(), set()
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
@@ -32,7 +32,7 @@ def unconnected_queues(server_socket: Path) -> set[str]:
 
 
 def _connections() -> set[str]:
-    """The TCP sockets that are past their handshake, as links in /proc/PID/fd name them."""
+    """Return the TCP sockets that are past their handshake, named as in the links of /proc/PID/fd."""
     tables = [table for name in ("tcp", "tcp6") if (table := Path("/proc/net", name)).exists()]
     rows = (line.split() for table in tables for line in table.read_text().splitlines()[1:])
     return {f"socket:[{row[9]}]" for row in rows if row[3] != SYN_SENT}

@@ -1,8 +1,8 @@
-"""Print Spooler: a CUPS of its own at the address of the group.
+"""Print Spooler resource type: a CUPS print server at the address of the group.
 
-Its queues, their drivers (PPD files) and the waiting jobs lie on the disk of the group, and each change is written at
-once; left to itself CUPS would take half a minute for that. So queues are made once, with CUPS' own tools, at the
-socket in that folder. Over the network clients print, and nobody administers.
+Its queues, their drivers (PPD files) and the waiting jobs are on the group's disk. Each change is written at once; by
+default CUPS would wait half a minute. Queues are therefore created only once, with the CUPS tools, through the socket
+in that directory. Network clients can print, but cannot administer the server.
 """
 
 from __future__ import annotations
@@ -35,28 +35,29 @@ DIRECTORIES: Final = {
 
 
 class PrintSpooler(ServerType):
-    """See the module."""
+    """A CUPS server that moves with its group."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="Print Spooler",
-        description="A print server (CUPS) whose queues, drivers and waiting jobs follow the group.",
+        description="A print server (CUPS) whose queues, drivers and waiting jobs move with the group.",
         private=(
             PropertyInfo(
                 name="DefaultSpoolDirectory",
                 kind="S",
                 default="spool",
-                doc="Where all that is kept: absolute, or from the mount point of the disk on which it depends.",
+                doc="The directory for all of its data: absolute, or relative to the mount point of the disk on "
+                "which the resource depends.",
             ),
-            PropertyInfo(name="Port", kind="D", default=631, minimum=1, maximum=65_535, doc="Where it listens."),
+            PropertyInfo(name="Port", kind="D", default=631, minimum=1, maximum=65_535, doc="The TCP port."),
             PropertyInfo(
-                name="Clients", kind="M", default=(), doc="Networks that may print; empty: those of the node itself."
+                name="Clients", kind="M", default=(), doc="Networks that may print. If empty, the node's own networks."
             ),
             PropertyInfo(
                 name="JobCompletionTimeout",
                 kind="D",
                 default=160,
                 maximum=3_600,
-                doc="For how many seconds a move waits for jobs that are being printed; after that they begin anew.",
+                doc="Seconds that a move waits for jobs that are printing. After that they restart.",
             ),
             PropertyInfo(name="Settings", kind="M", default=(), doc="Further lines of cupsd.conf."),
         ),
@@ -67,7 +68,7 @@ class PrintSpooler(ServerType):
 
     @classmethod
     def check(cls, values: Values) -> Sequence[str]:
-        """Everything can be written into the settings."""
+        """Check that the values can be written into the configuration."""
         problems = check_single_line(values, "DefaultSpoolDirectory", "Settings")
         try:
             _clients(values)
@@ -88,13 +89,13 @@ class PrintSpooler(ServerType):
         return missing_directory(trial, "DefaultSpoolDirectory", str(values["DefaultSpoolDirectory"]), is_created=True)
 
     def start(self) -> None:
-        """With settings that are written anew."""
+        """Write the configuration and start cupsd."""
         directory = data_directory(self.resource, self.text("DefaultSpoolDirectory"), mode=0o755)
         runtime = runtime_directory(self.resource)
-        runtime.chmod(0o755)  # Filters and backends run as another user, and talk to the socket.
+        runtime.chmod(0o755)  # Filters and backends run as another user, and connect to the socket.
         for name in DIRECTORIES.values():
             (directory / name).mkdir(exist_ok=True)
-        with contextlib.suppress(OSError):  # CUPS makes its TLS certificate there. It prints without one, too.
+        with contextlib.suppress(OSError):  # CUPS creates its TLS certificate there, but can print without one.
             (directory / "settings/ssl").mkdir(0o700, exist_ok=True)
         link_from_disk(self.resource, directory / SOCKET, self._socket)
         settings, files = runtime / "cupsd.conf", runtime / "cups-files.conf"
@@ -105,17 +106,17 @@ class PrintSpooler(ServerType):
         self.resource.start_process(["cupsd", "-f", "-c", str(settings), "-s", str(files)])
 
     def health_check(self) -> bool:
-        """Whether it answers where clients ask; a refusal of this node is an answer."""
+        """Check that the server replies at the clients' address. A refusal counts as a reply."""
         with socket.create_connection((self.address, self.number("Port")), QUERY_TIMEOUT_S) as connection:
             connection.sendall(b"OPTIONS * HTTP/1.0\r\n\r\n")
             return connection.recv(4_096).startswith(b"HTTP/")
 
     def prepare_offline(self) -> None:
-        """Wait until no page would be printed twice."""
+        """Wait for the jobs that are printing, so that no page is printed twice."""
         self.resource.wait_until(self._is_idle, limit_ms=1000 * self.number("JobCompletionTimeout"), every_ms=500)
 
     def _is_idle(self) -> bool:
-        """Whether no job is being printed. One that still tries to reach its printer has printed nothing."""
+        """Return whether no job is printing. One that is still connecting to its printer has printed nothing."""
         listed = self.resource.run(["lpstat", "-h", str(self._socket), "-p"], environment={"LC_ALL": "C"})
         printing = set(re.findall(r"^printer (\S+) now printing ", listed.output, re.MULTILINE))
         return not printing or printing <= unconnected_queues(self._socket)
@@ -126,7 +127,7 @@ class PrintSpooler(ServerType):
 
 
 def _settings(values: Values, where: Sequence[str], runtime: Path) -> str:
-    """The text of cupsd.conf."""
+    """Return the text of cupsd.conf."""
     lines = [f"Listen {with_port(address, str(values['Port']))}" for address in where]
     lines += [
         f"Listen {runtime / SOCKET}",
@@ -135,7 +136,7 @@ def _settings(values: Values, where: Sequence[str], runtime: Path) -> str:
         "Browsing No",
         "WebInterface No",
     ]
-    # Clients may call it by any name; nothing can be administered that way.
+    # Accept any host name from clients. That is safe, since remote administration is denied.
     lines += [f"ServerName {where[0]}", "ServerAlias *"]
     lines += ["<Location />", "Order allow,deny", *(f"Allow {each}" for each in _clients(values) or ["@LOCAL"])]
     lines += ["</Location>", "<Location /admin>", "Order allow,deny", "</Location>"]
@@ -143,7 +144,7 @@ def _settings(values: Values, where: Sequence[str], runtime: Path) -> str:
 
 
 def _files(directory: Path, runtime: Path) -> str:
-    """The text of cups-files.conf."""
+    """Return the text of cups-files.conf."""
     lines = [f"{word} {directory / name}" for word, name in DIRECTORIES.items()]
     lines += [f"StateDir {runtime}/state", f"Printcap {runtime}/printcap", f"PageLog {directory}/page_log"]
     lines += [
@@ -157,6 +158,6 @@ def _files(directory: Path, runtime: Path) -> str:
 
 
 def _clients(values: Values) -> list[str]:
-    """As CUPS writes networks. Raises ValueError."""
+    """Return the networks of Clients in the notation of CUPS. Raises ValueError."""
     networks = [ipaddress.ip_network(each, strict=False) for each in items(values, "Clients")]
     return [str(one) if one.version == 4 else f"[{one.network_address}]/{one.prefixlen}" for one in networks]

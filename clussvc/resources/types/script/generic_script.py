@@ -1,17 +1,18 @@
-"""Generic Script: a Python file of functions drives the resource.
+"""Generic Script resource type: a Python file of functions controls the resource.
 
-The file may define ``open, online, offline, terminate, looks_alive, is_alive, close``; each receives the resource. Only
-``looks_alive`` and ``is_alive`` must exist. What came later is told apart from functions of the script's own by its
-parameters (:mod:`clussvc.resources.types.signatures`).
+The file may define ``open, online, offline, terminate, looks_alive, is_alive, close``, each of which receives the
+resource. Only ``looks_alive`` and ``is_alive`` are required. Entry points that were added later are distinguished from
+the script's own helpers by their parameter names (:mod:`clussvc.resources.types.signatures`).
 
-The file is executed anew whenever the resource is opened, which happens before every online, so its globals do not
-outlive a run. For online, offline and the like, True, 0 and None mean success, as both conventions of MSCS scripts are
-understood; anything else is a failure, shown with its value. An exception is a failure of that call, and its text with
-the line of the script is logged.
+The file is executed each time the resource is opened, which happens before every online, so its globals do not outlive
+a run. For online, offline and similar calls, True, 0 and None mean success, which covers both conventions of MSCS
+scripts. Any other result is a failure, reported with its value. An exception fails the call, and is logged with its
+line in the script.
 
-Whether the service runs, whoever started it, is asked of ``looks_alive`` and ``is_alive``. Many scripts cannot tell:
-they say yes whatever happens. So a yes counts only once the script has said no, which it should do before the first
-online; one that says yes even then is stopped first, and if that changes nothing, it is not asked any more.
+``looks_alive`` and ``is_alive`` also detect whether the service runs, whoever started it. Many scripts cannot tell, and
+always return True. True is therefore trusted only after the script has once returned False, which it should do before
+the first online. If it returns True even then, the service is stopped first. If that changes nothing, the script is no
+longer used for this purpose.
 """
 
 from __future__ import annotations
@@ -42,20 +43,20 @@ from clussvc.resources.value_rules import check_absolute
 PROBE_TIMEOUT_S: Final = 1.0
 """How long a probe waits for the health checks of a script."""
 UNCONFIRMED_ALIVE_MAX: Final = 3
-"""The yes that comes after ``offline`` and ``terminate`` have changed nothing."""
+"""The True that follows both ``offline`` and ``terminate``, which proves that stopping changes nothing."""
 TRIAL_ID: Final = ResourceId("trial")
 """The id of the resource in ``cluster restype /check``."""
-ALIVE_WHILE_STOPPED: Final = "is_alive of the script says yes although everything was stopped"
+ALIVE_WHILE_STOPPED: Final = "is_alive of the script returns true although everything was stopped"
 KNOWN_PROPERTIES: Final = "KNOWN_PROPERTIES"
 """The optional global in which a script lists the names of its properties."""
 _NOTICES: Final = ("raise_warning", "clear_warning", "report_event")
 
 
 class ScriptResource:
-    """The resource as a script sees it: the interface of types, and private properties as attributes.
+    """The resource as a script sees it: the ``Resource`` interface, with private properties as attributes.
 
-    ``resource.Port`` reads a property and ``resource.Port = 80`` sets it for the whole cluster, provided that it
-    exists; ``add_property`` makes it. Methods are spelled in lower case, so they and properties do not meet.
+    ``resource.Port`` reads a property. ``resource.Port = 80`` sets it for the whole cluster, provided that it exists;
+    ``add_property`` creates it. Method names are in lower case, so that they do not collide with properties.
     """
 
     _resource: Resource
@@ -69,11 +70,11 @@ class ScriptResource:
         return self._resource.properties
 
     def property_exists(self, name: str) -> bool:
-        """Whether the resource has that private property."""
+        """Return whether the resource has that private property."""
         return name in self._resource.properties
 
     def add_property(self, name: str, value: PropertyValue = "") -> None:
-        """Make a private property unless it exists."""
+        """Create a private property unless it exists."""
         if name not in self._resource.properties:
             self._resource.properties[name] = value
 
@@ -83,23 +84,23 @@ class ScriptResource:
             del self._resource.properties[name]
 
     def address_of_group(self) -> str:
-        """The nearest address on which it depends; that of loopback if there is none."""
+        """Return the nearest address on which the resource depends, or the loopback address if there is none."""
         return paths.addresses(self._resource, or_local=True)[0]
 
     def path_on_disk(self, path: str) -> Path:
-        """An absolute path as it is; any other from the mount point of the disk on which it depends."""
+        """Resolve a relative path against the mount point of the disk on which the resource depends."""
         return paths.on_disk(self._resource, path)
 
     def folder_on_disk(self, path: str, user: str = "") -> Path:
-        """The same for a folder, which is made for that user if it is missing."""
+        """Resolve a directory like ``path_on_disk``, and create it for ``user`` if it is missing."""
         return paths.data_directory(self._resource, path, user=user)
 
     def runtime_folder(self, user: str = "") -> Path:
-        """A directory on this node for generated configuration, which that user can read. It is removed at the stop."""
+        """Return a local directory for generated configuration, readable by ``user``. It is removed at the stop."""
         return paths.runtime_directory(self._resource, user=user)
 
     def run(self, words: Sequence[str], **options: Any) -> RunResult:
-        """Run a command to its end; see ``Resource.run``."""
+        """Run a command to completion; see ``Resource.run``."""
         finished = self._resource.run(words, **options)
         return RunResult(ExitStatus(finished.status), finished.output)
 
@@ -113,7 +114,7 @@ class ScriptResource:
     def __setattr__(self, name: str, value: PropertyValue) -> None:
         if name not in self._resource.properties:
             raise AttributeError(
-                f"the resource {self._resource.name!r} has no private property {name!r}; add_property makes it"
+                f"the resource {self._resource.name!r} has no private property {name!r}; create it with add_property"
             )
         self._resource.properties[name] = value
 
@@ -123,7 +124,7 @@ class ScriptResource:
 
 
 class _MutedResource:
-    """The resource as a script sees it while it is only asked: what it says and reports is nobody's concern."""
+    """Proxy of a resource that discards log messages and reports, used while a script is only probed."""
 
     def __init__(self, resource: Resource) -> None:
         self._resource = resource
@@ -139,7 +140,9 @@ def _mistakes(script: Script) -> list[str]:
 
 
 def _misspelt(script: Script, values: Mapping[str, PropertyValue], changed: Sequence[str]) -> list[str]:
-    """A problem for each name, among the changed ones or else all, that is a near miss of one that the script lists."""
+    """Report names that are near misses of those the script lists. If ``changed`` is not empty, only those
+    are checked.
+    """
     known = [str(each) for each in script.names.get(KNOWN_PROPERTIES, ())]
     wanted = {name.casefold() for name in changed or values}
     return [
@@ -152,7 +155,7 @@ def _misspelt(script: Script, values: Mapping[str, PropertyValue], changed: Sequ
 
 
 class GenericScript(ResourceType):
-    """Private properties: ScriptFilepath, and whatever the script adds."""
+    """A resource script. Private properties: ScriptFilepath, and any that the script adds."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="Generic Script",
@@ -162,7 +165,7 @@ class GenericScript(ResourceType):
                 name="ScriptFilepath",
                 kind="S",
                 required=True,
-                doc="The script; the same path on every possible owner, on a local disk.",
+                doc="The path of the script, the same on every possible owner and on a local disk.",
             ),
         ),
         extensible=True,
@@ -171,7 +174,7 @@ class GenericScript(ResourceType):
     runs_foreign_code: ClassVar[bool] = True
 
     _always_alive: ClassVar[set[ResourceId]] = set()
-    """Resources whose scripts say yes whatever happens."""
+    """Resources whose scripts report alive even after a stop."""
 
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
@@ -184,7 +187,9 @@ class GenericScript(ResourceType):
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """The path is absolute; then ask the script's ``check``, if this node has it. It need not be an owner."""
+        """Check that the path is absolute, and call the script's ``check`` if this node, which may be no owner, has the
+        file.
+        """
         if problems := check_absolute(values, "ScriptFilepath"):
             return problems
         try:
@@ -195,7 +200,9 @@ class GenericScript(ResourceType):
 
     @classmethod
     def has_config_checker(cls, values: Mapping[str, PropertyValue]) -> bool:
-        """Whether the script has something to check with. If it cannot be loaded here, a possible owner has to tell."""
+        """Return whether the script has a checker. True if it cannot be loaded here, so that a possible owner
+        decides.
+        """
         try:
             script = load_script(str(values.get("ScriptFilepath") or ""))
             return "check_config" in script.functions or KNOWN_PROPERTIES in script.names
@@ -222,14 +229,14 @@ class GenericScript(ResourceType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Whether the script can be loaded on this node, its visible mistakes, and what its ``ready`` says."""
+        """Check that the script loads on this node, lint it, and call its ``ready``."""
         script = load_script(str(values.get("ScriptFilepath") or ""))
         mistakes = [f"in the script {script.path}, {each}" for each in _mistakes(script)]
         return (*mistakes, *cls._call_check(script.functions, "ready", values))
 
     @classmethod
     def fingerprint(cls, values: Mapping[str, PropertyValue]) -> str:
-        """The script must be the same everywhere."""
+        """Return the checksum of the script, which must be the same on all nodes."""
         return hashlib.sha256(read_script(str(values.get("ScriptFilepath") or ""))).hexdigest()
 
     @staticmethod
@@ -245,13 +252,13 @@ class GenericScript(ResourceType):
         """Load the script and call its ``open``."""
         self._path = text_property(self.resource, "ScriptFilepath")
         if not self._path:
-            return  # Created but not configured yet; online will say what is missing.
+            return  # Not configured yet; online reports the missing property.
         self._script = load_script(self._path)
         self._functions = self._script.functions
         self._call_or_raise("open")
 
     def close(self) -> None:
-        """Call the script's ``close`` and forget the script."""
+        """Call the script's ``close`` and unload the script."""
         try:
             self._call_or_raise("close")
         finally:
@@ -266,7 +273,7 @@ class GenericScript(ResourceType):
         self._call_or_raise("online")
 
     def reload(self, changed: Sequence[str]) -> bool:
-        """Call the script's ``reload``; one without it takes changes over at the next online."""
+        """Call the script's ``reload``. Without one, changes take effect at the next online."""
         if "reload" not in self._functions:
             return False
         result = self._call("reload", changed)
@@ -284,7 +291,7 @@ class GenericScript(ResourceType):
         paths.remove_runtime_directory(self.resource)
 
     def terminate(self) -> None:
-        """Call the script's ``terminate``; a script that could not be loaded has none."""
+        """Call the script's ``terminate``, if the script was loaded and has one."""
         self._call_or_raise("terminate")
         paths.remove_runtime_directory(self.resource)
 
@@ -308,7 +315,7 @@ class GenericScript(ResourceType):
         """Call the script's ``fitness``."""
         found = self._call("fitness")
         if found is not None and not isinstance(found, int):
-            raise ClusterError("script-said-no", f"fitness of the script returned {found!r}, which is no whole number")
+            raise ClusterError("script-said-no", f"fitness of the script returned {found!r}, which is not an integer")
         return found
 
     def looks_alive(self) -> bool:
@@ -320,8 +327,8 @@ class GenericScript(ResourceType):
         return self._alive("is_alive")
 
     def service_runs(self) -> bool:
-        """Ask the script, if it can tell; see the module's docstring."""
-        # What an instance of a parallel group asks may be served by the others.
+        """Use the script's health checks, if they can detect a stopped service; see the module's docstring."""
+        # The health check of one instance of a parallel group may be answered by the other instances.
         if not self._functions or self.resource.instance or self.resource.id in self._always_alive:
             return False
         if checks_nothing(self._functions["is_alive"]):
@@ -336,8 +343,8 @@ class GenericScript(ResourceType):
             return True
         self._always_alive.add(self.resource.id)
         self.resource.log_warning(
-            f"{ALIVE_WHILE_STOPPED}, so it cannot tell whether the service is"
-            " gone, and is not asked that any more. If a service runs there that the cluster has not started, stop it"
+            f"{ALIVE_WHILE_STOPPED}, so it cannot tell whether the service has stopped and is no longer used for "
+            "that. If the service runs there outside the cluster, stop it"
         )
         return False
 
@@ -384,7 +391,7 @@ class GenericScript(ResourceType):
         try:
             if self._as_health("looks_alive", self._functions["looks_alive"](silent)):
                 return self._as_health("is_alive", self._functions["is_alive"](silent))
-            # A trial can afford the slow check of a stopped service.
+            # A resource test has time for the slow check of a stopped service.
             if self.resource.id == TRIAL_ID and self._as_health("is_alive", self._functions["is_alive"](silent)):
                 self.resource.log_warning(f"{ALIVE_WHILE_STOPPED}, so no failure would be noticed")
             return False
@@ -403,7 +410,7 @@ class GenericScript(ResourceType):
         )
 
     def _alive(self, name: str) -> bool:
-        # A truth value is asked for here: 0 means no, unlike in the calls that follow the other convention.
+        # Health checks return a truth value, so 0 means not alive. In the other entry points 0 means success.
         result = self._call(name)
         if result is None and name == "is_alive":
             reason = "returned None, which counts as not alive; if it lacks a return statement, add one"
@@ -411,7 +418,9 @@ class GenericScript(ResourceType):
         return self._as_health(name, result)
 
     def _as_health(self, name: str, result: object) -> bool:
-        """The answer of a health check. Raises ClusterError for one that is true or false only by accident."""
+        """Convert a health check's result to a bool. Raises ClusterError for one that is true or false only by
+        accident.
+        """
         if isinstance(result, bool):
             return result
         if type(result) is int and self._script is not None and returns_exit_status(self._script, name):

@@ -1,7 +1,7 @@
-"""Finds typical mistakes in a Generic Script without calling its entry points.
+"""Lint for Generic Scripts: finds typical mistakes without calling any entry point.
 
-Most of them fail silently, or only on a path that a trial run does not take. A function that the script itself refers
-to is taken for a helper, whatever its name.
+Most of these mistakes fail silently, or only on a path that a resource test does not take. A function that the script
+itself refers to counts as a helper, whatever its name.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 
 def find_mistakes(script: Script, methods: Collection[str]) -> list[str]:
-    """All findings, each with its remedy. ``methods`` are the names that a script may call on its resource."""
+    """Return all findings, each with its remedy. ``methods`` are the names that a script may call on its resource."""
     tree = _parse(script.text)
     finders = (_never_called, _misplaced, _bad_definitions, _useless_health_checks, _hidden_open, _undefined_names)
     found = [text for finder in finders for text in finder(script, tree)]
@@ -35,20 +35,20 @@ def find_mistakes(script: Script, methods: Collection[str]) -> list[str]:
 
 
 def fatal_mistakes(script: Script) -> list[str]:
-    """The findings that prevent a start: with ``Online`` for ``online``, a resource is online with nothing started."""
+    """Return the findings that prevent a start: with ``Online`` for ``online``, nothing would be started."""
     if "online" in script.functions or all(folded(name) != "online" for name in script.names):
         return []
     return [_misspelled(name, "online") for name in _unused(script, _parse(script.text)) if folded(name) == "online"]
 
 
 def checks_nothing(function: Callable[..., object]) -> bool:
-    """Whether a function examines nothing, such as one that only returns True."""
+    """Return whether a function examines nothing, such as one that only returns True."""
     code = getattr(function, "__code__", None)
     return code is not None and not code.co_names and not code.co_freevars
 
 
 def returns_exit_status(script: Script, name: str) -> bool:
-    """Whether an entry point returns the exit status of a command from ``os`` or ``subprocess`` as it is."""
+    """Return whether an entry point returns the raw exit status of a command from ``os`` or ``subprocess``."""
     return any(
         (isinstance(value, ast.Attribute) and value.attr == "returncode")
         or (isinstance(value, ast.Call) and ast.unparse(value.func) in _STATUS_CALLS)
@@ -66,7 +66,7 @@ def _functions(tree: ast.AST) -> Iterator[_Function]:
 
 
 def _definition(script: Script, tree: ast.Module, name: str) -> _Function | None:
-    """The ``def`` of an entry point; None for a lambda or a decorated or imported function."""
+    """Return the ``def`` of an entry point; None for a lambda or a decorated or imported function."""
     code = getattr(script.functions.get(name), "__code__", None)
     if code is None or code.co_filename != script.path:
         return None
@@ -87,7 +87,7 @@ def _misspelled(name: str, meant: str) -> str:
 
 
 def _unused(script: Script, tree: ast.Module) -> Iterator[str]:
-    """The public functions of the script that are not entry points and that nothing refers to."""
+    """Yield the public functions of the script that are not entry points and that nothing refers to."""
     used = {node.id for node in ast.walk(tree) if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Load)}
     for name, value in script.names.items():
         own = inspect.isfunction(value) and value.__code__.co_filename == script.path
@@ -96,7 +96,7 @@ def _unused(script: Script, tree: ast.Module) -> Iterator[str]:
 
 
 def _never_called(script: Script, tree: ast.Module) -> Iterator[str]:
-    """Unused functions that resemble a missing entry point."""
+    """Report unused functions that resemble a missing entry point."""
     known = {folded(name): name for name in _PARAMETERS}
     for name in _unused(script, tree):
         for close in difflib.get_close_matches(_SYNONYMS.get(folded(name), folded(name)), known, n=1, cutoff=0.8):
@@ -105,7 +105,7 @@ def _never_called(script: Script, tree: ast.Module) -> Iterator[str]:
 
 
 def _misplaced(script: Script, tree: ast.Module) -> Iterator[str]:
-    """Entry points that are hidden in a class, a function or a main block, or replaced by a second definition."""
+    """Report entry points that are hidden in a class, a function or a main block, or are defined twice."""
     seen: set[str] = set()
     for node in tree.body:
         if isinstance(node, _Function) and node.name in script.functions:
@@ -131,7 +131,7 @@ def _bad_definitions(script: Script, _tree: ast.Module) -> Iterator[str]:
             yield f"{name} has the wrong parameters; define it as {_signature(name)}"
     for name, other in (("promote", "demote"), ("demote", "promote")):
         if name in script.functions and other not in script.functions:
-            yield f"{name} is defined without {other}, so no copy can be promoted; define {_signature(other)}"
+            yield f"{name} is defined without {other}, so no replica can be promoted; define {_signature(other)}"
 
 
 def _accepts(function: Callable[..., object], count: int) -> bool:
@@ -159,7 +159,7 @@ def _useless_health_checks(script: Script, tree: ast.Module) -> Iterator[str]:
 
 
 def _hidden_open(script: Script, tree: ast.Module) -> Iterator[str]:
-    """Calls that mean Python's ``open`` and reach the entry point of that name."""
+    """Report calls that mean Python's ``open`` and reach the entry point of that name."""
     definition = _definition(script, tree, "open")
     if definition is None:
         return
@@ -174,7 +174,7 @@ def _hidden_open(script: Script, tree: ast.Module) -> Iterator[str]:
 
 
 def _undefined_names(script: Script, _tree: ast.Module) -> Iterator[str]:
-    """Global names that nothing defines; usually a missing import."""
+    """Report global names that nothing defines, usually because of a missing import."""
     steps = [(code, step) for code in _codes(script.code) for step in dis.get_instructions(code)]
     stored = {step.argval for _, step in steps if step.opname in ("STORE_GLOBAL", "STORE_NAME")}
     known: Mapping[str, Any] = {**vars(builtins), **script.names}
@@ -191,7 +191,7 @@ def _codes(code: CodeType) -> Iterator[CodeType]:
 
 
 def _unknown_methods(tree: ast.Module, methods: Collection[str]) -> Iterator[str]:
-    """Calls such as ``resource.LogInformation(...)``, the spelling of MSCS."""
+    """Report calls of unknown methods, such as the MSCS spelling ``resource.LogInformation(...)``."""
     for function in (each for each in _functions(tree) if any(one.arg == "resource" for one in each.args.args)):
         for node in ast.walk(function):
             match node:

@@ -1,4 +1,4 @@
-"""The file of a Generic Script: read, executed, and its entry points found by name."""
+"""Script loader: reads and executes the file of a Generic Script, and finds its entry points by name."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from clussvc.resources.types.signatures import OPTIONAL_FUNCTIONS, has_parameter
 
 SCRIPT_BYTES_MAX: Final = 1 << 20
 COMPILED_MAX: Final = 64
-"""Scripts that are kept compiled, by their text: a restart reads the file again, and clients wait meanwhile."""
+"""Number of compiled scripts that are cached by their text. A restart reads the file again while clients wait."""
 
 BASIC_ENTRY_POINTS: Final = ("open", "online", "offline", "terminate", "looks_alive", "is_alive", "close")
 
@@ -37,7 +37,7 @@ class Script:
 
 
 def folded(name: str) -> str:
-    """A name without case and underscores, so that LooksAlive and looks_alive compare equal."""
+    """Return a name without case and underscores, so that LooksAlive and looks_alive compare equal."""
     return name.casefold().replace("_", "")
 
 
@@ -74,7 +74,7 @@ def load_script(path: str) -> Script:
 
 
 def read_script(path: str) -> bytes:
-    """Its text. Raises ClusterError: ``script-unreadable``, ``script-too-long``."""
+    """Return the bytes of a script. Raises ClusterError: ``script-unreadable``, ``script-too-long``."""
     try:
         with open(path, "rb") as script:
             text = script.read(SCRIPT_BYTES_MAX + 1)
@@ -95,10 +95,10 @@ def _compile(path: str, text: bytes) -> CodeType:
         return compile(text, path, "exec", dont_inherit=True)
     except (SyntaxError, ValueError) as error:
         if b"\0" in text:
-            # Python's own words for this hide the cause.
+            # Python's own message hides the cause.
             compiled = text[2:4] == b"\r\n"
-            remedy = "it is a compiled one; name its source" if compiled else "save it as UTF-8"
-            raise ClusterError("script-syntax", f"the script {path} is no text: {remedy}") from error
+            remedy = "it is compiled; give the path of its source" if compiled else "save it as UTF-8"
+            raise ClusterError("script-syntax", f"the script {path} is not a text file: {remedy}") from error
         line = f", line {error.lineno}" if isinstance(error, SyntaxError) and error.lineno else ""
         raise ClusterError(
             "script-syntax", f"the script {path} is not valid Python: {getattr(error, 'msg', error)}{line}"
@@ -106,7 +106,7 @@ def _compile(path: str, text: bytes) -> CodeType:
 
 
 def explain(error: BaseException, path: str) -> str:
-    """The error with the line of the script in which it arose."""
+    """Describe an error, with the line of the script in which it was raised."""
     text = str(error) if isinstance(error, ClusterError) else f"{type(error).__name__}: {error}"
     frames = [frame for frame in traceback.extract_tb(error.__traceback__) if frame.filename == path]
     if isinstance(error, SystemExit):

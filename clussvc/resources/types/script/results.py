@@ -1,4 +1,4 @@
-"""Rejects results of a script's health checks that Python would take for true or false by accident."""
+"""Health check results of scripts: rejects values that Python would treat as true or false by accident."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ class ExitStatus(int):
 
 @dataclass(frozen=True, slots=True)
 class RunResult:
-    """What ``resource.run`` returns to a script."""
+    """The result that ``resource.run`` returns to a script."""
 
     status: ExitStatus
     output: str
 
 
 def misleading(result: object) -> str:
-    """What a health check returned and the remedy, if its truth value says nothing about the service; else empty."""
+    """Describe a result whose truth value is unrelated to the service's health, with the remedy; else return ""."""
     match result:
         case RunResult():
             return "the result of resource.run, which is always true; return resource.run(...).status == 0"

@@ -1,14 +1,14 @@
-"""Generic Service: a service that the system knows how to start, as a systemd unit or an init script.
+"""Generic Service resource type: a system service, started as a systemd unit or by an init script.
 
-Where systemd runs the machine (the folder /run/systemd/system exists), its unit is used; elsewhere the init script. The
-service must not be started at boot by the system itself, or it would run on every node.
+The unit is used if systemd runs the machine (/run/systemd/system exists), and the init script otherwise. The service
+must not be enabled at boot, or it would run on every node.
 
-A service that runs before the cluster has started it is stopped first: it may have been started without the address
-or the disk that it depends on here, and so write where its data are not. With AdoptRunning 1 it is taken over as it is.
+A service that runs before the cluster has started it is stopped first. It may have been started without its address or
+disk, and so write to the wrong location. With AdoptRunning=1 it is adopted instead.
 
 Processes that an init script starts belong to the resource and are killed with it. Those of a unit belong to systemd,
-which outlives the resource monitor; so the unit is written down before it is started, and whoever comes after a dead
-monitor ends it at once, as the kernel ends the processes of other resources.
+which outlives the resource monitor. The unit is therefore written to the undo record before it is started, and the
+successor of a dead monitor kills it at once, just as the processes of other resources are killed.
 """
 
 from __future__ import annotations
@@ -31,18 +31,18 @@ from clussvc.resources.types.service.systemd_unit import SystemdUnit, check_load
 from clussvc.resources.value_rules import check_service
 
 KILL_TIMEOUT_MS: Final = 3_000
-"""How long ending at once may take; the monitor asks again, and gives up after little more."""
+"""Timeout for killing the service. The monitor retries, and gives up shortly afterwards."""
 OUTPUT_MAX: Final = 65_536
 TIMEOUT_SHARE: Final = 0.9
-"""The part of the pending timeout that is used, so that what went wrong can still be said."""
+"""The share of the pending timeout that is used, which leaves time to report an error."""
 
 
 class GenericService(ResourceType):
-    """Private properties: ServiceName, StartupParameters, InitScriptFolder."""
+    """A system service. Private properties: ServiceName, StartupParameters, InitScriptFolder, AdoptRunning."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="Generic Service",
-        description="A service of the system: a systemd unit, or an init script where systemd does not run.",
+        description="A system service: a systemd unit, or an init script where systemd does not run.",
         private=(
             PropertyInfo(name="ServiceName", kind="S", required=True, doc="The unit or init script, without its path."),
             PropertyInfo(
@@ -52,14 +52,14 @@ class GenericService(ResourceType):
                 name="InitScriptFolder",
                 kind="S",
                 default="/etc/init.d",
-                doc="Where the init script is looked for when systemd does not run the machine.",
+                doc="The directory of the init script, used if systemd does not run the machine.",
             ),
             PropertyInfo(
                 name="AdoptRunning",
                 kind="D",
                 default=0,
                 maximum=1,
-                doc="0: a service that runs before the cluster has started it is stopped first. 1: it is taken over.",
+                doc="0: a service that is already running is stopped first. 1: it is adopted.",
             ),
         ),
     )
@@ -70,7 +70,7 @@ class GenericService(ResourceType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Whether the service is installed."""
+        """Check that the service is installed."""
         name = str(values.get("ServiceName") or "").strip()
         if systemctl.SYSTEMD_DIRECTORY.is_dir():
             check_loaded(systemctl.Systemctl(_run).show([systemctl.unit_name(name)])[0])
@@ -80,11 +80,11 @@ class GenericService(ResourceType):
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
-        """The name can be that of a service."""
+        """Check that ServiceName is a valid service name."""
         return check_service(values)
 
     def online(self) -> None:
-        """Start the service and wait until the system says that it runs."""
+        """Start the service and wait until the system reports it as running."""
         service = self._service()
         if isinstance(service, SystemdUnit):
             self.resource.remember({"unit": self._name()})
@@ -95,13 +95,13 @@ class GenericService(ResourceType):
             service.start(shlex.split(text_property(self.resource, "StartupParameters")), self._timeout_ms())
 
     def offline(self) -> None:
-        """Stop the service in order."""
+        """Stop the service cleanly."""
         if self._name():
             self._service().stop(self._timeout_ms())
         self.resource.forget()
 
     def terminate(self) -> None:
-        """End the service at once."""
+        """Kill the service."""
         if self._name():
             service = self._service()
             if isinstance(service, SystemdUnit):
@@ -112,27 +112,27 @@ class GenericService(ResourceType):
         self.resource.forget()
 
     def service_runs(self) -> bool:
-        """Ask the system."""
+        """Query systemd or the init script."""
         return bool(self._name()) and self._service().runs()
 
     def find_running(self) -> str:
-        """Whether systemd or the init script reports the service as running."""
+        """Report the service if systemd or the init script shows it as running."""
         kind = "systemd unit" if systemctl.SYSTEMD_DIRECTORY.is_dir() else "service"
         return f"the {kind} {self._name()} is running" if self.service_runs() else ""
 
     def looks_alive(self) -> bool:
-        """Look at the processes of a unit, or ask the init script."""
+        """Check the processes of a unit, or run the init script's ``status``."""
         service = self._service()
         return service.looks_alive() if isinstance(service, SystemdUnit) else service.runs()
 
     def is_alive(self) -> bool:
-        """Ask the system."""
+        """Query systemd or the init script."""
         service = self._service()
         return service.check() if isinstance(service, SystemdUnit) else service.runs()
 
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
-        """End the service that a dead monitor left running."""
+        """Kill the service that a dead monitor left running."""
         unit, script = record.get("unit"), record.get("script")
         if isinstance(unit, str) and systemctl.SYSTEMD_DIRECTORY.is_dir():
             SystemdUnit(unit, _run, _log, record.get("groups")).kill(KILL_TIMEOUT_MS)
@@ -161,16 +161,16 @@ class GenericService(ResourceType):
 
 
 def _stop_escaped_daemon(script: InitScript) -> None:
-    """When its processes were killed: stop what went out of sight. Raises ClusterError ``still-running``."""
+    """Stop a daemon that survived the kill of the resource's processes. Raises ClusterError ``still-running``."""
     if script.runs(KILL_TIMEOUT_MS // 3):
         script.stop(KILL_TIMEOUT_MS)
         if script.runs(KILL_TIMEOUT_MS // 3):
-            raise ClusterError(STILL_RUNNING, f"{script.path} says that the service runs on")
+            raise ClusterError(STILL_RUNNING, f"{script.path} reports that the service is still running")
 
 
 def _run(words: Sequence[str], limit_ms: int) -> Finished:
-    """For ``clean``, which has no resource any more."""
-    # A file and not a pipe: a daemon that a script leaves behind would hold a pipe open for ever.
+    """Run a command without a resource, for ``clean``."""
+    # Use a file, because a daemon that the script leaves behind would keep a pipe open forever.
     with tempfile.TemporaryFile() as output:
         try:
             done = subprocess.run(
@@ -192,5 +192,5 @@ def _run(words: Sequence[str], limit_ms: int) -> Finished:
 
 
 def _log(text: str) -> None:
-    """Into the log of the monitor, which nobody reads for long."""
+    """Write to the monitor's own output, which is not kept for long."""
     print(text, flush=True)

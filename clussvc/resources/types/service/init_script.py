@@ -1,11 +1,11 @@
-"""An init script in the hands of the cluster, where systemd does not run the machine.
+"""LSB (SysV) init script control, for machines that do not run systemd.
 
-Its exit statuses follow the Linux Standard Base. ``status`` ends with 0 when the service runs, and with 1 to 3 when it
-does not. Whatever else it ends with is no word for running either: there are scripts that know no status of a stopped
-service, and those must be startable. Only a script that does not end, or is killed, has said nothing.
+Exit statuses follow the Linux Standard Base: ``status`` exits with 0 if the service runs, and with 1 to 3 if it does
+not. Any other status also counts as not running, because some scripts have no proper status for a stopped service and
+must still be startable. The state is unknown only if the script hangs or is killed.
 
-What the script starts belongs to the resource and is killed with it. A daemon that went out of sight (started by
-another user's shell, say) survives that, and is found by asking afterwards; then the script has to stop it.
+Processes that the script starts belong to the resource and are killed with it. A daemon that escaped, for example
+through another user's shell, survives that. It is detected by ``status`` afterwards, and the script must stop it.
 """
 
 from __future__ import annotations
@@ -20,13 +20,13 @@ from clussvc.resources.types.base import CANNOT_ASK, STILL_RUNNING, Finished
 from clussvc.resources.types.service.systemctl import TEXT_MAX, Run
 
 STATUS_TIMEOUT_MS: Final = 10_000
-"""How long a question about the state may take."""
+"""Timeout for ``status``."""
 KNOWN_STATUSES: Final = frozenset({0, 1, 2, 3})
 """Running; dead with a pid file; dead with a lock file; not running."""
 
 
 class InitScript:
-    """The script of one service. ``warn`` is told what people should know."""
+    """The init script of one service. ``warn`` receives warnings for the administrator."""
 
     def __init__(self, path: Path, run: Run, warn: Callable[[str], None]) -> None:
         self.path = path
@@ -34,22 +34,22 @@ class InitScript:
         self._warn = warn
 
     def start(self, arguments: Sequence[str], limit_ms: int) -> None:
-        """Call it to start the service. Raises ClusterError: ``service-not-found``, ``service-failed``."""
+        """Start the service. Raises ClusterError: ``service-not-found``, ``service-failed``."""
         check_installed(self.path)
         result = self._run([str(self.path), "start", *arguments], limit_ms)
         if result.status != 0:
             raise ClusterError("service-failed", f"starting the service {_describe_exit(result)}")
 
     def stop(self, limit_ms: int) -> None:
-        """Call it to stop the service, and return when it says so. Raises ClusterError ``still-running``."""
+        """Stop the service. Raises ClusterError ``still-running`` if the stop fails and the service still runs."""
         if not self._exists():
             return
         result = self._run([str(self.path), "stop"], limit_ms)
         if result.status != 0 and self.runs():
-            raise ClusterError(STILL_RUNNING, f"stopping the service {_describe_exit(result)}, and it runs on")
+            raise ClusterError(STILL_RUNNING, f"stopping the service {_describe_exit(result)}, and it is still running")
 
     def runs(self, limit_ms: int = STATUS_TIMEOUT_MS) -> bool:
-        """Whether it says that the service runs. Raises ClusterError ``cannot-ask``."""
+        """Return whether ``status`` reports the service as running. Raises ClusterError ``cannot-ask``."""
         if not self._exists():
             return False
         try:
@@ -59,9 +59,9 @@ class InitScript:
                 raise
             raise ClusterError(CANNOT_ASK, error.message, retryable=True) from error
         if result.status < 0:
-            raise ClusterError(CANNOT_ASK, f"the question for the status {_describe_exit(result)}", retryable=True)
+            raise ClusterError(CANNOT_ASK, f"the status query {_describe_exit(result)}", retryable=True)
         if result.status not in KNOWN_STATUSES:
-            self._warn(f"the question for the status {_describe_exit(result)}")
+            self._warn(f"the status query {_describe_exit(result)}")
         return result.status == 0
 
     def _exists(self) -> bool:

@@ -1,16 +1,16 @@
-"""What systemd says of its units, as values, and the one who asks it.
+"""systemctl client: queries and controls systemd units.
 
-``systemctl`` is asked for properties; neither its exit status nor its texts decide anything, since a stop of a unit
-that nobody knows "fails" (5), and a start that systemd has accepted "fails" when systemd re-executes itself meanwhile.
-So there are two kinds of answers to "does it run?": properties, and none at all. The second is ``cannot-ask``.
+Decisions use only the properties from ``systemctl show``, never the exit status or messages of a command. A stop of an
+unknown unit "fails" with status 5, and an accepted start "fails" if systemd re-executes itself meanwhile. A query
+therefore returns properties, or raises ``cannot-ask``.
 
-==============  ================================================================================================
-LoadState       loaded; ``not-found``, ``masked``, ``bad-setting``, ``error``: it cannot be started, but may run
-ActiveState     ``active`` and ``reloading``: it serves; ``inactive`` and ``failed``: it does not; others: on the way
-SubState        tells which way; ``exited``: it serves without a process
-Job             what systemd is about to do with it; a unit that waits for its start will run
-ControlGroup    left over by a unit that is inactive when processes of it live on (``KillMode=process``)
-==============  ================================================================================================
+- LoadState: ``loaded``; with ``not-found``, ``masked``, ``bad-setting`` or ``error`` the unit cannot be started, but
+  may be running.
+- ActiveState: ``active`` and ``reloading`` mean up, ``inactive`` and ``failed`` mean down, and all others are
+  transitions.
+- SubState: the detailed state; ``exited`` means up without a process.
+- Job: the pending job. A unit that waits for its start is about to run.
+- ControlGroup: remains set for an inactive unit whose processes survive (``KillMode=process``).
 """
 
 from __future__ import annotations
@@ -27,16 +27,16 @@ from clussvc.resources.types.base import CANNOT_ASK, Finished
 from clussvc.resources.types.service.unit_processes import members
 
 SYSTEMD_DIRECTORY: Final = Path("/run/systemd/system")
-"""It exists where systemd runs the machine, and may hold unit files until the next boot."""
+"""Exists if systemd runs the machine, and may hold unit files until the next boot."""
 QUERY_TIMEOUT_MS: Final = 5_000
-"""How long a question may take; systemd answers in milliseconds, or it is busy with itself."""
+"""Timeout for a query. systemd replies in milliseconds unless it is reloading or re-executing itself."""
 TEXT_MAX: Final = 500
-"""How much of what a program wrote is shown."""
+"""Maximum length of program output in a message."""
 JOURNAL_LINES: Final = 4
 JOURNAL_TIMEOUT_MS: Final = 2_000
 
 Run = Callable[[Sequence[str], int], Finished]
-"""Runs a command for so many milliseconds at most; raises ClusterError(``command-stuck``) when they have passed."""
+"""A function that runs a command with a timeout in ms, and raises ClusterError(``command-stuck``) when it expires."""
 
 _PREFIX: Final = ("env", "LC_ALL=C", "systemctl", "--no-pager", "--no-ask-password")
 _PROPERTIES: Final = (
@@ -59,29 +59,27 @@ _SUFFIXES: Final = (
 _VALID: Final = re.compile(r"[A-Za-z0-9:_.\\-][A-Za-z0-9:_.\\@-]*")
 NAME_MAX: Final = 255
 _RESULTS: Final = {
-    "resources": "there was not enough of something that it needs to be started",
+    "resources": "a resource that it needs to start was not available",
     "timeout": "it took longer than its unit allows",
-    "exit-code": "a process of it ended with an error",
-    "signal": "a process of it was ended by a signal",
-    "core-dump": "a process of it crashed",
+    "exit-code": "one of its processes exited with an error",
+    "signal": "one of its processes was killed by a signal",
+    "core-dump": "one of its processes crashed",
     "watchdog": "it did not answer systemd's watchdog in time",
     "start-limit-hit": "it was started too often",
-    "oom-kill": "the kernel ended it for lack of memory",
+    "oom-kill": "the kernel killed it for lack of memory",
 }
 
 
 def unit_name(typed: str) -> str:
-    """The name of the unit that ``systemctl`` would take: without a known suffix it is a service.
+    """Return the full unit name as ``systemctl`` would. A name without a known suffix is a service.
 
-    Raises ClusterError ``no-instance`` for a template, of which there is nothing to run, and ``bad-property`` for what
-    cannot be a name; systemd would refuse to answer, also about others.
+    Raises ClusterError ``no-instance`` for a template, which cannot run, and ``bad-property`` for an invalid name,
+    which would make systemd refuse the whole query.
     """
     name = typed if typed.endswith(_SUFFIXES) else f"{typed}.service"
     stem, _, kind = name.rpartition(".")
     if stem.endswith("@") and len(stem) > 1:
-        raise ClusterError(
-            "no-instance", f"{name} is a template: name what it is to be started for, such as {stem}NAME"
-        )
+        raise ClusterError("no-instance", f"{name} is a template: name an instance, such as {stem}NAME")
     if not _VALID.fullmatch(stem) or len(name) > NAME_MAX:
         raise ClusterError("bad-property", f"ServiceName is {typed!r}, which cannot be the name of a unit")
     return f"{stem}.{kind}"
@@ -89,10 +87,10 @@ def unit_name(typed: str) -> str:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UnitStatus:
-    """One unit at one moment."""
+    """A snapshot of one unit's properties."""
 
     id: str
-    """Its own name, also when it was asked for by an alias."""
+    """The unit's real name, even if it was queried by an alias."""
     load: str
     load_error: str
     active: str
@@ -101,58 +99,60 @@ class UnitStatus:
     job: bool
     type: str
     main_pid: int
-    """0: there is none, or systemd does not know which it is."""
+    """0 if there is no main process, or systemd does not know it."""
     control_group: str
     conditions_met: bool
-    """Its conditions were met when it was last to be started."""
+    """Whether its conditions were met at the last attempt to start it."""
     stop_commands: bool
-    """Its unit file has commands to stop it."""
+    """Whether its unit file has ExecStop commands."""
     drop_ins: tuple[str, ...]
-    """Files that are in force for it, which is not to say that they still exist."""
+    """The drop-in files that systemd has loaded. They may no longer exist."""
     source: str
-    """The init script that it was made of, if it was."""
+    """The init script from which the unit was generated, if any."""
     after: frozenset[str]
     parts: tuple[str, ...]
     """Units that are started with it and stopped with it (``PartOf=``)."""
     triggers: tuple[str, ...]
-    """Units that it starts now and then, as a timer does."""
+    """Units that it activates, as a timer does."""
     triggered_by: tuple[str, ...]
-    """Sockets, timers and paths that start it whenever they like."""
+    """Sockets, timers and paths that can activate it at any time."""
     enabled: bool
-    """systemd starts it at boot."""
+    """Whether systemd starts it at boot."""
 
     @property
     def is_active(self) -> bool:
-        """It has been started, and has not ended."""
+        """Whether it has started and not yet stopped."""
         return self.active in ("active", "reloading")
 
     @property
     def settled(self) -> bool:
-        """Nothing is about to change by itself."""
+        """Whether it is in a stable state, with no job pending."""
         return not self.job and self.active in ("active", "inactive", "failed")
 
     @property
     def has_leftover_processes(self) -> bool:
-        """It counts as stopped for systemd, and some of its processes run on."""
+        """Whether systemd counts it as stopped although some of its processes still run."""
         return self.active in ("inactive", "failed") and bool(self.control_group and members(self.control_group))
 
     @property
     def undone_by_commands(self) -> bool:
-        """It has no process to kill; what it did is undone by the commands of its stop, if by anything."""
+        """Whether it has no process to kill, so that only its stop commands can undo its effects."""
         return self.sub == "exited" or (self.type == "oneshot" and self.active == "deactivating")
 
     @property
     def needs_systemd_to_stop(self) -> bool:
-        """Killing its processes would not be all: there is something to undo, or to keep from starting it again."""
+        """Whether killing its processes is not enough, because it has stop commands to run or could be
+        activated again.
+        """
         return bool(self.triggered_by) or (self.stop_commands and not self.control_group)
 
     @property
     def runs(self) -> bool:
-        """Anything of it runs, or is about to."""
+        """Whether any part of it runs or is about to."""
         return not self.settled or self.is_active or self.has_leftover_processes
 
     def describe(self) -> str:
-        """Where it stands, for people."""
+        """Describe the state for a message."""
         text = f"{self.id} is {self.active} ({self.sub})"
         if self.active != "active" and (reason := _RESULTS.get(self.result)):
             text += f": {reason}"
@@ -160,25 +160,25 @@ class UnitStatus:
 
 
 class Systemctl:
-    """Asks systemd, and tells it what to do. May be used from any thread."""
+    """Runs systemctl and journalctl. Thread-safe."""
 
     def __init__(self, run: Run) -> None:
         self._run = run
 
     def show(self, names: Sequence[str]) -> list[UnitStatus]:
-        """The units of these names, known to systemd or not. Raises ClusterError: ``cannot-ask``."""
+        """Return the status of these units, whether or not systemd knows them. Raises ClusterError ``cannot-ask``."""
         if not names:
             return []
         status, output = self.call("show", f"--property={_PROPERTIES}", "--", *names, limit_ms=QUERY_TIMEOUT_MS)
         units = [_read(block) for block in _blocks(output)] if status == 0 else []
         if len(units) != len(names):
             raise ClusterError(
-                CANNOT_ASK, f"systemd does not say how {' '.join(names)} is: {output or '-'}", retryable=True
+                CANNOT_ASK, f"systemd did not report the state of {' '.join(names)}: {output or '-'}", retryable=True
             )
         return units
 
     def recent_journal(self, name: str) -> str:
-        """What was said lately about a unit, and by it; empty where nobody knows."""
+        """Return the unit's most recent journal lines; empty if they are not available."""
         words = ["env", "LC_ALL=C", "journalctl", "--no-pager", "--quiet", "--output=cat", "--since=-1min"]
         with contextlib.suppress(ClusterError):
             result = self._run([*words, f"--lines={JOURNAL_LINES}", f"--unit={name}"], JOURNAL_TIMEOUT_MS)
@@ -187,7 +187,7 @@ class Systemctl:
         return ""
 
     def call(self, *words: str, limit_ms: int) -> tuple[int | None, str]:
-        """Exit status, None if it did not end in time, and what it wrote."""
+        """Run systemctl. Return its exit status, or None on timeout, and its output."""
         try:
             result = self._run([*_PREFIX, *words], max(limit_ms, 1))
         except ClusterError as error:
@@ -198,7 +198,7 @@ class Systemctl:
 
 
 def _blocks(output: str) -> Iterator[dict[str, str]]:
-    """Properties unit by unit; an empty line stands between two."""
+    """Yield the properties of each unit. Units are separated by an empty line."""
     for block in output.strip().split("\n\n"):
         pairs = (line.partition("=") for line in block.splitlines())
         values = {name: value for name, equals, value in pairs if equals}

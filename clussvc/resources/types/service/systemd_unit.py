@@ -1,18 +1,19 @@
-"""A unit of systemd in the hands of the cluster: started, stopped, ended at once, judged.
+"""systemd unit control: start, stop, kill and health checks for Generic Service.
 
-What is asked of systemd is repeated until its properties say that it is so, since a ``systemctl`` that is told to start
-or stop may lose its connection (systemd re-executes itself) or wait behind others. Each call has a limit; systemd goes
-on with what it was told.
+A request is repeated until the unit's properties show the result, because ``systemctl start`` and ``stop`` may lose
+their connection when systemd re-executes itself, or may wait behind other jobs. Each call has a timeout, after which
+systemd still carries out the job.
 
-A *unit* here is a small family: the unit itself, and those that are started and stopped with it. ``postgresql`` of
-Debian, for one, does nothing itself: its databases are units of their own, which go on stopping after it has stopped.
+The code handles a *family*: the unit itself, and the units that are started and stopped with it. Debian's
+``postgresql``, for example, does nothing itself. Its databases are separate units, which are still stopping after it
+has stopped.
 
-Ending at once does not wait for systemd, which may be busy with itself for longer than a node may take to let go of
-everything: the processes are killed through their control groups, which are known since the start.
+A kill does not wait for systemd, which may be busy for longer than a node's release budget. The processes are killed
+through their control groups, which were recorded at the start.
 
-At a shutdown systemd has put a stop of every unit into its queue, and that of a clustered unit waits for the end of the
-cluster service (see :mod:`clussvc.resources.types.service.unit_override`), which waits for the unit. So it is stopped
-out of turn then.
+At a shutdown systemd has queued a stop job for every unit. The job of a clustered unit waits for the cluster service to
+stop (see :mod:`.unit_override`), which in turn waits for the unit. The unit is then stopped with its ordering
+dependencies ignored.
 """
 
 from __future__ import annotations
@@ -30,60 +31,63 @@ from clussvc.resources.types.service.systemctl import Run, Systemctl, UnitStatus
 from clussvc.resources.types.service.unit_processes import UnitProcesses, members
 
 STOP_ROUND_MS: Final = 5_000
-"""After this time a stop is asked for anew; something may have come before it."""
+"""A stop is requested again after this time, because another job may have replaced it."""
 KILL_ROUND_MS: Final = 1_000
-"""How long what was killed may take to be gone before it is killed again."""
+"""Time to wait for killed processes before they are killed again."""
 UNDO_MS: Final = 1_500
-"""How long commands may take that undo what a unit did, when it is ended at once."""
+"""Time for a unit's stop commands when it is being killed."""
 DEACTIVATING_MS: Final = 1_000
-"""How long a unit that is being stopped may take before it counts as one that runs."""
+"""Time to wait for a deactivating unit before it counts as running."""
 SETTLE_MS: Final = 20_000
-"""How long a unit that is being restarted by hand may take before it counts as dead."""
+"""Time to wait for a manual restart before the unit counts as failed."""
 CACHE_MS: Final = 100
-"""For so long an answer is not asked for again; the monitor asks after each start and stop."""
+"""Time for which a state is cached. The monitor queries it right after each start and stop."""
 PAUSE_MS: Final = 50
 
 _SHUTDOWN: Final = "--job-mode=ignore-dependencies"
 
 
 class SystemdUnit:
-    """One unit, by the name that an administrator gave it."""
+    """Controls one unit and its family, given the name that the administrator configured."""
 
     def __init__(self, typed: str, run: Run, warn: Callable[[str], None], groups: Sequence[str] | None = None) -> None:
-        """``warn`` is told what people should know; ``groups`` is what another object of the unit had by that name."""
+        """``warn`` receives warnings for the administrator. ``groups`` restores that attribute from an undo record."""
         self._typed = typed
         self._systemctl = Systemctl(run)
         self._warn = warn
         self._family_before_start: list[UnitStatus] = []
-        """The family before the start."""
+        """The family as it was before the start."""
         self._active_units: dict[str, UnitStatus] = {}
-        """What served after the start, as it was last seen."""
+        """The units that were active after the start, as last seen."""
         self._processes: tuple[UnitProcesses, ...] | None = None
-        """Theirs; None: this machine does not show them."""
+        """The processes of those units; None if this machine does not expose them."""
         self.groups = groups
-        """The control groups whose end is the end of it all; None: it cannot be ended without systemd."""
+        """The control groups whose kill stops the whole family; None if stopping it needs systemd."""
         self._overridden = False
-        """systemd does not restart it."""
+        """Whether the override is loaded, so that systemd does not restart the unit."""
         self._killed = False
         self._cached_state: tuple[bool, int] = (False, 0)
-        """Whether it runs, and when that was seen after a start or a stop."""
+        """Whether it runs, and when that was observed after a start or a stop."""
         self._unanswered = False
 
     # --- starting -------------------------------------------------------------------------------------------------
 
     def start(self, limit_ms: int) -> None:
-        """Start it, and return when it serves. Raises ClusterError: ``cannot-ask``, ``bad-property``, ``no-instance``,
-        ``service-not-found``, ``service-masked``, ``service-failed``."""
+        """Start the unit and wait until it is active.
+
+        Raises ClusterError: ``cannot-ask``, ``bad-property``, ``no-instance``, ``service-not-found``,
+        ``service-masked``, ``service-failed``.
+        """
         deadline_ms = monotonic_ms() + limit_ms
         name = unit_name(self._typed)
         before = self._family_before_start or self._family(name)
         check_loaded(before[0])
         if before[0].enabled:
             self._warn(
-                f"systemd starts {before[0].id} at every boot of this node, beside the cluster;"
-                f" leave that to the cluster: systemctl disable {before[0].id}"
+                f"systemd starts {before[0].id} at every boot of this node, outside the cluster; disable that: "
+                f"systemctl disable {before[0].id}"
             )
-        # An action must not be repeated, so what is changed about it has to be in force first.
+        # A oneshot unit must not run twice, so its override has to be loaded before the start.
         overridden = self._apply_override(before, reload_now=any(unit.type == "oneshot" for unit in before))
         family, output = self._bring_up(name, deadline_ms)
         if overridden and not all(map(unit_override.is_loaded, family)):
@@ -98,7 +102,7 @@ class SystemdUnit:
         self._watch(family)
 
     def _apply_override(self, family: Sequence[UnitStatus], *, reload_now: bool) -> bool:
-        """Have systemd leave it to the cluster; False when it does not."""
+        """Write the override that leaves restarts to the cluster. Return False if that fails."""
         try:
             unit_override.write(family)
             if reload_now:
@@ -109,7 +113,7 @@ class SystemdUnit:
         return True
 
     def _bring_up(self, name: str, deadline_ms: int) -> tuple[list[UnitStatus], str]:
-        """Start it, and wait until it stands still one way or the other; what systemctl said if it failed."""
+        """Start the unit and wait for a stable state. Return the family, and the output of systemctl if it failed."""
         while True:
             status, output = self._systemctl.call("start", "--", name, limit_ms=deadline_ms - monotonic_ms())
             family: list[UnitStatus] = []
@@ -125,7 +129,7 @@ class SystemdUnit:
             time.sleep(PAUSE_MS / 1000)
 
     def _watch(self, family: Sequence[UnitStatus]) -> None:
-        """Take down how it can be watched and ended without systemd."""
+        """Record the processes and control groups, so that the unit can be checked and killed without systemd."""
         active = [unit for unit in family if unit.is_active]
         self._active_units = {unit.id: unit for unit in active}
         processes = [UnitProcesses(unit.control_group, unit.main_pid) for unit in active if unit.control_group]
@@ -138,12 +142,12 @@ class SystemdUnit:
         if unit.active == "inactive" and not output:
             text += ": it ended as soon as it was started, or a condition in its unit file is not met on this node"
         journal = self._systemctl.recent_journal(unit.id) or output
-        return f"{text}. Its journal: {journal}" if journal else f"{text}; journalctl -u {unit.id} says more"
+        return f"{text}. Its journal: {journal}" if journal else f"{text}; see journalctl -u {unit.id}"
 
     # --- stopping -------------------------------------------------------------------------------------------------
 
     def stop(self, limit_ms: int) -> None:
-        """Stop it in order, as long as its unit allows, and return when it is gone.
+        """Stop the unit cleanly, within its own stop timeout, and wait until it is gone.
 
         Raises ClusterError: ``still-running``, ``cannot-ask``.
         """
@@ -157,7 +161,7 @@ class SystemdUnit:
             self._kill([unit for unit in running if unit.has_leftover_processes])
             shutdown = shutdown or _waits_for_shutdown(running)
             self._stop(running, min(left_ms, STOP_ROUND_MS))
-            # What systemd has read stays in force, and the next look tells whether it has to forget it.
+            # A loaded override stays in effect. The next query shows whether systemd needs a reload to drop it.
             unit_override.remove(unit.id for unit in family)
             family = self._known()
         self._mark_stopped(family)
@@ -165,43 +169,43 @@ class SystemdUnit:
             try:
                 unit_override.reload_without(self._systemctl, family)
             except ClusterError as error:
-                self._warn(f"systemd still keeps {self._typed} as the cluster wanted it: {error.message}")
+                self._warn(f"systemd still applies the cluster's override to {self._typed}: {error.message}")
 
     def kill(self, limit_ms: int) -> None:
-        """End it at once, and return when it is gone. Raises ClusterError: ``still-running``, ``cannot-ask``."""
+        """Kill the unit and wait until it is gone. Raises ClusterError: ``still-running``, ``cannot-ask``."""
         if self._kill_without_systemd():
             return
         begun_ms = monotonic_ms()
         while running := self._running(family := self._known()):
             passed_ms = monotonic_ms() - begun_ms
             if passed_ms >= limit_ms:
-                raise ClusterError(STILL_RUNNING, f"it was killed and is not gone: {_describe(running)}")
+                raise ClusterError(STILL_RUNNING, f"it was killed but is still running: {_describe(running)}")
             self._kill([unit for unit in running if passed_ms >= UNDO_MS or not unit.undone_by_commands])
             self._stop(running, min(limit_ms - passed_ms, KILL_ROUND_MS))
         self._mark_stopped(family)
 
     def _kill_without_systemd(self) -> bool:
-        """Kill all processes; False when that was not all, or something would start it again."""
+        """Kill all processes. Return False if that is not enough, or if something would start the unit again."""
         if self.groups is None:
             return False
         dead = [UnitProcesses(group).kill(KILL_ROUND_MS) for group in self.groups]
         self._killed = all(dead)
         if self._killed:
             name = unit_name(self._typed)
-            # systemd will see for itself, and need not have done so now.
+            # systemd will notice the exit by itself, so there is no need to wait for it.
             with contextlib.suppress(ClusterError):
                 self._systemctl.call("stop", "--no-block", "--", name, limit_ms=KILL_ROUND_MS)
             unit_override.remove([name, *(group.rpartition("/")[2] for group in self.groups)])
         return self._killed
 
     def _kill(self, units: Sequence[UnitStatus]) -> None:
-        """Send SIGKILL to every process of these units; it matters only that they are gone afterwards."""
+        """Send SIGKILL to every process of these units. Errors are ignored; the caller checks that they are gone."""
         if units:
             names = [unit.id for unit in units]
             self._systemctl.call("kill", "--signal=SIGKILL", "--", *names, limit_ms=KILL_ROUND_MS)
 
     def _stop(self, units: Sequence[UnitStatus], limit_ms: int) -> None:
-        """Ask for the stop, also of what would start them again, and wait for it."""
+        """Stop these units and any that could activate them again, and wait for that."""
         names = dict.fromkeys(name for unit in units for name in (unit.id, *unit.triggered_by))
         mode = [_SHUTDOWN] if _waits_for_shutdown(units) else []
         status, _ = self._systemctl.call("stop", *mode, "--", *names, limit_ms=limit_ms)
@@ -213,17 +217,17 @@ class SystemdUnit:
         self._active_units = {}
         self._cached_state = False, monotonic_ms()
 
-    # --- judging --------------------------------------------------------------------------------------------------
+    # --- health checks ------------------------------------------------------------------------------------------------
 
     def runs(self) -> bool:
-        """Whether anything of it runs, whoever started it. Raises ClusterError ``cannot-ask``."""
+        """Return whether any part of the family runs, whoever started it. Raises ClusterError ``cannot-ask``."""
         if self._killed:
             return any(map(members, self.groups or ()))
         if self._was_seen(runs=False):
             return False
         deadline_ms = monotonic_ms() + DEACTIVATING_MS
         while running := self._running(family := self._known()):
-            # systemd may not have noted yet that it was ended a moment ago.
+            # systemd may not have noticed yet that it was killed a moment ago.
             if monotonic_ms() >= deadline_ms or any(unit.active != "deactivating" for unit in running):
                 break
             time.sleep(PAUSE_MS / 1000)
@@ -231,16 +235,15 @@ class SystemdUnit:
         return bool(running)
 
     def looks_alive(self) -> bool:
-        """Whether the processes that it was started with still run; systemd is not asked."""
+        """Return whether the processes recorded at the start still run, without querying systemd."""
         if self._processes is None:
             return False
         return all(each.are_running() for each in self._processes)
 
     def check(self) -> bool:
-        """Whether it serves. Raises ClusterError ``service-ended``, which says why not.
+        """Check that the unit is active. Raises ClusterError ``service-ended`` with the reason if it is not.
 
-        Where systemd does not answer, its processes decide: a healthy service must not be ended because somebody else
-        is busy.
+        If systemd does not reply, the processes decide: a healthy service must not be stopped because systemd is busy.
         """
         if self._was_seen(runs=True):
             return True
@@ -256,31 +259,31 @@ class SystemdUnit:
             lost = [unit for unit in family if not self._still_active(unit)]
             if not lost:
                 if not self.looks_alive():
-                    # It was restarted by hand.
+                    # It was restarted manually.
                     self._watch(family)
                 return True
-            # Somebody restarts it by hand, or a package does.
+            # A pending job means that an administrator or a package is restarting it.
             if monotonic_ms() >= deadline_ms or not all(unit.job for unit in lost):
                 raise ClusterError("service-ended", _describe(lost))
             time.sleep(PAUSE_MS / 1000)
 
     def _was_seen(self, *, runs: bool) -> bool:
-        """Whether that was the answer a moment ago."""
+        """Return whether that state was observed a moment ago."""
         known, seen_ms = self._cached_state
         return known is runs and monotonic_ms() < seen_ms + CACHE_MS
 
     def _still_active(self, unit: UnitStatus) -> bool:
         before = self._active_units.get(unit.id)
         if before is None:
-            # A part that has never served.
+            # A part that has never been active.
             return bool(self._active_units)
-        # Units that systemd makes of init scripts stay active when their daemon dies.
+        # Units that systemd generates from init scripts stay active when their daemon dies.
         return unit.is_active and not (unit.source and before.sub == "running" and unit.sub == "exited")
 
     def _seems_alive(self, error: ClusterError) -> bool:
         if not self._unanswered:
             self._unanswered = True
-            self._warn(f"{error.message}; until it does, the processes of the service are looked at")
+            self._warn(f"{error.message}; until it does, the service's processes are checked instead")
         if self._processes is not None and not self.looks_alive():
             raise ClusterError("service-ended", f"the main process of {self._typed} has ended")
         return True
@@ -288,7 +291,7 @@ class SystemdUnit:
     # --- the family -----------------------------------------------------------------------------------------------
 
     def _known(self) -> list[UnitStatus]:
-        """The family; nobody where there can be no such unit."""
+        """Return the family; empty if the name is invalid."""
         try:
             name = unit_name(self._typed)
         except ClusterError:
@@ -296,28 +299,30 @@ class SystemdUnit:
         return self._family(name)
 
     def _family(self, name: str) -> list[UnitStatus]:
-        """The unit, and those that live with it."""
+        """Return the unit and the units that start and stop with it."""
         (unit,) = self._systemctl.show([name])
         return [unit, *self._systemctl.show(unit.parts)]
 
     def _running(self, family: Sequence[UnitStatus]) -> list[UnitStatus]:
-        """What runs of the family, and of what it starts now and then."""
+        """Return the running units among the family and the units that it activates."""
         triggered = self._systemctl.show(family[0].triggers) if family else []
         return [unit for unit in (*family, *triggered) if unit.runs]
 
 
 def _missing(family: Sequence[UnitStatus]) -> list[UnitStatus]:
-    """What does not serve after the start, and should; parts whose conditions are not met here are not wanted."""
+    """Return the units that should be active after the start and are not. Parts whose conditions are unmet are
+    excluded.
+    """
     return [unit for unit in family if not unit.is_active and (unit.conditions_met or unit is family[0])]
 
 
 def _waits_for_shutdown(units: Sequence[UnitStatus]) -> bool:
-    """A unit that serves, and for which something is planned that does not begin."""
+    """Return whether an active unit has a job that does not begin, as at a shutdown."""
     return any(unit.active == "active" and unit.job for unit in units)
 
 
 def check_loaded(unit: UnitStatus) -> None:
-    """Say what keeps a unit from being started, and the way out."""
+    """Raise ClusterError, with the remedy, if the unit's load state prevents a start."""
     if unit.load == "not-found":
         raise ClusterError(
             "service-not-found",
@@ -331,7 +336,7 @@ def check_loaded(unit: UnitStatus) -> None:
     if unit.load in ("bad-setting", "error"):
         raise ClusterError(
             "service-failed",
-            f"systemd cannot use the unit file: {unit.load_error or unit.load}; systemctl status {unit.id} says more",
+            f"systemd cannot use the unit file: {unit.load_error or unit.load}; see systemctl status {unit.id}",
         )
 
 

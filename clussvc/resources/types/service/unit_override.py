@@ -1,15 +1,18 @@
-"""What the cluster changes about a unit while it has it, in a file below /run that is gone after a boot.
+"""systemd drop-in override for a unit that the cluster manages. It is below /run, so a reboot removes it.
 
-- ``Restart=no``: the cluster restarts it, counts that, and may do so elsewhere. systemd would do it behind its back.
-- ``StartLimitIntervalSec=0``: for the same reason systemd must not refuse a start as one too many.
-- ``Before=`` the cluster service: systemd stops in the opposite order, so at a shutdown the unit is left to the
-  cluster, which hands its group over. Ordered *after* the cluster service it would be stopped first, beside it.
-- ``RemainAfterExit=yes`` for ``Type=oneshot``: what was done stays done until the cluster undoes it; such a unit
-  would be inactive as soon as it had succeeded, and so look dead.
+- ``Restart=no``: the cluster restarts the unit, counts the failures, and may fail over. It would not notice a restart
+  by systemd.
+- ``StartLimitIntervalSec=0``: for the same reason, systemd must not refuse a start because of its rate limit.
+- ``Before=`` the cluster service: systemd stops units in reverse order, so at a shutdown the unit is left to the
+  cluster, which moves its group. Ordered *after* the cluster service, it would be stopped first, outside the cluster's
+  control.
+- ``RemainAfterExit=yes`` for ``Type=oneshot``: the unit stays active until the cluster stops it. Otherwise it would
+  become inactive as soon as it had succeeded, and appear to have failed.
 
-systemd reads the file when it loads the unit. One that is loaded already needs a ``daemon-reload``, which takes tenths
-of a second and answers nobody meanwhile; so it is done only when needed, and once for all that wait for it. The file's
-name tells its content, and its date never changes, so systemd knows one that it has read before.
+systemd reads the file when it loads the unit. A unit that is already loaded needs a ``daemon-reload``, which takes
+tenths of a second and blocks all requests. It is therefore done only when needed, and once for all units that wait for
+it. The file's name is derived from its content and its modification time is constant, so systemd recognises a file that
+it has read before.
 """
 
 from __future__ import annotations
@@ -29,15 +32,15 @@ from clussvc.resources.types.service.systemctl import Systemctl, UnitStatus
 
 RELOAD_TIMEOUT_MS: Final = 20_000
 DATE_S: Final = 946_684_800
-"""The date of all files, older than any unit file."""
+"""The modification time of all overrides, older than any unit file."""
 STEM: Final = "zz-clussvc"
-"""Files are read in the order of their names, and the last word counts."""
+"""Drop-ins are read in the order of their names, and the last setting wins."""
 
 _reloading = threading.Lock()
 
 
 def own_unit() -> str:
-    """The unit that this process belongs to."""
+    """Return the unit that this process belongs to."""
     with contextlib.suppress(OSError):
         found = re.search(r"/([^/\n]+\.service)(/|$)", Path("/proc/self/cgroup").read_text(), re.MULTILINE)
         if found:
@@ -46,7 +49,7 @@ def own_unit() -> str:
 
 
 def write(units: Sequence[UnitStatus]) -> None:
-    """Write the files of these units. Raises ClusterError ``override-failed``."""
+    """Write the overrides of these units. Raises ClusterError ``override-failed``."""
     for unit in units:
         path, text = _file(unit)
         try:
@@ -56,17 +59,17 @@ def write(units: Sequence[UnitStatus]) -> None:
 
 
 def is_loaded(unit: UnitStatus) -> bool:
-    """Whether systemd has read the file."""
+    """Return whether systemd has loaded the unit's override."""
     return str(_file(unit)[0]) in unit.drop_ins
 
 
 def load(client: Systemctl, units: Sequence[UnitStatus]) -> None:
-    """Have systemd read what was written. Raises ClusterError: ``override-failed``, ``cannot-ask``."""
+    """Make systemd load the overrides. Raises ClusterError: ``override-failed``, ``cannot-ask``."""
     _reload_unless(client, units, is_loaded)
 
 
 def remove(names: Iterable[str]) -> None:
-    """Remove the files of the units of these names; for a loaded one they stay in force until ``reload_without``."""
+    """Remove the overrides of the named units. Loaded ones stay in effect until ``reload_without``."""
     for name in names:
         directory = _drop_in_directory(name)
         with contextlib.suppress(OSError):
@@ -76,26 +79,26 @@ def remove(names: Iterable[str]) -> None:
 
 
 def reload_without(client: Systemctl, units: Sequence[UnitStatus]) -> None:
-    """Have systemd forget what was removed. Raises ClusterError: ``override-failed``, ``cannot-ask``."""
+    """Make systemd drop the removed overrides. Raises ClusterError: ``override-failed``, ``cannot-ask``."""
     _reload_unless(client, units, lambda unit: not any(f"/{STEM}-" in path for path in unit.drop_ins))
 
 
 def _reload_unless(client: Systemctl, units: Sequence[UnitStatus], right: Callable[[UnitStatus], bool]) -> None:
-    """Reload the units of this machine unless all of these are as they should be, or become so by being looked at."""
+    """Run ``daemon-reload`` unless all these units satisfy ``right``, now or after a query has loaded them."""
     names = [unit.id for unit in units]
     if all(map(right, units)) or all(map(right, client.show(names))):
         return
     with _reloading:
-        # Whoever was first may have reloaded for us as well.
+        # The previous holder of the lock may have reloaded for us as well.
         if all(map(right, client.show(names))):
             return
         status, output = client.call("daemon-reload", limit_ms=RELOAD_TIMEOUT_MS)
         if status != 0:
-            raise ClusterError("override-failed", f"systemd does not read its units anew: {output or '-'}")
+            raise ClusterError("override-failed", f"systemctl daemon-reload failed: {output or '-'}")
 
 
 def _file(unit: UnitStatus) -> tuple[Path, str]:
-    """Path and text."""
+    """Return the path and text of a unit's override."""
     lines = ["# Written by the cluster service while it has this unit.", "[Unit]", "StartLimitIntervalSec=0"]
     cluster = own_unit()
     if cluster not in unit.after:

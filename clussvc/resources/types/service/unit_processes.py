@@ -1,7 +1,7 @@
-"""The processes of a unit, seen and ended without systemd's help: by the control group that systemd made for them.
+"""Processes of a systemd unit, checked and killed through their control group (cgroup) without systemd.
 
-A look costs a few reads of files, where a question to systemd costs a process and some of the time of the one process
-that everybody on the machine waits for. And it is possible while systemd is busy with itself.
+A check costs a few file reads, whereas a query to systemd costs a new process and time in PID 1, which the whole
+machine waits for. It also works while systemd is busy.
 """
 
 from __future__ import annotations
@@ -20,30 +20,32 @@ KILL_AGAIN_MS: Final = 5
 
 
 def members(name: str) -> set[int]:
-    """The processes in the control group that systemd calls by that name; none where this machine does not show it."""
+    """Return the processes in the control group with this systemd name; none if this machine does not expose it."""
     group = find_group(name)
     return group.members() if group is not None else set()
 
 
 @dataclass(frozen=True, slots=True)
 class UnitProcesses:
-    """Those of one unit that serves."""
+    """The processes of one active unit."""
 
     group: str
     main_pid: int = 0
-    """0: there is none, or systemd does not know which it is."""
+    """0 if there is no main process, or systemd does not know it."""
 
     def is_visible(self) -> bool:
-        """To be asked while it serves: whether its group tells of it. If not, an empty one means nothing later."""
+        """Return whether the control group is visible. Call it while the unit is active; if not, an empty group proves
+        nothing.
+        """
         return bool(members(self.group))
 
     def are_running(self) -> bool:
-        """Whether they still run, the main one among them."""
+        """Return whether the processes still run, including the main one."""
         left = members(self.group)
         return bool(left) and (not self.main_pid or self.main_pid in left)
 
     def kill(self, limit_ms: int) -> bool:
-        """End them all at once; False when some may be left."""
+        """Kill all processes. Return False if some may remain."""
         deadline_ms = monotonic_ms() + limit_ms
         while (left := members(self.group)) and monotonic_ms() < deadline_ms:
             group = find_group(self.group)

@@ -1,11 +1,11 @@
-"""File Server: the Samba server of one virtual name, on which File Shares depend.
+"""File Server resource type: the Samba (SMB, CIFS) server of one virtual name, on which File Shares depend.
 
-It is a resource of its own, unlike in the original, whose node serves all shares by one service that always runs. Here
-each virtual server has its own accounts and its own process, which must belong to one resource: what a resource has
-started ends with it, and the end of one share must not be that of the others. So several shares of one name depend on a
-File Server, and come, change and go while it runs; a File Share without one runs a server for itself alone.
+In MSCS one permanent service of the node serves all shares. Here each virtual server has its own accounts and its own
+process, which must belong to one resource. A resource's processes end with it, and stopping one share must not stop the
+others. Several shares of one name therefore depend on a File Server, and can be added, changed and removed while it
+runs. A File Share without a File Server runs a server of its own.
 
-Several File Servers run on one node at once, each at the addresses on which it depends.
+Several File Servers can run on one node, each at the addresses on which it depends.
 """
 
 from __future__ import annotations
@@ -33,11 +33,11 @@ from clussvc.resources.types.shares.smb_server import (
 )
 
 STOP_GRACE_MS: Final = 2_000
-"""Samba ends in a few hundredths of a second; a process that waits for a dead disk never does."""
+"""Samba exits within a few hundredths of a second, but a process that waits for a dead disk never does."""
 
 
 class FileServer(ResourceType):
-    """Private properties: StateFolder."""
+    """A Samba server. Private properties: StateFolder."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="File Server",
@@ -51,47 +51,47 @@ class FileServer(ResourceType):
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Samba can be told the folder."""
+        """Check that StateFolder can be written into smb.conf."""
         reason = problem_with_path(str(values.get("StateFolder") or ""))
         return (f"StateFolder is {values['StateFolder']!r}: {reason}",) if reason else ()
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Whether Samba is there, and no server of the node itself has the port at every address."""
+        """Check that Samba is installed, and that no server of the node listens on the port at all addresses."""
         found = missing(programs=PROGRAMS, ports=(PORT,), address="127.0.0.1")
         return tuple(f"{reason}: {REMEDY}" for reason in found)
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
-        """Whether a running server could start again with this state folder."""
+        """Check that a running server could start again with this state directory."""
         return missing_directory(trial, "StateFolder", str(values["StateFolder"]), is_created=True)
 
     def online(self) -> None:
-        """Start it at the addresses of the group."""
+        """Start Samba at the addresses of the group."""
         server = server_at(self.resource)
         self.resource.remember({"folder": str(server.directory)})
         self._server = server
         server.start(self.resource)
 
     def offline(self) -> None:
-        """End it; clients see their connections closed."""
+        """Stop Samba, which closes the connections of its clients."""
         self._stop(STOP_GRACE_MS)
 
     def terminate(self) -> None:
-        """End it at once."""
+        """Kill Samba."""
         self._stop(0)
 
     def looks_alive(self) -> bool:
-        """The end of its main process is a failure anyway; this is for its settings."""
+        """Check that the configuration exists. The exit of the main process is detected separately."""
         return self._server is not None and self._server.exists
 
     def is_alive(self) -> bool:
-        """Whether it answers a client."""
+        """Check that the server replies to an SMB request."""
         return self.looks_alive() and smb_responds(addresses(self.resource)[0])
 
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
-        """Its processes were ended with the resource; their folder is left."""
+        """Remove the server's run directory. Its processes were killed with the resource."""
         SmbServer(Path(record["folder"])).remove()
 
     def _stop(self, grace_ms: int) -> None:

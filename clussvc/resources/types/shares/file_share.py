@@ -1,8 +1,7 @@
-"""File Share: a folder that SMB clients reach by a name: alone, with its subfolders, or as a DFS root.
+"""File Share resource type: an SMB share of a directory, optionally with its subdirectories or as a DFS root.
 
-With a File Server below it, it writes its sections into the settings of that server and has them read again: files
-that clients have open in other shares stay open. Without one it runs a server for itself alone
-(:mod:`clussvc.resources.types.shares.file_server` says why).
+If the share depends on a File Server, it adds its sections to that server's configuration and reloads it. Files that
+clients have open in other shares stay open. Otherwise it runs a server of its own (see :mod:`.file_server`).
 """
 
 from __future__ import annotations
@@ -38,50 +37,55 @@ CONTROL_TIMEOUT_MS: Final = 3_000
 NAME_TAKEN: Final = "another share has that name"
 WARNINGS_MAX: Final = 6
 WARNING_LENGTH_MAX: Final = 500
-"""Subfolders that are not shared are listed in several warnings, because the text of one is limited."""
+"""Subdirectories that are not shared are listed in several warnings, because the length of one is limited."""
 NOT_SHARED: Final = frozenset(("lost+found",))
-"""Subfolders that are nobody's; neither are those whose names begin with a dot."""
+"""Subdirectories that are never shared, in addition to those whose names begin with a dot."""
 GROUP_LEAVES: Final = frozenset(
     (StateChangeReason.MOVE, StateChangeReason.FAILOVER, StateChangeReason.SHUTDOWN, StateChangeReason.RUNDOWN)
 )
-"""The whole group leaves the node, and nobody waits until clients have been told of each share."""
+"""Reasons for which the whole group leaves the node. Shares are then not closed one by one, which would delay it."""
 AT_NEXT_ONLINE: Final = frozenset(("sharename", "path", "statefolder"))
 
 
 class FileShare(ResourceType):
-    """Private properties: those of the original, and StateFolder."""
+    """An SMB share. Private properties: those of MSCS, and StateFolder."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="File Share",
-        description="A folder that SMB clients reach by the name of a share.",
+        description="A directory that is shared over SMB.",
         private=(
             PropertyInfo(
-                name="ShareName", kind="S", required=True, doc="What clients ask for; a $ at its end hides it."
+                name="ShareName", kind="S", required=True, doc="The name of the share. A trailing $ hides it."
             ),
             PropertyInfo(
                 name="Path",
                 kind="S",
                 required=True,
-                doc="The folder: absolute, or from the mount point of the disk on which the share depends.",
+                doc="The directory: absolute, or relative to the mount point of the disk on which the share depends.",
             ),
-            PropertyInfo(name="Remark", kind="S", default="", doc="What people read beside the name."),
-            PropertyInfo(name="MaxUsers", kind="D", default=0, doc="How many may be connected at once; 0: any number."),
+            PropertyInfo(name="Remark", kind="S", default="", doc="A comment that clients show beside the name."),
+            PropertyInfo(name="MaxUsers", kind="D", default=0, doc="The maximum number of connections; 0: unlimited."),
             PropertyInfo(
                 name="Security",
                 kind="M",
                 default=(),
-                doc="WHO,grant,RIGHT or WHO,deny,F, one after the other. WHO is a user, a group such as @staff, or"
-                " Everyone; RIGHT is F or C to read and write, R to read. Empty: every user reads and writes.",
+                doc="A list of WHO,grant,RIGHT or WHO,deny,F. WHO is a user, a group such as @staff, or "
+                "Everyone; RIGHT is F or C to read and write, R to read. If empty, every user can read and "
+                "write.",
             ),
             PropertyInfo(
                 name="ShareSubDirs",
                 kind="D",
                 default=0,
                 maximum=1,
-                doc="1: each folder in it is a share of its own name, too, and a new one becomes one by itself.",
+                doc="1: each subdirectory is also shared under its own name, including those created later.",
             ),
             PropertyInfo(
-                name="HideSubDirShares", kind="D", default=0, maximum=1, doc="1: those names get a $ at their ends."
+                name="HideSubDirShares",
+                kind="D",
+                default=0,
+                maximum=1,
+                doc="1: the shares of subdirectories get a trailing $, which hides them.",
             ),
             PropertyInfo(
                 name="IsDfsRoot",
@@ -95,7 +99,7 @@ class FileShare(ResourceType):
                 kind="D",
                 default=0,
                 maximum=0x30,
-                doc="What clients keep for offline use: 0 what users choose, 16 documents, 32 programs, 48 nothing.",
+                doc="Offline caching by clients: 0 chosen by users, 16 documents, 32 programs, 48 none.",
             ),
             STATE_FOLDER,
         ),
@@ -106,24 +110,24 @@ class FileShare(ResourceType):
         self._server: SmbServer | None = None
         self._owns_server = False
         self._shared_subdirectories: tuple[str, ...] = ()
-        """The subfolders that are shares."""
+        """The subdirectories that are shared."""
         self._refused: list[str] = []
-        """Why some of them cannot be."""
+        """The reasons why some subdirectories cannot be shared."""
         self._logged: frozenset[str] = frozenset()
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Everything can be written into smb.conf and means there what it says."""
+        """Check that every value can be written into smb.conf without changing its meaning."""
         return (*smb_conf.problems(values), *FileServer.check(values))
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Whether Samba is there, and knows the users of the access list."""
+        """Check that Samba is installed, and that the users and groups of the access list exist."""
         return (*FileServer.ready(values), *_unknown_accounts(values))
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
-        """Run ``testparm``. A running share must also have its folder, its users and a name of its own."""
+        """Run ``testparm``. For a running share also check its directory, its users and that its name is unique."""
         name, path = str(values.get("ShareName") or ""), str(values.get("Path") or "")
         directory = trial.path_on_disk(path)
         if reason := smb_conf.problem_with_path(str(directory or "")):
@@ -141,11 +145,11 @@ class FileShare(ResourceType):
         return rejection(trial, "Samba", done.output) if done.status else ()
 
     def online(self) -> None:
-        """Add the share to its server, and start that first if it is its own."""
+        """Add the share to its server. Start the server first if the share has its own."""
         directory, unknown = self._directory(), _unknown_accounts(self._values())
         if not directory.is_dir() and not self._was_served():
-            raise ClusterError("folder-not-found", f"there is no folder {directory}: create it, or correct Path")
-        if reason := smb_conf.problem_with_path(str(directory)):  # The mount point is a part of it.
+            raise ClusterError("folder-not-found", f"there is no directory {directory}: create it, or correct Path")
+        if reason := smb_conf.problem_with_path(str(directory)):  # The path now includes the mount point.
             raise ClusterError("bad-property", f"Path is {str(directory)!r}: {reason}")
         if unknown:
             raise ClusterError("user-not-found", f"Security: {'; '.join(unknown)}")
@@ -166,10 +170,10 @@ class FileShare(ResourceType):
         return marker is not None and marker.exists()
 
     def _marker(self) -> Path | None:
-        """The file which records that this folder on the group's disk was shared; None for any other folder.
+        """Return the file which records that this directory on the group's disk was shared; None if it is elsewhere.
 
-        A user of a parent share can rename or delete such a folder. No other node would have it, so that must not make
-        the group fail over, now or at the next start.
+        A user of a parent share can rename or delete such a directory. No other node would have it either, so that must
+        not make the group fail over, now or at the next start.
         """
         directory, servers = self._directory(), self.resource.providers("File Server")
         if not any(directory.is_relative_to(str(each.MountPoint)) for each in self.resource.providers("Physical Disk")):
@@ -178,15 +182,15 @@ class FileShare(ResourceType):
         return on_disk(self.resource, str(state)) / f"served-{hashlib.sha256(bytes(directory)).hexdigest()[:16]}"
 
     def offline(self) -> None:
-        """Take it out; clients of other shares notice nothing."""
+        """Remove the share. Clients of other shares are not affected."""
         self._stop(STOP_GRACE_MS)
 
     def terminate(self) -> None:
-        """The same at once."""
+        """Remove the share without a grace period."""
         self._stop(0)
 
     def reload(self, changed: Sequence[str]) -> bool:
-        """All but names and places is taken over while it serves."""
+        """Apply all changes online, except those of the name and the paths."""
         if AT_NEXT_ONLINE & {name.casefold() for name in changed}:
             return False
         if unknown := _unknown_accounts(self._values()):
@@ -195,16 +199,18 @@ class FileShare(ResourceType):
         return True
 
     def looks_alive(self) -> bool:
-        """Whether the share and its folder are there; new subfolders become shares now."""
+        """Check that the share and its directory exist, and share new subdirectories."""
         server = self._server
         if server is None or not server.has(self.resource.id):
             return False
         if self._directory().is_dir():
             self.resource.clear_warning("folder")
         elif self._was_served():
-            self.resource.raise_warning("folder", f"the folder {self._directory()} is gone; restore it, or change Path")
+            self.resource.raise_warning(
+                "folder", f"the directory {self._directory()} is gone; restore it, or change Path"
+            )
         else:
-            self.resource.log_error(f"the folder {self._directory()} is gone")
+            self.resource.log_error(f"the directory {self._directory()} is gone")
             return False
         if self._subdirectories() != self._shared_subdirectories:
             self._publish()
@@ -217,7 +223,7 @@ class FileShare(ResourceType):
             server.reassign_names()
             displaced = server.displaced(self.resource.id)
         conflicts = [
-            f"the folder for {name!r} is not shared: {NAME_TAKEN} ({holder}), so rename one of the two"
+            f"the directory for {name!r} is not shared: {NAME_TAKEN} ({holder}), so rename one of the two"
             for name, holder in displaced.items()
         ]
         logged, self._logged = self._logged, frozenset()
@@ -234,14 +240,14 @@ class FileShare(ResourceType):
                     self.resource.clear_warning(f"{key}-{index + 1}")
 
     def is_alive(self) -> bool:
-        """Whether the folder can be read, and a server of its own answers; a File Server is asked by itself."""
-        with contextlib.suppress(FileNotFoundError, NotADirectoryError):  # looks_alive judges these.
+        """Check that the directory is readable and that the share's own server replies. A File Server checks itself."""
+        with contextlib.suppress(FileNotFoundError, NotADirectoryError):  # looks_alive handles these.
             os.listdir(self._directory())
         return self.looks_alive() and (not self._owns_server or smb_responds(addresses(self.resource)[0]))
 
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
-        """Take the share out of a server that lives on; one that nobody runs any more is forgotten."""
+        """Remove the share from a server that still runs, or remove the run directory of one that does not."""
         server = SmbServer(Path(record["folder"]))
         server.remove()
         server.remove_shares(record["resource"], run_control_standalone)
@@ -266,9 +272,9 @@ class FileShare(ResourceType):
             shown = f"{name}$" if values.get("HideSubDirShares") else name
             reason = smb_conf.problem_with_name(shown) or smb_conf.problem_with_path(str(directory / name))
             if reason or shown.casefold() == own:
-                # A warning's text has no two blanks in a row, and would name another folder.
+                # A warning's text collapses repeated spaces, and would then name another directory.
                 quoted = repr(name).replace("  ", r"\x20\x20")
-                self._refused.append(f"the folder {quoted} is not shared: {reason or NAME_TAKEN}")
+                self._refused.append(f"the directory {quoted} is not shared: {reason or NAME_TAKEN}")
             else:
                 sections[shown] = directory / name
         written = {name: smb_conf.section(name, str(path), values) for name, path in sections.items()}
@@ -278,7 +284,7 @@ class FileShare(ResourceType):
             server.reload(self._run_control)
         finally:
             if self._server is None:
-                # It was terminated meanwhile, perhaps before the share was there.
+                # The resource was terminated meanwhile, perhaps before the share was added.
                 server.remove_shares(self.resource.id, run_control_standalone)
 
     def _subdirectories(self) -> tuple[str, ...]:
@@ -296,7 +302,7 @@ class FileShare(ResourceType):
 
 
 def _as_warnings(problems: Sequence[str]) -> tuple[list[str], Sequence[str]]:
-    """The texts of warnings that hold whole problems, and the problems for which there is no room."""
+    """Pack whole problems into the texts of warnings. Return these and the problems that did not fit."""
     texts: list[str] = []
     for index, problem in enumerate(problems):
         if texts and len(texts[-1]) + len(problem) < WARNING_LENGTH_MAX:
@@ -305,18 +311,19 @@ def _as_warnings(problems: Sequence[str]) -> tuple[list[str], Sequence[str]]:
             texts.append(problem)
         else:
             rest = problems[index:]
-            return [*texts, f"{len(rest)} more folders are not shared; the service log names them"], rest
+            return [*texts, f"{len(rest)} more directories are not shared; the service log names them"], rest
     return texts, ()
 
 
 def _name_conflict(trial: Trial, name: str, directory: Path | None) -> list[str]:
-    """A problem if a running share is renamed to the name of another. It would fail at its next start."""
+    """Report a running share that is renamed to the name of another. It would fail at its next start."""
     for provider in trial.providers("File Server")[:1] if "ShareName" in trial.changed else ():
         state = trial.path_on_disk(str(provider.properties.get("StateFolder") or STATE_FOLDER.default))
         server = SmbServer((state / "smb.conf").resolve().parent) if state is not None else None
         found = server.configured().get(name.casefold()) if server is not None and server.exists else None
-        if found is not None and f" path = {directory}\n" not in found[1]:  # With the same folder it is its own.
-            return [f"ShareName: the server has a share {name!r} already; choose another name"]
+        # A section with the same directory is this share's own.
+        if found is not None and f" path = {directory}\n" not in found[1]:
+            return [f"ShareName: the server already has a share {name!r}; choose another name"]
     return []
 
 

@@ -1,11 +1,13 @@
-"""Kernel NFS Share: folders that NFS clients mount, served by the kernel at the addresses of the group.
+"""Kernel NFS Share resource type: NFS exports served by the kernel's nfsd at the addresses of the group.
 
-A node has one such server, and this resource has all of it: one that runs already is somebody else's, and is left
-alone. Three things make the server of the next node the same one to a client, so that open files and locks stay:
+A node has only one such server, and this resource uses it exclusively. A server that already runs belongs to someone
+else and is left alone. Three things make the next node's server look identical to clients, so that open files and locks
+survive a failover:
 
-* ``nfsdcld`` keeps who had any on the disk of the group, and runs before the server does;
-* the folder is the root of what is served (``fsid=0``), so no handle names a device or a file system of the node;
-* the server names itself by the host name of who starts it, which is made of the resource's identifier.
+* ``nfsdcld`` records the clients that hold state on the group's disk, and starts before the server.
+* The directory is the export root (``fsid=0``), so no file handle refers to a device or file system of the node.
+* The server takes its identity from the host name of the process that starts it, which is derived from the resource's
+  id.
 """
 
 from __future__ import annotations
@@ -36,29 +38,31 @@ PROGRAMS: Final = ("rpc.nfsd", "rpc.mountd", "nfsdcld", "exportfs")
 CONTROL: Final = Path("/proc/fs/nfsd")
 PIPES: Final = Path("/run/rpc_pipefs")
 ALREADY_RUNNING: Final = (
-    "the kernel's NFS server of this node runs already: keep groups with a Kernel NFS Share on different nodes, and end"
-    " the node's own server ('systemctl disable --now nfs-server nfsdcld')"
+    "the kernel's NFS server is already running on this node: keep groups with a Kernel NFS Share on different "
+    "nodes, and stop the node's own server ('systemctl disable --now nfs-server nfsdcld')"
 )
 
 
 class KernelNFSShare(ResourceType):
-    """See the module."""
+    """An NFSv4 export served by the kernel."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="Kernel NFS Share",
-        description="Folders that the kernel serves to clients of NFS version 4; one such resource runs on a node.",
+        description="A directory that the kernel serves to NFSv4 clients. A node can run only one such resource.",
         private=(
             PropertyInfo(
                 name="Path",
                 kind="S",
                 required=True,
-                doc="The folder that clients see as ADDRESS:/; absolute, or from the mount point of the disk.",
+                doc="The directory that clients see as ADDRESS:/; absolute, or relative to the mount point of "
+                "the disk.",
             ),
             PropertyInfo(
                 name="Access",
                 kind="M",
                 default=(),
-                doc="CLIENT,grant,RIGHT as of an NFS Share; who is not named is denied. Empty: all read and write.",
+                doc="CLIENT,grant,RIGHT as for an NFS Share. Clients that are not listed are denied. If empty, "
+                "all can read and write.",
             ),
             ROOT_ACCESS,
             PropertyInfo(
@@ -67,37 +71,41 @@ class KernelNFSShare(ResourceType):
                 default=10,
                 minimum=10,
                 maximum=180,
-                doc="For how many seconds after a failover clients can take their locks back, while new ones wait.",
+                doc="Seconds after a failover in which clients can reclaim their locks, while new locks wait.",
             ),
             STATE_FOLDER,
-            PropertyInfo(name="Threads", kind="D", default=8, minimum=1, maximum=1024, doc="Requests served at once."),
+            PropertyInfo(
+                name="Threads", kind="D", default=8, minimum=1, maximum=1024, doc="The number of server threads."
+            ),
         ),
     )
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """The rights are such as the kernel knows."""
+        """Check that the kernel supports the access rights."""
         try:
             denied = [who for who, right in rights_of(values) if right == "None"]
         except ValueError as error:
             return (f"Access: {error}",)
-        return [f"Access: the kernel's server cannot deny {who}; name only those who may come" for who in denied]
+        return [
+            f"Access: the kernel's server cannot deny {who}; list only the clients that are allowed" for who in denied
+        ]
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Whether the programs are there, and the server is free."""
+        """Check that the programs are installed and the kernel's server is not in use."""
         if lacking := missing(programs=PROGRAMS):
             return (f"{lacking[0]}: install the package nfs-kernel-server",)
         return (ALREADY_RUNNING,) if _nfsd_is_running() else ()
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
-        """Whether the folders of a running resource exist."""
+        """Check that the directories of a running resource exist."""
         state = missing_directory(trial, "StateFolder", str(values["StateFolder"]), is_created=True)
         return [*missing_directory(trial, "Path", str(values.get("Path") or "")), *state]
 
     def online(self) -> None:
-        """Export the folder, start the helpers and then the server, and return when it answers."""
+        """Export the directory, start the helper daemons and then the server, and wait until it replies."""
         values, where = self._values(), addresses(self.resource)
         for kind, point in (("nfsd", CONTROL), ("rpc_pipefs", PIPES)):
             if mount_at(str(point)) is None:
@@ -122,18 +130,18 @@ class KernelNFSShare(ResourceType):
         self.resource.wait_until(lambda: nfs_responds(where[0]), every_ms=20)
 
     def offline(self) -> None:
-        """End the server before its helpers; clients wait until it is back, here or elsewhere."""
+        """Stop the server before its helper daemons. Clients wait until it is back on any node."""
         self.clean({})
         self._run("exportfs", "-au")
         self.resource.forget()
 
     def looks_alive(self) -> bool:
-        """Whether the folder is there and the server runs."""
+        """Check that the directory exists and the server runs."""
         self._directory()
         return _nfsd_is_running()
 
     def is_alive(self) -> bool:
-        """Whether it answers a client. An export that 'exportfs -r' has removed is added again."""
+        """Check that the server replies to a request. An export that 'exportfs -r' has removed is added again."""
         if not self.looks_alive():
             return False
         if "fsid=0" not in self.resource.run(["exportfs", "-v"]).output:
@@ -143,14 +151,14 @@ class KernelNFSShare(ResourceType):
 
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
-        """End the threads of the server, which no kill reaches; with the last one it lets go of the disk."""
+        """Stop the server's kernel threads, which cannot be killed. The last one releases the disk."""
         if _nfsd_is_running():
             (CONTROL / "threads").write_text("0\n")
         if _nfsd_is_running():
-            raise ClusterError(STILL_RUNNING, "the kernel's NFS server does not end")
+            raise ClusterError(STILL_RUNNING, "the kernel's NFS server did not stop")
 
     def _export(self, directory: Path, values: Mapping[str, PropertyValue]) -> None:
-        self._run("exportfs", "-au")  # The table outlives a crash.
+        self._run("exportfs", "-au")  # The export table survives a crash.
         squash = "no_root_squash" if values["AllowRootAccess"] else "root_squash"
         for who, right in list(rights_of(values)) or [("*", "RW")]:
             network, slash, prefix = who.partition("/")
@@ -161,7 +169,7 @@ class KernelNFSShare(ResourceType):
     def _directory(self) -> Path:
         directory = on_disk(self.resource, str(self.resource.properties["Path"]))
         if not directory.is_dir():
-            raise ClusterError("folder-not-found", f"there is no folder {directory}: create it, or correct the path")
+            raise ClusterError("folder-not-found", f"there is no directory {directory}: create it, or correct the path")
         return directory
 
     def _values(self) -> dict[str, PropertyValue]:
@@ -170,7 +178,7 @@ class KernelNFSShare(ResourceType):
     def _run(self, *argv: str, host_name: str = "") -> None:
         done = self.resource.run(argv, host_name=host_name)
         if done.status:
-            raise ClusterError("start-failed", f"{argv[0]} refuses: {done.output}")
+            raise ClusterError("start-failed", f"{argv[0]} failed: {done.output}")
 
 
 def _nfsd_is_running() -> bool:
@@ -179,5 +187,7 @@ def _nfsd_is_running() -> bool:
 
 
 def _nfsdcld_is_ready(pid: int) -> bool:
-    """Whether nfsdcld waits for the server's pipe. A server that finds nobody there keeps no record of its clients."""
+    """Return whether nfsdcld is watching for the server's pipe. Without it the server keeps no record of its
+    clients.
+    """
     return any("inotify wd:" in each.read_text() for each in Path(f"/proc/{pid}/fdinfo").iterdir())

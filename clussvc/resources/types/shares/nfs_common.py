@@ -1,4 +1,4 @@
-"""What is the same for clients of NFS, whichever server they have: what they may do, and how they ask."""
+"""NFS access lists, server identity and health check, shared by NFS Share and Kernel NFS Share."""
 
 from __future__ import annotations
 
@@ -21,33 +21,33 @@ ROOT_ACCESS: Final = PropertyInfo(
     kind="D",
     default=0,
     maximum=1,
-    doc="1: the administrator of a client is one here. 0: he is nobody.",
+    doc="1: root on a client has root's rights here. 0: it is mapped to nobody (root squash).",
 )
 STATE_FOLDER: Final = PropertyInfo(
     name="StateFolder",
     kind="S",
     default=".nfs",
-    doc="Where it is written who has locks; it must follow the group, so it lies on its disk.",
+    doc="The directory for lock recovery records. It must move with the group, so keep it on the group's disk.",
 )
 
 
 def rights_of(values: Mapping[str, PropertyValue]) -> Iterator[tuple[str, str]]:
-    """Clients, and what they may. Raises ValueError, in words."""
+    """Yield each client of the property Access with its right. Raises ValueError with a message for the user."""
     fields = values.get("Access")
     fields = tuple(str(word).strip() for word in fields) if isinstance(fields, tuple) else ()
     if len(fields) % 3:
-        raise ValueError("it consists of CLIENT,grant,RIGHT and CLIENT,deny,F, one after the other")
+        raise ValueError("each entry must have three parts, CLIENT,grant,RIGHT or CLIENT,deny,F")
     for who, verb, right in zip(fields[::3], fields[1::3], fields[2::3], strict=True):
         kind = RIGHTS.get((verb.casefold(), right.upper()))
         if kind is None:
-            raise ValueError(f"{verb},{right} is none of grant,C and grant,R and deny,F")
+            raise ValueError(f"{verb},{right} is not valid; use grant,C or grant,R or deny,F")
         if "%" in who:
             raise ValueError(f"{who!r} names an interface; give the address or network alone")
         yield "*" if who.casefold() == "everyone" else str(ipaddress.ip_network(who)), kind
 
 
 def nfs_responds(address: str) -> bool:
-    """Whether a server of NFS version 4 answers there: it is asked to do nothing. Raises OSError."""
+    """Return whether an NFSv4 server at the address replies to a NULL request. Raises OSError."""
     number, call, rpc_version, program, version = 1, 0, 2, 100003, 4
     request = struct.pack(">10I", number, call, rpc_version, program, version, 0, 0, 0, 0, 0)
     with socket.create_connection((address, PORT), timeout=REPLY_TIMEOUT_S) as connection:
@@ -56,5 +56,5 @@ def nfs_responds(address: str) -> bool:
 
 
 def server_name(resource: Resource) -> str:
-    """The same on every node. A client takes a server of another name for another one, and gives its locks up."""
+    """Return the server's identity, the same on every node. A client gives up its locks if the identity changes."""
     return str(uuid.uuid5(uuid.NAMESPACE_URL, f"clussvc:{resource.id}"))

@@ -34,7 +34,7 @@ class Export:
 
 
 class ExportIds:
-    """The table in one state directory. Raises ClusterError(``data-unusable``)."""
+    """The table of export ids in one state directory. Raises ClusterError(``data-unusable``)."""
 
     def __init__(self, state: Path) -> None:
         self._state = state
@@ -43,7 +43,7 @@ class ExportIds:
             if (state / TABLE).exists():
                 self._ids = {int(n): (name, path) for n, name, path in json.loads((state / TABLE).read_bytes())}
             self._stored = dict(self._ids)
-            # If it is there, the old release ran last, and clients hold handles with its ids.
+            # If this file exists, the old release ran last, and clients hold handles with its ids.
             old = (state / OLD_CONFIGURATION).read_text() if (state / OLD_CONFIGURATION).exists() else ""
         except (OSError, ValueError, TypeError) as error:
             raise ClusterError(
@@ -55,11 +55,11 @@ class ExportIds:
             self._ids = {n: ("", "") if each == key else each for n, each in self._ids.items()} | {int(number): key}
 
     def knows(self, name: str, path: Path) -> bool:
-        """Whether that directory was ever exported under that name."""
+        """Return whether that directory was ever exported under that name."""
         return self._key(name, path) in self._ids.values()
 
     def assign(self, shares: Mapping[str, Path]) -> tuple[Export, ...]:
-        """The exports for these shares; new ones get unused ids."""
+        """Return the exports for these shares. New ones get unused ids."""
         numbers = {key: number for number, key in self._ids.items()}
         exports = []
         for name, path in shares.items():

@@ -22,12 +22,12 @@ SERVED: Final = frozenset((0, 10_008, 10_013))
 
 
 def source_address(server: str) -> str:
-    """The loopback address from which lookups come, with a reserved port. No real client uses it."""
+    """Return the loopback address from which lookups are sent, with a reserved port. No real client uses it."""
     return "::1" if ":" in server else "127.0.0.254"
 
 
 def exported(server: str, names: Iterable[str]) -> set[str]:
-    """Those of the names that the server at that address exports. Raises OSError."""
+    """Return the names that the server at that address exports. Raises OSError."""
     found = set()
     with _connect(server) as connection, connection.makefile("rb") as replies:
         for number, name in enumerate(names, 1):

@@ -1,10 +1,11 @@
-"""NFS Share: folders that NFS clients mount, served by NFS-Ganesha at the address of the group.
+"""NFS Share resource type: NFS exports served by NFS-Ganesha at the address of the group.
 
-Each resource has a server of its own, so several groups share folders on one node at once; the kernel's server would be
-one for all of them. It speaks version 4, which needs one port and keeps locks.
+Each resource has its own server, so several groups can export directories on one node; the kernel's server would be
+shared by all of them. The server speaks NFSv4, which needs only one port and includes locking.
 
-After a failover clients may take their locks back before anybody else gets one: that is the *grace period*. Who had any
-stands in the state folder, on the disk of the group; when all of them have come, or none had a lock, it ends early.
+After a failover, clients can reclaim their locks during the *grace period*, before new locks are granted. The clients
+that hold state are recorded in the state directory on the group's disk. The grace period ends early when all of them
+have reclaimed, or if none had a lock.
 """
 
 from __future__ import annotations
@@ -45,43 +46,44 @@ from clussvc.resources.types.shares.nfs_lookup import exported, source_address
 
 PROGRAM: Final = "ganesha.nfsd"
 WITHOUT_BUS: Final = {"DBUS_SYSTEM_BUS_ADDRESS": "unix:path=/dev/null"}
-"""On the system's bus there is one name for all servers of the node."""
+"""Disables D-Bus, because all servers of the node would share one name on the system bus."""
 STOP_GRACE_MS: Final = 5_000
 POLL_INTERVAL_MS: Final = 20
 LOG_BYTES: Final = 16_384
-"""How much of its log is searched for the cause of a failure; a start alone writes several kilobytes."""
+"""Amount of Ganesha's log that is searched for the cause of a failure. A start alone writes several kilobytes."""
 RELOAD_TIMEOUT_MS: Final = 8_000
 AT_NEXT_ONLINE: Final = frozenset(("graceperiod", "statefolder"))
 REMEDY: Final = (
-    "install the package nfs-ganesha-vfs, and end what serves NFS there: another NFS Share, whose FurtherShares can"
-    " take this folder, or the node's own server ('systemctl disable --now nfs-server nfs-ganesha')"
+    "install the package nfs-ganesha-vfs, and stop any other NFS server at that address: another NFS Share, whose "
+    "FurtherShares can export this directory, or the node's own server ('systemctl disable --now nfs-server "
+    "nfs-ganesha')"
 )
 
 
 class NFSShare(ResourceType):
-    """See the module."""
+    """NFSv4 exports served by NFS-Ganesha."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="NFS Share",
-        description="Folders that NFS clients mount from the address of the group (NFS version 4, NFS-Ganesha).",
+        description="Directories that NFS clients mount from the address of the group (NFSv4, NFS-Ganesha).",
         private=(
             PropertyInfo(name="ShareName", kind="S", required=True, doc="Clients mount ADDRESS:/ShareName."),
             PropertyInfo(
                 name="Path",
                 kind="S",
                 required=True,
-                doc="The folder: absolute, or from the mount point of the disk on which the share depends.",
+                doc="The directory: absolute, or relative to the mount point of the disk on which the share depends.",
             ),
             PropertyInfo(
-                name="FurtherShares", kind="M", default=(), doc="More of them from the same server: NAME=PATH each."
+                name="FurtherShares", kind="M", default=(), doc="Further exports of the same server, each NAME=PATH."
             ),
             PropertyInfo(
                 name="Access",
                 kind="M",
                 default=(),
-                doc="CLIENT,grant,RIGHT or CLIENT,deny,F, one after the other; the first that fits counts. CLIENT is an"
-                " address, a network such as 192.0.2.0/24, or Everyone; RIGHT is C to read and write, R to read. Empty:"
-                " every client reads and writes.",
+                doc="A list of CLIENT,grant,RIGHT or CLIENT,deny,F; the first match applies. CLIENT is an "
+                "address, a network such as 192.0.2.0/24, or Everyone; RIGHT is C to read and write, R to "
+                "read. If empty, every client can read and write.",
             ),
             ROOT_ACCESS,
             PropertyInfo(
@@ -89,8 +91,8 @@ class NFSShare(ResourceType):
                 kind="D",
                 default=10,
                 maximum=180,
-                doc="For how many seconds after a failover clients can take their locks back, while new ones wait; 0:"
-                " locks are lost.",
+                doc="Seconds after a failover in which clients can reclaim their locks, while new locks wait; 0: "
+                "locks are lost.",
             ),
             STATE_FOLDER,
         ),
@@ -106,17 +108,19 @@ class NFSShare(ResourceType):
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Everything can be written into the settings and means there what it says."""
+        """Check that every value can be written into the configuration without changing its meaning."""
         return tuple(_problems(values))
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Whether the server is there, and no other one has the port at every address."""
+        """Check that Ganesha is installed, and that no other server listens on the port at all addresses."""
         return tuple(f"{why}: {REMEDY}" for why in missing(programs=(PROGRAM,), ports=(PORT,), address="127.0.0.1"))
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
-        """Whether the folders of a running resource exist. Ganesha has no checker; ``reload`` verifies the rest."""
+        """Check that the directories of a running resource exist. Ganesha has no checker; ``reload`` verifies
+        the rest.
+        """
         problems = missing_directory(trial, "StateFolder", str(values["StateFolder"]), is_created=True)
         for index, (_, path) in enumerate(_shares(values)):
             name = "FurtherShares" if index else "Path"
@@ -125,7 +129,7 @@ class NFSShare(ResourceType):
         return problems
 
     def online(self) -> None:
-        """Start the server, and return when it answers. Clients with locks have their grace period then."""
+        """Start the server and wait until it replies. The grace period begins then."""
         where = addresses(self.resource)[0]
         taken = missing(programs=(PROGRAM,), ports=(PORT,), address=where)
         if taken:
@@ -147,22 +151,22 @@ class NFSShare(ResourceType):
             self.resource.log_warning(f"{problem}: give the node an IPv6 address; a link-local one is enough")
 
     def offline(self) -> None:
-        """End the server; clients wait until it is back, here or elsewhere."""
+        """Stop the server. Clients wait until it is back on any node."""
         self.resource.stop_processes(STOP_GRACE_MS)
 
     def reload(self, changed: Sequence[str]) -> bool:
-        """Other folders and rights are taken over while it serves."""
+        """Apply changed directories and access rights online."""
         if self._server is None or AT_NEXT_ONLINE & {name.casefold() for name in changed}:
             return False
         self._apply(self._assign(self._available_shares()))
         return True
 
     def looks_alive(self) -> bool:
-        """Whether any folder is left. One that a user has removed does not take the other shares away."""
+        """Check that any exported directory exists. One that a user has removed does not fail the other shares."""
         shares = self._shares()
         present = {name: path for name, path in shares.items() if path.is_dir()}
         if not present:
-            self.resource.log_error(f"there is no folder {next(iter(shares.values()))} any more")
+            self.resource.log_error(f"the directory {next(iter(shares.values()))} is gone")
             return False
         if present.keys() != {each.name for each in self._exports}:
             self._apply(self._assign(self._available_shares()))
@@ -173,7 +177,7 @@ class NFSShare(ResourceType):
         return True
 
     def is_alive(self) -> bool:
-        """Whether a client can look up every share."""
+        """Check that a client can look up every share."""
         if not self.looks_alive():
             return False
         names = {each.name for each in self._exports}
@@ -191,16 +195,20 @@ class NFSShare(ResourceType):
         return on_disk(self.resource, str(self._values()["StateFolder"]))
 
     def _available_shares(self) -> dict[str, Path]:
-        """The shares whose folders exist. A missing one is an error, unless it was served before and others remain."""
+        """Return the shares whose directories exist. A missing one is an error, unless it was served before and others
+        remain.
+        """
         shares, ids = self._shares(), self._unsaved or ExportIds(self._state())
         present = {name: path for name, path in shares.items() if path.is_dir()}
         for name, path in shares.items():
             if name in present:
                 continue
             if not present or not ids.knows(name, path):
-                raise ClusterError("folder-not-found", f"there is no folder {path}: create it, or correct the path")
+                raise ClusterError("folder-not-found", f"there is no directory {path}: create it, or correct the path")
         if gone := [f"{path} (/{name})" for name, path in shares.items() if name not in present]:
-            self.resource.raise_warning("folders", f"these folders are gone, and exported when back: {', '.join(gone)}")
+            self.resource.raise_warning(
+                "folders", f"these directories are gone, and will be exported when they return: {', '.join(gone)}"
+            )
         else:
             self.resource.clear_warning("folders")
         return present
@@ -211,13 +219,13 @@ class NFSShare(ResourceType):
         exports = ids.assign(shares)
         try:
             ids.save()
-        except ClusterError as error:  # Clients must get in to delete files from a full disk.
-            self.resource.log_warning(f"{error.message}; the export ids are saved as soon as there is room")
+        except ClusterError as error:  # Clients must be able to mount a full disk to delete files.
+            self.resource.log_warning(f"{error.message}; the export ids will be saved when there is free space")
             self._unsaved = ids
         return exports
 
     def _apply(self, exports: Sequence[Export]) -> None:
-        """Have the running server export exactly these. After an error it has its previous configuration."""
+        """Make the running server export exactly these. After an error its previous configuration is restored."""
         before, previous = self._configuration, self._exports
         kept = [each for each in previous if each in exports]
         try:
@@ -229,7 +237,7 @@ class NFSShare(ResourceType):
             reason = self._last_error()
             self._signal(self._render(kept), kept, gone={each.name for each in exports if each not in kept})
             self._signal(before, previous)
-            raise ClusterError("not-exported", f"Ganesha has not taken the new exports: {reason}") from error
+            raise ClusterError("not-exported", f"Ganesha did not accept the new exports: {reason}") from error
         self._exports = tuple(exports)
 
     def _signal(self, configuration: str, exports: Sequence[Export], gone: Set[str] = frozenset()) -> None:
@@ -256,7 +264,7 @@ class NFSShare(ResourceType):
 
 
 def last_error(log: str) -> str:
-    """The lines of Ganesha's log that explain a failure. A backtrace, or harmless messages about D-Bus, may follow."""
+    """Return the lines of Ganesha's log that explain a failure, without the backtrace or harmless D-Bus messages."""
     fatal = re.findall(r":FATAL :(.*)", log)[-1:]
     causes = re.findall(r":(?:FSAL|EXPORT|CONFIG) :CRIT :(.*)", log)
     causes = [each for each in causes if not re.search(r"errors in block|Errors processing|is NULL", each)]
@@ -264,7 +272,7 @@ def last_error(log: str) -> str:
 
 
 def _maps_to_ipv6(address: str) -> bool:
-    """Whether Ganesha will read an IPv4 Bind_addr as a mapped IPv6 address, as it does on a node with IPv6.
+    """Return whether Ganesha will read an IPv4 Bind_addr as a mapped IPv6 address, as it does on a node with IPv6.
 
     It binds to that address only if the family of its socket matches, and otherwise to all addresses.
     """
@@ -276,7 +284,7 @@ def _maps_to_ipv6(address: str) -> bool:
 
 
 def _clients(where: str, access: Sequence[tuple[str, str]]) -> Iterator[str]:
-    """The CLIENT blocks of an export. Ganesha drops a whole export if it cannot parse one of them."""
+    """Yield the CLIENT blocks of an export. Ganesha drops a whole export if it cannot parse one of them."""
     yield f"CLIENT {{ Clients = {source_address(where)}; Access_Type = MDONLY_RO; PrivilegedPort = true; }}"
     for who, kind in access:
         names = [who] if who == "*" else _networks(where, who)
@@ -300,7 +308,7 @@ def _settings(
     yield f"NFS_CORE_PARAM {{ Protocols = 4; Bind_addr = {where}; Enable_NLM = false; Enable_RQUOTA = false;"
     # Version 6 exits without this where it lacks CAP_SYS_RESOURCE. Older versions only warn about the unknown name.
     yield "    Allow_Set_Io_Flusher_Fail = true; }"
-    # A lock is lost when its owner was silent for a lease, so it must not be longer than the grace period.
+    # A client that does not renew its NFS lease loses its locks, so the lease must not exceed the grace period.
     yield f"NFSV4 {{ Lease_Lifetime = {grace or 10}; Grace_Period = {grace or 10};"
     yield f'    Server_Scope = "{server}"; Server_Owner = "{server}";'
     yield f'    Graceless = {str(not grace).lower()}; RecoveryRoot = "{state}"; Only_Numeric_Owners = true; }}'
@@ -327,7 +335,7 @@ def _problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
         if not re.fullmatch(r"[\w.-]{1,80}", name) or not name.strip("."):
             yield f"{name!r} cannot be the name of an NFS share: use letters, digits, dots, hyphens and underscores"
         if not path or not path.isprintable() or re.search(r'["\\]', path):
-            yield f'the path {path!r} of {name!r} must be that of a folder, without ", \\ and line breaks'
+            yield f'the path {path!r} of {name!r} must name a directory, without ", \\ and line breaks'
         if name in names:
             yield f"there are two shares {name!r}"
         names.add(name)

@@ -1,8 +1,8 @@
-"""What people type for a share, as text of ``smb.conf``: a text stays a text, or it is refused.
+"""Samba configuration (``smb.conf``): renders share properties literally, or refuses them.
 
-Samba replaces ``%u`` and the like in values, takes a backslash at the end of a line for a promise of more, and knows no
-way to write either as it is. In remarks an invisible character follows them, which ends that; in names and paths, which
-must be true to the letter, they are refused.
+Samba substitutes ``%u`` and similar variables in values, treats a trailing backslash as a line continuation, and cannot
+escape either. In remarks, an invisible character is inserted after them to prevent that. In names and paths, which must
+be exact, they are refused.
 """
 
 from __future__ import annotations
@@ -15,49 +15,51 @@ from typing import Final
 from clussvc.model.monitor_messages import PropertyValue
 
 SHARE_NAME_MAX: Final = 80
-"""As on Windows."""
+"""The same limit as on Windows."""
 NO_LIMIT: Final = (0, 2**32 - 1)
-"""The second one is the -1 of the original."""
+"""The values of MaxUsers that mean unlimited. The second is the -1 of MSCS."""
 CACHING: Final = {0x00: "manual", 0x10: "documents", 0x20: "programs", 0x30: "disable"}
 EVERYONE: Final = "everyone"
 RIGHTS: Final = {"F": "write", "C": "write", "R": "read"}
 _RESERVED: Final = frozenset(("global", "homes", "printers", "print$", "ipc$", "pipe", "mailslot"))
 _GLOBAL: Final = frozenset(("global", "globals"))
-"""Samba takes a section of such a name, with blanks anywhere in it, for the settings of the whole server."""
+"""Samba reads a section with such a name, even with spaces in it, as the global settings."""
 _JOINER: Final = "\N{WORD JOINER}"
 
 
 def problem_with_name(name: str) -> str:
-    """Why no share can have that name; empty: one can."""
+    """Return why no share can have that name; empty if one can."""
     if not 0 < len(name) <= SHARE_NAME_MAX:
         return f"a share has a name of 1 to {SHARE_NAME_MAX} characters"
     if name.casefold() in _RESERVED or name.casefold().replace(" ", "") in _GLOBAL:
         return "the server itself uses that name"
     found = re.search(r'[][%"/\\:|<>+=;,*?]', name)
     if found or not name.isprintable():
-        return f"the name of a share cannot have {found[0]!r} in it" if found else "it has characters that nobody sees"
-    return "a share's name has no blanks at its ends, and no two in a row" if name != " ".join(name.split()) else ""
+        return f"the name of a share cannot have {found[0]!r} in it" if found else "the name has unprintable characters"
+    return (
+        "the name of a share cannot have leading, trailing or repeated spaces" if name != " ".join(name.split()) else ""
+    )
 
 
 def problem_with_path(path: str) -> str:
-    """Why Samba cannot be told that path; empty: it can."""
+    """Return why that path cannot be written into smb.conf; empty if it can."""
     if re.search(r'[%"]', path) or not path.isprintable():
-        return 'Samba cannot be told of a path with % or " or a line break in it'
+        return 'Samba cannot use a path that contains %, " or a line break'
     if "  " in path:
-        return "Samba reads two blanks in a row as one, and would use another folder"
+        return "Samba reads two spaces in a row as one, and would use another directory"
     return (
-        "a path cannot begin or end with a blank, or end with a backslash" if path != path.strip().rstrip("\\") else ""
+        "a path cannot begin or end with a space, or end with a backslash" if path != path.strip().rstrip("\\") else ""
     )
 
 
 def remark(text: str) -> str:
-    """A text that people see as it was typed."""
+    """Escape a remark so that clients display it as it was typed."""
     return re.sub(r"%(?=\S)|\\$| (?= )", lambda found: found[0] + _JOINER, text.strip())
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AccessList:
-    """An access list: who may read, who may write, and who may not come in at all; ``@staff`` is a group of users."""
+    """An access list (ACL) of readers, writers and denied accounts. A name such as ``@staff`` is a user group."""
 
     readers: tuple[str, ...]
     writers: tuple[str, ...]
@@ -65,19 +67,19 @@ class AccessList:
 
     @property
     def users(self) -> tuple[str, ...]:
-        """All users that it names."""
+        """All users in the list."""
         return tuple(who for who in self._named() if not who.startswith("@"))
 
     @property
     def groups(self) -> tuple[str, ...]:
-        """All groups of users that it names."""
+        """All user groups in the list."""
         return tuple(who[1:] for who in self._named() if who.startswith("@"))
 
     def _named(self) -> Iterator[str]:
         return (who for who in (*self.readers, *self.writers, *self.denied) if who.casefold() != EVERYONE)
 
     def lines(self) -> Iterator[str]:
-        """The same for Samba."""
+        """Yield the list as lines of smb.conf."""
         everyone_reads, everyone_writes = (
             any(who.casefold() == EVERYONE for who in those) for those in (self.readers, self.writers)
         )
@@ -91,9 +93,9 @@ class AccessList:
 
 
 def read_access(fields: Sequence[str]) -> AccessList:
-    """Understand ``WHO, grant or deny, F or C or R`` and so on, as the original writes it; nothing: all may do all.
+    """Parse ``WHO, grant or deny, F or C or R`` triples in the notation of MSCS. An empty list allows everything.
 
-    Raises ValueError, in words.
+    Raises ValueError with a message for the user.
     """
     if not fields:
         return AccessList(readers=(), writers=("Everyone",), denied=())
@@ -119,20 +121,20 @@ def read_access(fields: Sequence[str]) -> AccessList:
 
 
 def _listed(names: Sequence[str]) -> str:
-    # With a plus sign it is a group of the system, and never one of NIS, which would be asked for first.
+    # With a plus sign Samba uses only the system's groups, and does not query NIS first.
     return ", ".join(f'"{who.replace("@", "+", 1) if who.startswith("@") else who}"' for who in names)
 
 
 def access_of(values: Mapping[str, PropertyValue]) -> AccessList:
-    """The property Security. Raises ValueError."""
+    """Parse the property Security. Raises ValueError."""
     fields = values.get("Security")
     return read_access([str(word).strip() for word in fields] if isinstance(fields, tuple) else [])
 
 
 def global_section(name: str, addresses: Sequence[str], port: int, state: str, directory: str) -> str:
-    """A server of its own beside others: what follows its group is in ``state``, the rest in ``folder``."""
+    """Return the global section of an isolated server. Data that move with the group are in ``state``."""
     lines = (
-        # The same on every node, since the accounts belong to it; the protocol knows no longer one.
+        # The same on every node, because the accounts belong to it. NetBIOS allows at most 15 characters.
         f"netbios name = {re.sub('[^A-Za-z0-9-]', '', name.partition('.')[0])[:15].upper() or 'FILES'}",
         "server role = standalone server",
         f"interfaces = {' '.join(addresses)}",
@@ -156,7 +158,7 @@ def global_section(name: str, addresses: Sequence[str], port: int, state: str, d
 
 
 def section(name: str, path: str, values: Mapping[str, PropertyValue]) -> str:
-    """One share, with the properties of a File Share."""
+    """Return the section of one share, from the properties of a File Share."""
     users = values.get("MaxUsers", 0)
     lines = [
         f"path = {path}",
@@ -171,18 +173,18 @@ def section(name: str, path: str, values: Mapping[str, PropertyValue]) -> str:
 
 
 def problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
-    """What is wrong with the properties of a File Share, in sentences."""
+    """Yield the problems with the properties of a File Share."""
     name, path = str(values.get("ShareName") or ""), str(values.get("Path") or "")
     if reason := problem_with_name(name):
         yield f"ShareName is {name!r}: {reason}"
     if reason := problem_with_path(path):
         yield f"Path is {path!r}: {reason}"
     if not str(values.get("Remark") or "").isprintable():
-        yield "Remark has a line break or other characters that nobody sees; give one line"
+        yield "Remark has a line break or other unprintable characters; give one line"
     if values.get("CSCCache") not in CACHING:
-        yield "CSCCache is none of 0 (manual), 16 (documents), 32 (programs), 48 (no caching)"
+        yield "CSCCache must be 0 (manual), 16 (documents), 32 (programs) or 48 (no caching)"
     if values.get("ShareSubDirs") and values.get("IsDfsRoot"):
-        yield "ShareSubDirs and IsDfsRoot exclude each other: a DFS root holds links, not shared folders"
+        yield "ShareSubDirs and IsDfsRoot exclude each other: a DFS root holds links, not shared directories"
     try:
         access_of(values)
     except ValueError as error:

@@ -1,7 +1,7 @@
-"""Decides which directory gets a share name that several of them want.
+"""SMB share name conflicts: decides which directory gets a name that several of them request.
 
-A configured ShareName comes first, then the subfolder that was shared first. The order is recorded in the server's
-state directory, so the result does not depend on the node, or on the order in which the shares come online there.
+A configured ShareName comes first, then the subdirectory that was shared first. The order is recorded in the server's
+state directory, so the result depends neither on the node nor on the order in which the shares come online.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class NameRequest(NamedTuple):
 
     @property
     def key(self) -> tuple[str, str, bool]:
-        """What identifies it when its name changes, as with HideSubDirShares."""
+        """The identity of the request, which survives a change of its name, as with HideSubDirShares."""
         return self.resource, self.path, self.configured
 
 
@@ -67,7 +67,7 @@ def choose(state: Path, online: Mapping[str, Sequence[tuple[str, str]]], before:
 
 
 def _is_kept(request: NameRequest, online: Collection[str], with_subfolders: Collection[str]) -> bool:
-    """Whether a request that is not made now keeps its rank: its resource is offline, or shares no subfolder now."""
+    """Return whether an absent request keeps its rank: its resource is offline, or shares no subdirectory now."""
     return request.resource not in (online if request.configured else with_subfolders)
 
 

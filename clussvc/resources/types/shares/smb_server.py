@@ -1,15 +1,15 @@
-"""The Samba server of one virtual name on this node, as the resources around it see it.
+"""Samba server (smbd) of one virtual name on this node, shared by a File Server and its File Shares.
 
-One resource starts and ends it; others add their shares to its settings and take them out. They may live in several
-monitors, so they meet in a folder of the node that is called after the address::
+One resource starts and stops the server, and others add and remove their shares. They may run in different monitors, so
+they share a directory on the node that is named after the address::
 
-    smb-192.0.2.10/global       what the server was started with
+    smb-192.0.2.10/global       the settings with which the server was started
     smb-192.0.2.10/shares/ID    the shares of one resource
     smb-192.0.2.10/holders      the directory that has each share name
-    smb-192.0.2.10/smb.conf     the settings and the shares, whole at every moment
+    smb-192.0.2.10/smb.conf     the settings and the shares, replaced atomically
 
-What must follow the group (passwords, the identity of the server, its log) is in the *state folder* on the disk, and
-so is a link to ``smb.conf``, by which administrators reach the server: ``smbpasswd -c /srv/data/.samba/smb.conf``.
+Data that must move with the group (passwords, the server's identity, its log) are in the *state directory* on the disk.
+It also has a link to ``smb.conf`` for administrators: ``smbpasswd -c /srv/data/.samba/smb.conf``.
 """
 
 from __future__ import annotations
@@ -46,46 +46,49 @@ STATE_FOLDER: Final = PropertyInfo(
     name="StateFolder",
     kind="S",
     default=".samba",
-    doc="Where passwords and the server's identity are kept; they must follow the group, so it lies on its disk.",
+    doc="The directory for passwords and the server's identity. It must move with the group, so keep it on the "
+    "group's disk.",
 )
 SOCKET_PATH_MAX: Final = 107
 POLL_INTERVAL_MS: Final = 20
 REMEDY: Final = (
-    "install the package samba, and end what serves SMB there; that of the node itself with"
-    " 'systemctl disable --now smbd'"
+    "install the package samba, and stop any other SMB server at that address; for the node's own, run 'systemctl "
+    "disable --now smbd'"
 )
 REPLY_TIMEOUT_S: Final = 2.0
 CONTROL_TIMEOUT_S: Final = 3.0
 
 RunControl = Callable[[Sequence[str]], object]
-"""Runs a command to its end."""
+"""A function that runs a command to completion."""
 
 
 class SmbServer:
-    """The server whose folder that is."""
+    """A Samba server, identified by its run directory."""
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
         self.settings = directory / "smb.conf"
         self._claim = -1
-        """The opened folder, locked: whoever runs the server has it until it ends, or its monitor does."""
+        """The locked descriptor of the directory. The resource that runs the server holds it until it or its monitor
+        ends.
+        """
         self._process: Process | None = None
 
     @property
     def exists(self) -> bool:
-        """Whether it was started and not yet ended."""
+        """Whether the server was started and has not been stopped."""
         return self.settings.exists()
 
     # --- for the resource that runs it --------------------------------------------------------------------------------
 
     def start(self, resource: Resource) -> None:
-        """Start it for a resource, and return when it answers."""
+        """Start the server for a resource, and wait until it replies."""
         where = addresses(resource)
         self.directory.mkdir(mode=0o755, exist_ok=True)
         if not self._is_claimed():
             raise ClusterError(
                 "port-taken",
-                f"another resource runs the server at {where[0]}: let all shares there depend on one File Server",
+                f"another resource runs the server at {where[0]}: make all shares there depend on one File Server",
             )
         taken = missing(programs=PROGRAMS, ports=(PORT,), address=where[0])
         if taken:
@@ -98,7 +101,7 @@ class SmbServer:
         self._write_smb_conf()
         link_from_disk(resource, state / "smb.conf", self.settings)
         try:
-            # It ends its whole process group when it ends, and has one of its own here.
+            # smbd kills its whole process group when it exits, and has its own here.
             self._process = resource.start_process(
                 ["smbd", "--foreground", "--no-process-group", "-s", str(self.settings)]
             )
@@ -108,20 +111,20 @@ class SmbServer:
             raise
 
     def stop(self, resource: Resource, grace_ms: int) -> None:
-        """End it; without a grace at once."""
+        """Stop the server, or kill it if ``grace_ms`` is 0."""
         if self._process is not None and grace_ms:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(self._process.pid, signal.SIGTERM)
-            # The main process ends the others, sooner than they could be looked for.
+            # The main process stops its children faster than we could find them.
             self._process.wait(grace_ms)
         resource.stop_processes(grace_ms)
         self.remove()
 
     def remove(self) -> None:
-        """Forget it, when its processes are gone; unless it belongs to another resource by now."""
+        """Remove the run directory after the processes are gone, unless another resource owns it by now."""
         if not self._is_claimed():
             return
-        # In one step for the shares, which may be taking themselves out.
+        # Rename it atomically, because shares may be removing themselves.
         aside = self.directory.with_name(f".{self.directory.name}-{secrets.token_hex(4)}")
         try:
             with contextlib.suppress(FileNotFoundError):
@@ -129,18 +132,18 @@ class SmbServer:
         finally:
             claim, self._claim = self._claim, -1
             os.close(claim)
-        # Some disks take long for it, and a group may be waiting.
+        # Deleting is slow on some disks, and a group may be waiting.
         threading.Thread(target=shutil.rmtree, args=(aside, True), daemon=True).start()
 
     def _is_claimed(self) -> bool:
-        """False: another has the folder, or there is none. All shares of a dead monitor come for it at once."""
+        """Lock the directory. False if it is locked or missing; all shares of a dead monitor try this at once."""
         if self._claim >= 0:
             return True
         with contextlib.suppress(BlockingIOError, FileNotFoundError), contextlib.ExitStack() as unless_ours:
             opened = os.open(self.directory, os.O_RDONLY | os.O_DIRECTORY)
             unless_ours.callback(os.close, opened)
             fcntl.flock(opened, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            # Who had it before may have put it aside meanwhile.
+            # The previous holder may have renamed it meanwhile.
             if os.path.samestat(os.fstat(opened), self.directory.stat()):
                 unless_ours.pop_all()
                 self._claim = opened
@@ -149,14 +152,14 @@ class SmbServer:
     def _make_directories(self, state: Path) -> None:
         reason = problem_with_path(str(state))
         if not state.parent.is_dir():
-            reason = f"the folder {state.parent} is not there"
+            reason = f"the directory {state.parent} does not exist"
         if len(os.fsencode(f"{state}/private/msg.sock/{1 << 22}")) > SOCKET_PATH_MAX:
-            reason = "the path is too long for the sockets that Samba makes there"
+            reason = "the path is too long for the sockets that Samba creates there"
         if reason:
             raise ClusterError("bad-state-folder", f"StateFolder is {str(state)!r}: {reason}")
         for directory in (state, state / "private", state / "state"):
             directory.mkdir(mode=0o700, exist_ok=True)
-        # Of a monitor that was killed there may be something left.
+        # A killed monitor may have left renamed directories.
         for left in self.directory.parent.glob(f".{self.directory.name}-*"):
             shutil.rmtree(left, ignore_errors=True)
         (self.directory / "holders").unlink(missing_ok=True)
@@ -167,47 +170,47 @@ class SmbServer:
     # --- for the shares -----------------------------------------------------------------------------------------------
 
     def set_shares(self, resource: ResourceId, sections: Mapping[str, str]) -> None:
-        """Let these be the shares of that resource, by their names: its own first, then those of subfolders.
+        """Set the share sections of a resource, by name: its own first, then those of subdirectories.
 
-        Raises ClusterError(``share-exists``), and FileNotFoundError when the server has ended meanwhile.
+        Raises ClusterError(``share-exists``), and FileNotFoundError if the server has stopped meanwhile.
         """
         with self._locked():
             name = next(iter(sections))
             if self.configured().get(name.casefold(), (resource, ""))[0] != resource:
                 raise ClusterError(
                     "share-exists",
-                    f"the server has a share {name!r} already, of another File Share: give this one another"
-                    " ShareName, or a File Server with an address of its own",
+                    f"another File Share already has the name {name!r} on this server: give this one another "
+                    "ShareName, or a File Server with its own address",
                 )
             (self.directory / "shares" / _file_name(resource)).write_text("".join(sections.values()))
             self._choose_holders()
             self._write_smb_conf()
 
     def configured(self) -> dict[str, tuple[str, str]]:
-        """The resource id and the section of each ShareName, by that name in folded case."""
+        """Return the resource id and the section of each ShareName, by that name in folded case."""
         files = (self.directory / "shares").iterdir()
         firsts = ((file, each) for file in files for each in list(_sections(file).items())[:1])
         return {name.casefold(): (unquote(file.name), text) for file, (name, text) in firsts}
 
     def displaced(self, resource: ResourceId) -> dict[str, str]:
-        """The subfolder shares of that resource which are not served, each with the directory that has its name."""
+        """Return the resource's subdirectory shares that are not served, each with the directory that has its name."""
         with self._locked():
             served, holders = _sections(self.settings), self._holders()
             own = _sections(self.directory / "shares" / _file_name(resource))
         return {name: holders.get(name.casefold(), "") for name, text in own.items() if served.get(name) != text}
 
     def reassign_names(self) -> None:
-        """Pass on the names of offline shares whose directories are gone."""
+        """Reassign the names of offline shares whose directories are gone."""
         with self._locked():
             if self._choose_holders():
                 self._write_smb_conf()
 
     def has(self, resource: ResourceId) -> bool:
-        """Whether the shares of that resource are there."""
+        """Return whether the server has the shares of that resource."""
         return (self.directory / "shares" / _file_name(resource)).exists()
 
     def remove_shares(self, resource: ResourceId, run_control: RunControl) -> None:
-        """No share of that resource is served afterwards; files that are open in other shares stay open."""
+        """Remove and close the shares of that resource. Files that are open in other shares stay open."""
         file = self.directory / "shares" / _file_name(resource)
         try:
             with self._locked():
@@ -216,13 +219,13 @@ class SmbServer:
                 file.unlink()
                 self._write_smb_conf()
         except FileNotFoundError:
-            return  # The server ends, too.
+            return  # The server is stopping too.
         self.reload(run_control)
         for name in names:
             run_control(self._control("close-share", name))
 
     def reload(self, run_control: RunControl) -> None:
-        """Have clients that are connected see what has changed; new ones do anyway."""
+        """Reload the configuration for connected clients. New connections read it anyway."""
         run_control(self._control("reload-config"))
 
     def _control(self, *message: str) -> list[str]:
@@ -254,7 +257,7 @@ class SmbServer:
         return holders != before
 
     def _write_smb_conf(self) -> None:
-        """Write smb.conf. Users name the subfolders, so one is served only if it holds its name."""
+        """Write smb.conf. Users choose the names of subdirectories, so one is served only if it holds its name."""
         files = [list(_sections(file).items()) for file in sorted((self.directory / "shares").iterdir())]
         holders = self._holders()
         chosen = {name.casefold(): text for sections in files for name, text in sections[:1]}
@@ -267,13 +270,13 @@ class SmbServer:
 
 
 def server_at(resource: Resource) -> SmbServer:
-    """The server of the address on which the resource depends; of several, where one runs, or else of the first."""
+    """Return the server for the resource's addresses: the first one that runs, or else that of the first address."""
     all_of_them = [SmbServer(node_run_directory(resource) / f"smb-{address}") for address in addresses(resource)]
     return next((server for server in all_of_them if server.exists), all_of_them[0])
 
 
 def smb_responds(address: str) -> bool:
-    """Whether a server of SMB answers there: it is asked which form of the protocol it speaks. Raises OSError."""
+    """Return whether an SMB server at the address replies to a NEGOTIATE request. Raises OSError."""
     dialects = (0x0202, 0x0210)
     head = struct.pack("<4sHHIHHIIQIIQ16x", b"\xfeSMB", 64, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0)
     request = head + struct.pack("<HHHHI16xQ2H", 36, len(dialects), 1, 0, 0, 0, *dialects)
@@ -283,13 +286,13 @@ def smb_responds(address: str) -> bool:
 
 
 def run_control_standalone(argv: Sequence[str]) -> None:
-    """For ``clean``. A server that does not listen has no clients either."""
+    """Run smbcontrol without a resource, for ``clean``. Errors are ignored: an unresponsive server has no clients."""
     with contextlib.suppress(OSError, subprocess.SubprocessError):
         subprocess.run(argv, timeout=CONTROL_TIMEOUT_S, check=False, capture_output=True, stdin=subprocess.DEVNULL)
 
 
 def _sections(file: Path) -> dict[str, str]:
-    """The text of each section by its name, in their order."""
+    """Return the text of each section by its name, in file order."""
     return {found[1]: found[0] for found in re.finditer(r"^\[(.*)\]\n(?: .*\n)*", file.read_text(), re.MULTILINE)}
 
 

@@ -1,7 +1,6 @@
-"""The process of a Distributed Transaction Coordinator: :mod:`clussvc.resources.types.transactions.two_phase_commit`
-over HTTP.
+"""HTTP server process of a Distributed Transaction Coordinator, in front of :mod:`.two_phase_commit`.
 
-It finds the properties of its resource in CLUSSVC_SETTINGS. The requests: docs/how-to/distributed-transactions.md.
+It reads the resource's properties from CLUSSVC_SETTINGS. docs/how-to/distributed-transactions.md describes the API.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ Response = tuple[int, dict[str, object]]
 
 
 class CoordinatorApi:
-    """What is answered."""
+    """The coordinator's HTTP API."""
 
     def __init__(self, coordinator: Coordinator, token: str) -> None:
         self.coordinator = coordinator
@@ -41,7 +40,7 @@ class CoordinatorApi:
         self._wanted = f"Bearer {token}".encode()
 
     def handle(self, method: str, target: str, authorization: str) -> Response:
-        """Of one request."""
+        """Handle one request, and return the status and the JSON body."""
         if not hmac.compare_digest(authorization.encode(), self._wanted):
             return 401, {"error": "send the Token of the resource as 'Authorization: Bearer TOKEN'"}
         path, _, query = target.partition("?")
@@ -57,11 +56,15 @@ class CoordinatorApi:
                 return self._state(transaction)
             case "POST", ["transactions", transaction, "commit"]:
                 return self._commit(transaction, ",".join(parse_qs(query).get("in", [])).split(","))
-        return 404, {"error": "there are /status, /transactions and /transactions/ID with /commit?in=A,B and /abort"}
+        return 404, {
+            "error": "not found; use /status, /transactions, or /transactions/ID with /commit?in=A,B or /abort"
+        }
 
     def _commit(self, transaction: str, parts: list[str]) -> Response:
         if not set(parts) <= self.coordinator.databases.keys():
-            return 400, {"error": f"name its databases, of these: ?in={','.join(self.coordinator.databases)}"}
+            return 400, {
+                "error": f"name the transaction's databases, from these: ?in={','.join(self.coordinator.databases)}"
+            }
         try:
             self.coordinator.commit(transaction, parts)
         except PartsOmitted as omitted:
@@ -70,7 +73,7 @@ class CoordinatorApi:
             )
             return 409, {"error": reason, "id": transaction, "state": self.coordinator.state(transaction)}
         except psycopg.Error as error:
-            return 503, {"error": f"a database cannot be asked; ask again, or abort: {error}"}
+            return 503, {"error": f"a database cannot be queried; retry, or abort: {error}"}
         return self._state(transaction, pending=self.coordinator.resolve(parts, transaction))
 
     def _state(self, transaction: str, **more: object) -> Response:
@@ -86,7 +89,7 @@ class _Request(BaseHTTPRequestHandler):
             api = cast(CoordinatorApi, self.server)
             status, answer = api.handle(self.command, self.path, self.headers.get("Authorization", ""))
         except sqlite3.Error as error:
-            print(f"its log cannot be written: {error}", flush=True)
+            print(f"the transaction log cannot be written: {error}", flush=True)
             os._exit(1)
         body = json.dumps(answer).encode() + b"\n"
         self.send_response_only(status)
@@ -107,7 +110,7 @@ def _accept_loop(listener: socket.socket, api: Any) -> None:
 
 
 def serve(settings: Mapping[str, Any]) -> None:
-    """Until it is ended, which may be at any moment."""
+    """Serve until the process is killed, which is safe at any moment."""
     coordinator = Coordinator(Path(settings["Log"]), settings["Databases"], timeout_s=settings["TransactionTimeout"])
     api = CoordinatorApi(coordinator, settings["Token"])
     family = socket.AF_INET6 if ":" in settings["Address"] else socket.AF_INET
@@ -123,4 +126,4 @@ if __name__ == "__main__":
     try:
         serve(json.loads(os.environ.pop("CLUSSVC_SETTINGS")))
     except sqlite3.Error as error:
-        sys.exit(f"its log cannot be used: {error}")
+        sys.exit(f"the transaction log cannot be used: {error}")

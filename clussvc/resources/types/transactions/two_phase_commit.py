@@ -1,14 +1,16 @@
-"""Two-phase commit over PostgreSQL's prepared transactions.
+"""Two-phase commit (2PC) over PostgreSQL's prepared transactions.
 
-An application begins a transaction here, prepares its part in each database under the name ``ID:DATABASE``, and asks
-for the commit. The log decides, once: a transaction goes from *open* to *committed* or to *aborted*, and that is on the
-disk before any database hears of it. Committed is only what all its databases have prepared. Everything else follows
-from the log and may be repeated at any time, by this process or by its successor on another node.
+An application begins a transaction here, prepares its part in each database under the name ``ID:DATABASE``, and
+requests the commit. The decision is made once, in the transaction log: a transaction goes from *open* to *committed* or
+*aborted*, and that is on disk before any database is told. A transaction is committed only if all its databases have
+prepared it. Everything else follows from the transaction log and may be repeated at any time, by this process or by its
+successor on another node.
 
 All prepared parts of a transaction share its outcome. A commit that omits a part is refused. A part that turns up after
 the commit, because it was prepared late or its database was unreachable, is committed as well.
 
-What the log does not know is never touched: it may be another coordinator's, or the log may be the wrong one.
+A prepared transaction that is not in the transaction log is never touched. It may belong to another coordinator, or the
+log may be the wrong one.
 """
 
 from __future__ import annotations
@@ -28,11 +30,11 @@ from psycopg import sql
 
 OPEN, COMMITTED, ABORTED = "open", "committed", "aborted"
 RETENTION_S: Final = 7 * 86_400
-"""For how long an outcome can be asked for."""
+"""Time for which the outcome of a transaction can be queried."""
 CONNECT_TIMEOUT_S: Final = 5
 PREPARED: Final = "select gid from pg_prepared_xacts where database = current_database()"
 PARTS: Final = "select gid, database = current_database() from pg_prepared_xacts where starts_with(gid, %s)"
-"""The parts of one transaction on a whole server, which may have databases that the coordinator does not know."""
+"""Query for the parts of one transaction on a whole server, which may have databases unknown to the coordinator."""
 ID_LENGTH: Final = len("clussvc-") + 32
 
 
@@ -44,10 +46,10 @@ class PartsOmitted(Exception):
 
 
 class Coordinator:
-    """May be used from many threads. Raises sqlite3.Error when its log cannot be written; nothing was decided then."""
+    """Thread-safe coordinator. Raises sqlite3.Error if its log cannot be written; nothing was decided then."""
 
     def __init__(self, log: Path, databases: Mapping[str, str], *, timeout_s: int) -> None:
-        """``databases``: how libpq reaches each, by its name here."""
+        """``databases`` maps the name of each database to its libpq connection string."""
         self.databases = databases
         self._timeout_s = timeout_s
         self._lock = threading.Lock()
@@ -60,17 +62,17 @@ class Coordinator:
         )
 
     def begin(self) -> str:
-        """The ID of a new one."""
+        """Begin a transaction and return its id."""
         made = f"clussvc-{uuid.uuid4().hex}"
         self._execute("insert into transactions values (?, ?, ?, '[]')", made, OPEN, time.time())
         return made
 
     def state(self, transaction: str) -> str:
-        """Empty: it is not known."""
+        """Return the state of a transaction; empty if it is unknown."""
         return "".join(state for (state,) in self._execute("select state from transactions where id = ?", transaction))
 
     def commit(self, transaction: str, parts: Collection[str]) -> None:
-        """Decide an open one.
+        """Decide an open transaction: commit it if all named parts are prepared, and abort it otherwise.
 
         Raises psycopg.Error if a named database cannot be queried, and PartsOmitted. In both cases it stays open.
         """
@@ -90,7 +92,7 @@ class Coordinator:
         self._decide(transaction, COMMITTED, parts)
 
     def abort(self, transaction: str) -> None:
-        """Decide an open one."""
+        """Abort a transaction if it is open."""
         self._decide(transaction, ABORTED, ())
 
     def _decide(self, transaction: str, state: str, parts: Collection[str]) -> None:
@@ -98,7 +100,9 @@ class Coordinator:
         self._execute(change, state, json.dumps(list(parts)), transaction, OPEN)
 
     def resolve(self, names: Collection[str], only: str = "") -> dict[str, str]:
-        """Carry out in these databases what was decided, of all transactions or of one; where that failed, and why."""
+        """Apply the decisions in these databases, for all transactions or ``only`` one. Return the errors by
+        database.
+        """
         errors = {}
         for name in names:
             try:
@@ -126,7 +130,7 @@ class Coordinator:
         return ""
 
     def sweep(self) -> dict[str, str]:
-        """Give up what has been open for too long, resolve everything, and forget what is old and done everywhere."""
+        """Abort expired transactions, resolve all others, and delete old ones that are resolved everywhere."""
         now_s = time.time()
         overdue = "update transactions set state = ? where state = ? and begun < ?"
         self._execute(overdue, ABORTED, OPEN, now_s - self._timeout_s)
@@ -138,7 +142,7 @@ class Coordinator:
         return errors
 
     def _parts(self, name: str, transaction: str) -> dict[str, bool]:
-        """The prepared parts on the server of a database, each with whether it is in that database."""
+        """Return the prepared parts on the server of a database, each with whether it is in that database."""
         with self._connect(name) as database:
             return dict(database.execute(PARTS, [transaction]).fetchall())
 

@@ -24,12 +24,12 @@ HEADER_BYTES: Final = 512
 
 
 def format_of(disk: str) -> str:
-    """The format in which QEMU opens the disk."""
+    """Return the format in which QEMU opens the disk."""
     return "qcow2" if disk.endswith(".qcow2") else "raw"
 
 
 def format_problem(path: Path) -> str:
-    """Why the image would be misread as a raw disk; empty if it would not, or cannot be read on this node."""
+    """Return why the image would be misread as a raw disk; empty if it would not, or cannot be read on this node."""
     if path.name.endswith((".qcow2", ".raw")):
         return ""
     try:
@@ -55,7 +55,7 @@ def format_problem(path: Path) -> str:
 
 
 def identity(path: Path) -> tuple[int, ...]:
-    """A value that changes when the path comes to name another file or device; empty if it names none."""
+    """Return a value that changes when the path comes to name another file or device; empty if it names none."""
     try:
         found = path.stat()
     except OSError:

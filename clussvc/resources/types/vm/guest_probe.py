@@ -1,4 +1,4 @@
-"""The policy for a guest that does not answer at its Probe address, and the detection of its reboots."""
+"""Guest health probe: the policy for a guest that does not answer at its Probe address, and reboot detection."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ RESETS_MAX: Final = 3
 
 
 class ProbeAction(Enum):
-    """What to do about a probe that has failed."""
+    """The reaction to a failed probe."""
 
     WARN = auto()
     WAIT = auto()
@@ -62,7 +62,7 @@ class ResetWatch:
         self._partial = b""
 
     def was_reset(self) -> bool:
-        """Whether the guest has rebooted since the previous call."""
+        """Return whether the guest has rebooted since the previous call."""
         with contextlib.suppress(OSError):
             self._partial += self._socket.recv(LINE_BYTES_MAX)
         *lines, self._partial = self._partial.split(b"\n")

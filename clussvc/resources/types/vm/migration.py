@@ -1,8 +1,9 @@
-"""Both ends of the live migration of a virtual machine; docs/decisions/live-migration.md has the steps and the proof.
+"""Live migration of a virtual machine, source and destination side. See docs/decisions/live-migration.md.
 
-They speak through the log, by a secret property: ``awaited EPOCH KEY ADDRESS PORT``, then ``sent EPOCH KEY``. The key
-is new with each QEMU that waits, and also encrypts the memory on its way. Its random part is followed by a digest of
-the receiver's virtual hardware, which the sender compares with its own. Release 0.2.0 treats the whole key as opaque.
+The two sides communicate through the replicated log, in a secret property: ``awaited EPOCH KEY ADDRESS PORT``, then
+``sent EPOCH KEY``. Each receiving QEMU has a new key, which also encrypts the memory in transit. Its random part is
+followed by a digest of the receiver's virtual hardware, which the sender compares with its own. Release 0.2.0 treats
+the whole key as opaque.
 """
 
 from __future__ import annotations
@@ -24,11 +25,11 @@ RANDOM_DIGITS: Final = 64
 HANDSHAKE_TIMEOUT_MS: Final = 15_000
 BYTES_PER_S: Final = 1 << 30
 DOWNTIME_MS: Final = 100
-"""QEMU stops the guest when it expects to send the rest within that."""
+"""QEMU pauses the guest when it expects to send the remaining memory within this time."""
 
 
 class QemuMigration:
-    """Of one resource on this node."""
+    """One side of the live migration of one resource."""
 
     def __init__(self, resource: Resource) -> None:
         self._resource = resource
@@ -36,21 +37,25 @@ class QemuMigration:
         self._key_file = self._directory / "keys.psk"
 
     def listen(self, epoch: int, address: str, port: int, hardware: str) -> None:
-        """Have the QEMU listen that was started for it, and say where."""
+        """Make the receiving QEMU listen, and publish its address and key."""
         key = secrets.token_hex(RANDOM_DIGITS // 2) + hardware
-        self._set_up_tls(key, "server", "late-block-activate")  # It leaves the disks alone until it may run.
+        self._set_up_tls(key, "server", "late-block-activate")  # It does not touch the disks until it may run.
         self._qmp("migrate-incoming", uri=f"tcp:{with_port(address, port)}")
         port = self._qmp("query-migrate")["socket-address"][0]["port"]
         self._resource.properties[HANDSHAKE_PROPERTY] = f"awaited {epoch} {key} {address} {port}"
 
     def send(self, epoch: int, limit_ms: int, hardware: str) -> None:
-        """Returns when the guest has stopped here for good. Raises ClusterError; then nobody uses what was sent."""
+        """Send the guest, and return when it has stopped here for good. After a ClusterError the sent state is never
+        used.
+        """
         try:
             key, address, port = self._resource.wait_until(
                 lambda: self._destination(epoch), limit_ms=HANDSHAKE_TIMEOUT_MS, every_ms=10
             )
         except ClusterError as error:
-            raise ClusterError("not-migrated", "no other node has got ready for it; its events say why") from error
+            raise ClusterError(
+                "not-migrated", "no other node became ready to receive it; see that node's events"
+            ) from error
         if key[RANDOM_DIGITS:] not in ("", hardware):
             raise ClusterError("not-migrated", "the next owner would run it with other hardware or other disks")
         self._set_up_tls(key, "client", "auto-converge")
@@ -60,14 +65,16 @@ class QemuMigration:
         except OSError as error:
             raise ClusterError("not-migrated", f"{with_port(address, port)} cannot be reached: {error}") from error
         if outcome["status"] != "completed":
-            raise ClusterError("not-migrated", outcome.get("error-desc", "the other QEMU has not taken it"))
+            raise ClusterError("not-migrated", outcome.get("error-desc", "the destination QEMU did not accept it"))
         self._resource.properties[HANDSHAKE_PROPERTY] = f"sent {epoch} {key}"
         self._resource.log_information(
-            f"it was sent in {outcome['total-time']} ms, and stood still for {outcome['downtime']} ms of them"
+            f"migrated in {outcome['total-time']} ms, with a downtime of {outcome['downtime']} ms"
         )
 
     def _transfer(self, address: str, port: int, limit_ms: int) -> dict[str, Any]:
-        """Over a connection of ours: with its own, QEMU and its guest can hang for as long as the other end does."""
+        """Migrate over a connection that we own. With its own, QEMU and the guest can hang as long as the other end
+        does.
+        """
         with socket.create_connection((address, port), HANDSHAKE_TIMEOUT_MS / 1000) as connection:
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, HANDSHAKE_TIMEOUT_MS)
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -82,7 +89,7 @@ class QemuMigration:
         return {**outcome, "error-desc": "it took longer than its MigrationTimeout"}
 
     def has_arrived(self, epoch: int) -> bool:
-        """Whether the QEMU here has the very state in which the guest stopped under the owner just before."""
+        """Return whether the local QEMU has exactly the state in which the guest stopped on the previous owner."""
         with contextlib.suppress(OSError, ClusterError):
             key = self._key_file.read_text().partition(":")[2].strip()
             if self._resource.properties.get(HANDSHAKE_PROPERTY) == f"sent {epoch} {key}":
@@ -91,7 +98,7 @@ class QemuMigration:
         return False
 
     def forget(self) -> None:
-        """No QEMU waits here any more."""
+        """Delete the key, because no QEMU waits here any more."""
         self._key_file.unlink(missing_ok=True)
 
     def _destination(self, epoch: int) -> list[str]:
@@ -99,7 +106,7 @@ class QemuMigration:
         return fields[2:] if len(fields) == 5 and fields[:2] == ["awaited", str(epoch)] else []
 
     def _outcome(self) -> dict[str, Any]:
-        """Empty while it is under way."""
+        """Return the result of the migration; empty while it is in progress."""
         try:
             found: dict[str, Any] = self._qmp("query-migrate")
         except ClusterError as error:
@@ -110,7 +117,7 @@ class QemuMigration:
         write_atomically(self._key_file, f"qemu:{key}\n".encode(), mode=0o600)
         self._qmp("object-add", qom_type="tls-creds-psk", id=end, endpoint=end, dir=str(self._directory))
         self._qmp("migrate-set-parameters", tls_creds=end)
-        # By the way back the sender learns whether it was understood, while it can still go on itself.
+        # The return path tells the sender whether the receiver loaded the state, while it can still resume the guest.
         wanted = [{"capability": each, "state": True} for each in (capability, "return-path")]
         self._qmp("migrate-set-capabilities", capabilities=wanted)
 

@@ -1,4 +1,4 @@
-"""Asking a QEMU through the socket of its machine protocol (QMP): lines of JSON, one session a question."""
+"""QMP (QEMU Machine Protocol) client: lines of JSON over a Unix socket, with one session for each command."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ LINE_BYTES_MAX: Final = 1 << 20
 
 
 def open_session(directory: Path, name: str) -> socket.socket:
-    """A QMP session at the socket of that name, ready for commands and events. Raises OSError."""
+    """Open a QMP session at the named socket, ready for commands and events. Raises OSError."""
     near = os.open(directory, os.O_PATH)  # The path of a socket must be short.
     session = socket.socket(socket.AF_UNIX)
     try:
@@ -32,7 +32,7 @@ def open_session(directory: Path, name: str) -> socket.socket:
 
 
 def qmp_command(directory: Path, command: str, *descriptors: int, **arguments: object) -> Any:
-    """What the one in that folder returns. Raises ClusterError: ``no-answer``, ``command-failed``."""
+    """Run a command on the QEMU in that directory. Raises ClusterError: ``no-answer``, ``command-failed``."""
     request = {"execute": command, "id": 1, "arguments": {k.replace("_", "-"): v for k, v in arguments.items()}}
     try:
         with open_session(directory, SOCKET) as session, session.makefile("rb") as lines:

@@ -1,6 +1,6 @@
-"""Virtual Machine: a guest of QEMU, which goes on running through a planned move.
+"""Virtual Machine resource type: a QEMU/KVM guest, with live migration on planned moves.
 
-There is no libvirt between: its daemon would own the process, which then would not end with the node's lease.
+libvirt is not used. Its daemon would own the process, which would then not be killed when the node's lease expires.
 """
 
 from __future__ import annotations
@@ -52,46 +52,69 @@ RELOADABLE: Final = frozenset(("probe", "probetimeout", "shutdowntimeout", "migr
 
 
 class VirtualMachine(ServerType):
-    """See the module."""
+    """A QEMU guest."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="Virtual Machine",
-        description="A guest of QEMU. It is started anew after a failure, and keeps running through a planned move.",
+        description="A QEMU guest. It is rebooted after a failure, and live-migrated in a planned move.",
         private=(
             PropertyInfo(
                 name="Disks",
                 kind="M",
                 required=True,
-                doc="Devices or files, raw or named *.qcow2, that all nodes reach. They may instead lie on a Physical"
-                " Disk on which it depends; then a move shuts it down.",
+                doc="Devices or files, raw or named *.qcow2, that all nodes can access. They may instead be on a "
+                "Physical Disk on which the resource depends; a move then shuts the guest down.",
             ),
-            PropertyInfo(name="MemoryMB", kind="D", default=1024, minimum=8, doc="Of the guest."),
-            PropertyInfo(name="Processors", kind="D", default=1, minimum=1, maximum=1024, doc="Of the guest."),
-            PropertyInfo(name="Bridges", kind="M", default=(), doc="A card for each: BRIDGE or BRIDGE=MAC-ADDRESS."),
+            PropertyInfo(name="MemoryMB", kind="D", default=1024, minimum=8, doc="The guest's memory."),
+            PropertyInfo(
+                name="Processors", kind="D", default=1, minimum=1, maximum=1024, doc="The guest's number of processors."
+            ),
+            PropertyInfo(
+                name="Bridges",
+                kind="M",
+                default=(),
+                doc="One network interface for each entry: BRIDGE or BRIDGE=MAC-ADDRESS.",
+            ),
             PropertyInfo(name="Accelerator", kind="S", default="kvm", doc="kvm, or tcg: emulated, and slow."),
             PropertyInfo(
-                name="Machine", kind="S", default="", doc="QEMU's model; filled in, so that it stays with a newer QEMU."
+                name="Machine",
+                kind="S",
+                default="",
+                doc="QEMU's machine type. Set automatically, so that it stays the same with a newer QEMU.",
             ),
             PropertyInfo(name="Options", kind="S", default="", doc="Further options of QEMU, such as -cpu or -vnc."),
             PropertyInfo(name="Probe", kind="S", default="", doc="ADDRESS:PORT at which the guest must listen."),
-            # Without a declared default, which nodes of release 0.2.0 would refuse as an unknown property.
+            # No default is declared, because nodes of release 0.2.0 would refuse it as an unknown property.
             PropertyInfo(
                 name="ProbeTimeout",
                 kind="D",
                 doc=f"Seconds for which Probe may fail before the guest is restarted; {PROBE_TIMEOUT_S} if not set.",
             ),
             PropertyInfo(
-                name="ShutdownTimeout", kind="D", default=120, doc="Seconds from its power button to the end of power."
+                name="ShutdownTimeout",
+                kind="D",
+                default=120,
+                doc="Seconds between the shutdown request and powering the guest off.",
             ),
             PropertyInfo(
                 name="MigrationTimeout",
                 kind="D",
                 default=600,
-                doc="Seconds after which a live migration is given up, and the guest shut down; 0: none is tried.",
+                doc="Seconds after which a live migration is cancelled and the guest shut down; 0: never migrate.",
             ),
-            PropertyInfo(name="MigrationPort", kind="D", default=0, maximum=65_535, doc="For firewalls; 0: any."),
             PropertyInfo(
-                name=HANDSHAKE_PROPERTY, kind="S", default="", secret=True, doc="Filled in during a live migration."
+                name="MigrationPort",
+                kind="D",
+                default=0,
+                maximum=65_535,
+                doc="The port for live migration, for firewalls; 0: any.",
+            ),
+            PropertyInfo(
+                name=HANDSHAKE_PROPERTY,
+                kind="S",
+                default="",
+                secret=True,
+                doc="Set automatically during a live migration.",
             ),
         ),
         claims=(ExclusiveClaim(kind="disk", properties=("Disks",)),),
@@ -111,7 +134,7 @@ class VirtualMachine(ServerType):
 
     @classmethod
     def check(cls, values: Values) -> Sequence[str]:
-        """All of it can be read."""
+        """Check the syntax of the properties."""
         wrong = [] if values["Accelerator"] in ("kvm", "tcg") else ["Accelerator must be kvm or tcg"]
         for each in items(values, "Bridges"):
             if not re.fullmatch(r"[\w.-]{1,15}(=([0-9a-f]{2}[:-]){5}[0-9a-f]{2})?", each, re.IGNORECASE):
@@ -127,10 +150,10 @@ class VirtualMachine(ServerType):
 
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:
-        """Whether QEMU, the processor's help, the bridges and the disks are there."""
+        """Check that QEMU, KVM, the bridges and the disks are available."""
         lacking = list(super().ready(values))
         if values["Accelerator"] == "kvm" and not os.path.exists("/dev/kvm"):
-            lacking.append("this node has no /dev/kvm: switch virtualization on, or set Accelerator=tcg")
+            lacking.append("this node has no /dev/kvm: enable hardware virtualization, or set Accelerator=tcg")
         disks = [each for each in items(values, "Disks") if each.startswith("/") and not os.path.exists(each)]
         lacking += _format_problems(Path(each) for each in items(values, "Disks") if each.startswith("/"))
         return lacking + [f"there is no {each} on this node" for each in (*_missing_bridges(values), *disks)]
@@ -163,18 +186,18 @@ class VirtualMachine(ServerType):
         return rejection(trial, "QEMU", done.output) if done.status else ()
 
     def expect(self, journey: LiveMigration) -> None:
-        """A QEMU whose processors stand still takes the guest's memory."""
+        """Start a paused QEMU that receives the guest's memory."""
         if self._can_migrate:
             self._launch("-incoming", "defer")
             port = self.number("MigrationPort")
             QemuMigration(self.resource).listen(journey.epoch, journey.address, port, self._hardware_digest())
 
     def find_running(self) -> str:
-        """Whether another QEMU, such as one of libvirt, has a disk of the guest open."""
+        """Report another QEMU, such as one of libvirt, that has a disk of the guest open."""
         return next(having_open("qemu", [on_disk(self.resource, each) for each in items(self.values, "Disks")]), "")
 
     def start(self) -> None:
-        """Go on where the guest has stopped on the last owner, or boot it."""
+        """Resume the guest after a live migration, or else boot it."""
         journey, migration = self.resource.journey, QemuMigration(self.resource)
         arrived = self._qemu is not None and journey is not None and migration.has_arrived(journey.epoch)
         migration.forget()
@@ -219,7 +242,7 @@ class VirtualMachine(ServerType):
         yield from ("-qmp", f"unix:{SOCKET},server=on,wait=off")
         yield from ("-qmp", f"unix:{EVENT_SOCKET},server=on,wait=off")
         for disk in items(self.values, "Disks"):
-            # The format is not guessed from what the guest has written; and no node keeps what another one changes.
+            # Never guess the format from what the guest wrote, and never cache data that another node may change.
             path, image_format = str(on_disk(self.resource, disk)), qemu_disks.format_of(disk)
             yield from ("-drive", f"file={path.replace(',', ',,')},format={image_format},if=virtio,cache=none")
         for tap, _, hardware in self._nics():
@@ -228,14 +251,14 @@ class VirtualMachine(ServerType):
         yield from shlex.split(self.text("Options"))
 
     def _nics(self) -> Iterator[tuple[str, str, str]]:
-        """Its end on the node, the bridge, and the hardware address, which is the same on every node."""
+        """Yield the tap device, the bridge and the MAC address of each NIC. The address is the same on every node."""
         for number, text in enumerate(items(self.values, "Bridges")):
             bridge, _, given = text.partition("=")
             own = hashlib.sha256(f"{self.resource.id} {number}".encode()).digest()[:5]
             yield f"vm{own.hex()}", bridge, given or f"52:{own.hex(':')}"
 
     def health_check(self) -> bool:
-        """Whether the guest has come up: QEMU has not stopped it, and it listens at its Probe address."""
+        """Check that the guest has come up: QEMU has not stopped it, and it listens at its Probe address."""
         if (status := self._status()) in STOPPED:
             raise ClusterError("not-alive", STOPPED[status])
         if not self._arrived:  # A migrated guest may be rebooting; is_alive gives it its ProbeTimeout.
@@ -243,11 +266,11 @@ class VirtualMachine(ServerType):
         return True
 
     def looks_alive(self) -> bool:
-        """The same as ``is_alive``."""
+        """Run ``is_alive``."""
         return self.is_alive()
 
     def is_alive(self) -> bool:
-        """Whether the guest should be left alone. A restart would only harm one that is paused or rebooting."""
+        """Return whether the guest should be left alone. A restart would only harm one that is paused or rebooting."""
         status, was_reset = self._status(), self._resets is not None and self._resets.was_reset()
         if status in STOPPED:
             unreachable = status == "shutdown" and self._outage is not None and self._outage.shutting_down
@@ -310,16 +333,16 @@ class VirtualMachine(ServerType):
         return f"the guest did not answer at {self.text('Probe')} for {self._probe_timeout_s} s (ProbeTimeout)"
 
     def reload(self, changed: Sequence[str]) -> bool:
-        """The probe and the timeouts apply at once; hardware changes at the next boot."""
+        """Apply the probe and the timeouts at once. Hardware changes take effect at the next boot."""
         return RELOADABLE.issuperset(map(str.casefold, changed))
 
     def offline(self) -> None:
-        """Send it to the next owner, or else shut it down."""
+        """Migrate the guest to the next owner, or else shut it down."""
         if not self._migrate_away():
             try:
                 self.resource.wait_until(self._is_off, limit_ms=1000 * self.number("ShutdownTimeout"), every_ms=500)
             except ClusterError:
-                self.resource.log_warning("the guest has not shut down within its ShutdownTimeout, and loses its power")
+                self.resource.log_warning("the guest did not shut down within its ShutdownTimeout, and is powered off")
         self.resource.stop_processes(STOP_GRACE_MS)
 
     def _migrate_away(self) -> bool:
@@ -330,7 +353,7 @@ class VirtualMachine(ServerType):
             self._require_unchanged()
             migration.send(journey.epoch, 1000 * self.number("MigrationTimeout"), self._hardware_digest())
         except ClusterError as error:
-            self.resource.log_warning(f"it cannot be moved while it runs, and is shut down: {error.message}")
+            self.resource.log_warning(f"live migration is not possible, so the guest is shut down: {error.message}")
             return False
         finally:
             migration.forget()
@@ -347,7 +370,7 @@ class VirtualMachine(ServerType):
                 raise ClusterError("not-migrated", f"{disk} was replaced after the guest was started")
 
     def _hardware_digest(self) -> str:
-        """A digest of the settings with which this QEMU was started, and of the images that it has open now."""
+        """Return a digest of the settings with which this QEMU was started, and of the images that it has open now."""
         media = (each.get("inserted", {}) for each in self._qmp("query-block"))
         images = [(each.get("file"), each.get("drv")) for each in media]
         model = self._qmp("qom-get", path="/machine", property="type")
@@ -359,7 +382,7 @@ class VirtualMachine(ServerType):
             return True
         if status != "running":  # A paused guest cannot react to its power button.
             self._qmp("system_wakeup" if status == "suspended" else "cont")
-        self._qmp("system_powerdown")  # Again and again: a guest that boots does not hear it.
+        self._qmp("system_powerdown")  # Repeated, because a booting guest ignores it.
         return False
 
     @property

@@ -40,7 +40,7 @@ def probe(type_name: str, limit_s: float = 30, **values: object) -> Activity | N
         ("this is no script", "on", Evidence.SKIPPED),
     ],
 )
-def test_what_a_script_can_tell(tmp_path: Path, script: str, mode: str, evidence: Evidence | None) -> None:
+def test_evidence_from_the_probe_of_a_script(tmp_path: Path, script: str, mode: str, evidence: Evidence | None) -> None:
     (tmp_path / "script.py").write_text(script)
     found = probe("Generic Script", ScriptFilepath=str(tmp_path / "script.py"), Mode=mode)
     assert (found and found.evidence) == evidence
@@ -80,7 +80,7 @@ def test_a_probe_that_hangs_is_reported_as_unknown(monkeypatch: pytest.MonkeyPat
     ],
 )
 def test_a_server_is_found_by_its_data(tmp_path: Path, program: str, type_name: str, values: dict, text: str) -> None:
-    """The server is played by a copy of cat that has its name, its working directory and its open file."""
+    """A copy of cat stands in for the server, with its name, its working directory and its open file."""
     (tmp_path / "data").mkdir()
     shutil.copy("/bin/cat", tmp_path / program)
     values = {

@@ -1,4 +1,4 @@
-"""What types and scripts are asked without a resource that runs: are these values right, could this node run it?"""
+"""Validation (``check``) and readiness (``ready``) of types and scripts, without a running resource."""
 
 from __future__ import annotations
 
@@ -30,8 +30,8 @@ def script(folder, text: str) -> dict[str, str]:
 SCRIPT = TypeCatalogue().find("Generic Script")
 
 
-def test_a_script_is_asked(tmp_path) -> None:
-    """Answers are sentences, nothing, or an exception with its line."""
+def test_check_and_ready_of_a_script_are_called(tmp_path) -> None:
+    """A result is a list of problems, None, or an exception with its line."""
     values = script(
         tmp_path,
         """
@@ -50,8 +50,7 @@ def test_a_script_is_asked(tmp_path) -> None:
     assert f"OSError: no license here ({values['ScriptFilepath']}, line 10)" == problem
 
 
-def test_the_script_that_teaches_answers() -> None:
-    """Also when nothing was set yet."""
+def test_check_and_ready_of_the_template_script() -> None:
     values = {"ScriptFilepath": str(Path(__file__).parents[4] / "resource_scripts" / "template.py")}
     assert () == call_check(SCRIPT, values)
     assert ("DelayMs is longer than a day",) == call_check(SCRIPT, {**values, "DelayMs": 90_000_000})
@@ -59,8 +58,8 @@ def test_the_script_that_teaches_answers() -> None:
     assert ("there is no folder /nosuch",) == call_ready(SCRIPT, {**values, "StateFile": "/nosuch/state"}).problems
 
 
-def test_a_helper_of_a_script_is_not_taken_for_a_question(tmp_path) -> None:
-    """Its parameters have other names. It would have been called without the resource that it wants."""
+def test_a_helper_of_a_script_is_not_mistaken_for_check_or_ready(tmp_path) -> None:
+    """The helper's parameters have other names. It would be called without the resource that it expects."""
     values = script(
         tmp_path,
         "def check(resource):\n    return False\ndef ready(resource, port=1):\n    return False\nused = check, ready\n",
@@ -69,8 +68,8 @@ def test_a_helper_of_a_script_is_not_taken_for_a_question(tmp_path) -> None:
     assert () == call_ready(SCRIPT, values).problems
 
 
-def test_a_script_must_be_there_and_the_same(tmp_path) -> None:
-    """Setting its properties on a node that has no such script is no mistake; running it there would be."""
+def test_ready_requires_the_script_and_fingerprints_it(tmp_path) -> None:
+    """Properties can be set on a node that lacks the script, but that node is not ready to run it."""
     values = script(tmp_path, "")
     first = call_ready(SCRIPT, values)
     assert first == call_ready(SCRIPT, values)
@@ -84,7 +83,7 @@ def test_a_script_must_be_there_and_the_same(tmp_path) -> None:
     assert () == call_check(SCRIPT, gone)
 
 
-def test_a_question_has_a_limit() -> None:
+def test_check_has_a_timeout() -> None:
     class Slow(ResourceType):
         @classmethod
         def check(cls, values):
@@ -93,8 +92,8 @@ def test_a_question_has_a_limit() -> None:
     assert ("check did not answer within 0.05 s",) == call_check(Slow, {}, limit_ms=50)
 
 
-def test_a_method_of_a_type_stays_its_own() -> None:
-    """Types of packages that are older than the question may have called something so."""
+def test_an_unrelated_method_of_a_type_is_not_called() -> None:
+    """Types that are older than these entry points may have methods of the same names."""
 
     class Old(ResourceType):
         def check(self):
@@ -114,8 +113,8 @@ def test_a_method_of_a_type_stays_its_own() -> None:
     Old(Resource()).check_again()
 
 
-def test_built_in_types_know_what_they_need() -> None:
-    """What is surely missing is told, and what may come with the group is not."""
+def test_built_in_types_report_missing_prerequisites() -> None:
+    """A program that may be on the group's disk is not reported."""
     assert ("there is no program nosuchprogram on this node",) == ready(
         "Generic Application", CommandLine="nosuchprogram -x"
     )
@@ -131,8 +130,8 @@ def test_built_in_types_know_what_they_need() -> None:
     assert "install the service" in problem
 
 
-def test_needs() -> None:
-    """Users, groups, files and ports; a port may be free at one address and taken at another."""
+def test_missing_checks_users_groups_files_and_ports() -> None:
+    """A port may be free at one address and in use at another."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
         assert (f"port {port} is taken on this node",) == missing(ports=[port])

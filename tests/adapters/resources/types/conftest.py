@@ -1,4 +1,6 @@
-"""Real servers in a monitor that has a network of its own, with the addresses of two groups and a folder for a disk."""
+"""Fixtures for real servers: a monitor in its own network, with the addresses of two groups and a directory
+as a disk.
+"""
 
 from __future__ import annotations
 
@@ -32,19 +34,19 @@ for each in /run /dev/shm /var/lib/containers; do [ ! -d $each ] || mount -t tmp
 
 
 def needs(**programs):
-    """Each with its package."""
+    """Skip unless these programs are installed. Each keyword is a program, and its value the package."""
     lacking = [package for program, package in programs.items() if not shutil.which(program.replace("_", "-", 2))]
     return pytest.mark.skipif(bool(lacking), reason=f"needs the packages {', '.join(lacking)}")
 
 
 def refusal(type_name, **values):
-    """What is said to who types these values."""
+    """Return the problems that the type's ``check`` reports for these values."""
     found = TypeCatalogue().find(type_name)
     return "; ".join(call_check(found, complete_private(found.info, values)))
 
 
 def rejected(type_name, *, disk=None, online=False, upon=(), **values):
-    """What the server's own checker reports when these values are typed."""
+    """Return the problems that the server's own checker reports for these values."""
     found = TypeCatalogue().find(type_name)
     below = (ProviderSpec(name="D", type="Physical Disk", private={"MountPoint": str(disk)}),) if disk else ()
     check = ConfigCheck(
@@ -60,7 +62,7 @@ def rejected(type_name, *, disk=None, online=False, upon=(), **values):
 
 @dataclass
 class Site:
-    """What a test does there."""
+    """Test helper that runs resources and clients in the namespace."""
 
     inside: tuple[str, ...]
     driver: StandaloneMonitor
@@ -68,7 +70,7 @@ class Site:
     made: list
 
     def resource(self, type_name, *, at=FIRST, upon=(), **values):
-        """One that depends on the disk and an address; nothing but a test's own wish has it polled."""
+        """Return a resource that depends on the disk and an address. It is polled only if the test sets an interval."""
         calm = {"looks_alive_interval_ms": 0, "is_alive_interval_ms": 600_000, "pending_timeout_ms": TIMEOUT_S * 1000}
         below = (
             ProviderSpec(name="D", type="Physical Disk", private={"MountPoint": str(self.disk)}),
@@ -84,7 +86,7 @@ class Site:
         return resource
 
     def fails(self, resource):
-        """Why it does not come online."""
+        """Check that the resource fails to come online, and return the reason."""
         report = self.driver.online(resource)
         assert report.state is ResourceState.FAILED
         self.kill(resource)
@@ -98,12 +100,12 @@ class Site:
         assert self.driver.wait_state(resource, ResourceState.OFFLINE, ResourceState.FAILED).detail == ""
 
     def kill(self, resource):
-        """As when its node loses its lease."""
+        """Terminate the resource, as when its node loses its lease."""
         self.driver.send(TerminateResource(resource=resource.resource, epoch=1))
         self.driver.wait_state(resource, ResourceState.OFFLINE)
 
     def run(self, *words, check=True, **more):
-        """What a client there prints."""
+        """Run a client in the namespace and return its output."""
         words = [*self.inside, *map(str, words)]
         done = subprocess.run(words, capture_output=True, text=True, timeout=TIMEOUT_S, check=False, **more)
         assert not (check and done.returncode), done.stdout + done.stderr
@@ -113,7 +115,7 @@ class Site:
         return self.run("curl", "--silent", "--show-error", "--noproxy", "*", *words)
 
 
-@pytest.fixture(scope="package")
+@pytest.fixture(scope="module")
 def machine(tmp_path_factory):
     if os.geteuid():
         pytest.skip("needs root")

@@ -28,7 +28,7 @@ def script_check(tmp_path, body):
         ("return values['Missing']", "line 3"),
     ],
 )
-def test_a_checker_that_cannot_judge_refuses_nothing(tmp_path, body, why):
+def test_a_checker_that_cannot_run_reports_cannot_check(tmp_path, body, why):
     began_s = time.monotonic()
     with pytest.raises(ClusterError, match=why) as raised:
         run_check(GenericScript, script_check(tmp_path, body), limit_s=0.2)
@@ -42,7 +42,7 @@ def test_the_files_of_a_check_are_private_and_removed(tmp_path):
     assert (Path(path).parent.exists(), mode) == (False, "0o600")
 
 
-def test_a_script_without_a_checker_costs_no_question_to_the_owner(tmp_path):
+def test_a_script_without_a_checker_needs_no_request_to_the_owner(tmp_path):
     (tmp_path / "s.py").write_text("looks_alive = is_alive = bool\n")
     assert not has_checker(GenericScript, {"ScriptFilepath": f"{tmp_path}/s.py"})
     assert has_checker(GenericScript, {"ScriptFilepath": f"{tmp_path}/only-on-the-owner.py"})
@@ -59,6 +59,6 @@ def test_a_script_without_a_checker_costs_no_question_to_the_owner(tmp_path):
         (0, "x", True, False),
     ],
 )
-def test_validate_all_judges_files_only_where_the_resource_is_online(agent, status, state, online, refused):
+def test_validate_all_checks_files_only_where_the_resource_is_online(agent, status, state, online, refused):
     values = {**agent(validate=f"exit {status}"), "state": state}
     assert bool(run_check(OcfAgent, ConfigCheck(type="OCF Agent", name="R", values=values, online=online))) == refused

@@ -18,14 +18,14 @@ PAGE = Path(__file__).parents[4] / "docs/reference/writing-resources.md"
 
 
 def block(label: str) -> str:
-    """The code block of that label."""
+    """Return the code block with that label."""
     found = re.search(rf'^```\w+ title="{label}"\n(.*?)^```$', PAGE.read_text(encoding="utf-8"), re.M | re.S)
     assert found is not None, f"the page has no block {label}"
     return found[1]
 
 
 def test_script(driver: Driver, tmp_path: Path) -> None:
-    """The script asks for its property, then serves, then stops."""
+    """The script requires its property, then serves, then stops."""
     script = tmp_path / "store.py"
     script.write_text(block("store.py"))
     with socket.socket() as free:
@@ -41,8 +41,7 @@ def test_script(driver: Driver, tmp_path: Path) -> None:
     assert "" == driver.wait_state(store, ResourceState.OFFLINE).detail
 
 
-def test_questions(tmp_path: Path) -> None:
-    """The answers are sentences."""
+def test_check_and_ready(tmp_path: Path) -> None:
     script = tmp_path / "database.py"
     script.write_text(block("database.py"))
     kind = TypeCatalogue().find("Generic Script")

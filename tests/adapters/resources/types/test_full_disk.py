@@ -1,4 +1,4 @@
-"""Servers come online on a disk that their users have filled, so that somebody can get in and make room."""
+"""Servers come online on a disk that their users have filled, so that space can be freed."""
 
 import sys
 
@@ -45,7 +45,7 @@ def xfs(site, tmp_path):
 
 
 @pytest.mark.parametrize(("type_name", "values"), SERVERS, ids=[each.values[0] for each in SERVERS])
-def test_it_comes_online_on_a_full_disk(site, xfs, type_name, values):
+def test_a_server_comes_online_on_a_full_disk(site, xfs, type_name, values):
     site.run("mkdir", "-m", "777", site.disk / "data")
     server = site.online(site.resource(type_name, **values))
     if type_name == "File Share":
@@ -63,7 +63,7 @@ def test_it_comes_online_on_a_full_disk(site, xfs, type_name, values):
 
 
 @needs(rabbitmqctl="rabbitmq-server")
-def test_rabbitmq_needs_room_and_reports_that(site, xfs):
+def test_rabbitmq_reports_that_it_needs_free_space(site, xfs):
     site.run("install", "-d", "-o", "rabbitmq", site.disk / "queues")
     site.run(sys.executable, "-c", FILL, site.disk)
     assert "is full, and RabbitMQ cannot start" in site.fails(site.resource("Message Queuing", Password="x"))

@@ -1,4 +1,4 @@
-"""A copy and its Leadership in a real monitor: when the Leadership is offline, the copy leads no more."""
+"""A replica and its Leadership in a real monitor. When the Leadership is offline, the replica is no longer primary."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ def end(driver, how):
     return report.detail
 
 
-def test_it_is_promoted_and_demoted_and_follows_another(driver, copy, tmp_path):
+def test_a_replica_is_promoted_and_demoted_and_follows_a_new_primary(driver, copy, tmp_path):
     role = tmp_path / "role"
     assert [each.fitness for each in driver.wait(ReplicaStatusReported).standings] == [2**63 - 1]
     lead(driver)
@@ -86,7 +86,7 @@ def test_it_is_promoted_and_demoted_and_follows_another(driver, copy, tmp_path):
 
 
 @pytest.mark.parametrize("how", [TerminateResource, TakeOffline])
-def test_what_is_not_demoted_is_ended(driver, copy, tmp_path, how):
+def test_a_replica_that_is_not_demoted_is_terminated(driver, copy, tmp_path, how):
     lead(driver)
     (tmp_path / "refuses").touch()
     end(driver, how)
@@ -94,7 +94,7 @@ def test_what_is_not_demoted_is_ended(driver, copy, tmp_path, how):
     assert any(getattr(each, "state", None) is FAILED and each.resource == copy.resource for each in driver.seen)
 
 
-def test_it_fails_with_its_copy_and_spares_the_next_one(driver, copy, tmp_path):
+def test_leadership_fails_with_its_replica_and_spares_the_restarted_one(driver, copy, tmp_path):
     lead(driver)
     os.kill(read_pid(tmp_path / "pid"), signal.SIGKILL)
     assert "has failed or was stopped" in driver.wait_state(LEAD, FAILED).detail
@@ -103,7 +103,7 @@ def test_it_fails_with_its_copy_and_spares_the_next_one(driver, copy, tmp_path):
     assert alive(read_pid(tmp_path / "pid"))
 
 
-def test_each_says_that_the_other_is_missing(driver):
+def test_a_missing_replica_or_leadership_is_reported(driver):
     assert "no copy of 'Copy' is online here" in driver.online(LEAD).detail
     if os.path.exists("/usr/lib/ocf/resource.d/heartbeat/Stateful"):
         assert "type Leadership" in driver.online(spec("alone", "OCF Agent", Agent="Stateful")).detail
@@ -113,8 +113,8 @@ def test_each_says_that_the_other_is_missing(driver):
     not os.environ.get("CLUSSVC_EMULATED") or not shutil.which("drbdadm"),
     reason="needs the DRBD of script/test-kernels",
 )
-def test_drbd_keeps_what_was_synced(tmp_path):
-    """Its two ends are in one kernel, each with a monitor. Only the one that leads can be opened."""
+def test_drbd_keeps_synced_writes_across_promotions(tmp_path):
+    """Both DRBD peers are in one kernel, each with a monitor. Only the primary can be opened."""
 
     def must(*words):
         return subprocess.run(words, check=True, stdout=subprocess.PIPE, text=True).stdout.strip()

@@ -1,4 +1,4 @@
-"""The servers' own checkers, which run when a property is typed."""
+"""The servers' own configuration checkers, which run when a property is set."""
 
 import platform
 import shutil

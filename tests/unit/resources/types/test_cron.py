@@ -31,6 +31,6 @@ def test_next_run(text, due):
 
 
 @pytest.mark.parametrize("text", ["*/0 * * * *", "0 0 0 * *", "0 0 1 jan-dec/x *", "0 0 1 janx *", "0 5-3 * * *"])
-def test_what_would_be_misread_is_refused(text):
+def test_schedules_that_would_be_misread_are_refused(text):
     with pytest.raises(ValueError, match="names no"):
         CronSchedule(text, "UTC")

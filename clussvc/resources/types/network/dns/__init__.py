@@ -1,1 +1,1 @@
-"""Names of virtual servers at DNS servers. Import it when a name is published: the library takes its time."""
+"""Dynamic DNS for Network Names. Import the modules only when a name is published, because dnspython loads slowly."""

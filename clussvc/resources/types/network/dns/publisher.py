@@ -1,8 +1,8 @@
-"""Has the DNS say what a virtual server is called.
+"""Dynamic DNS publisher: writes, verifies and removes the records of a virtual server.
 
-What stands there is told by :mod:`clussvc.resources.dns_records`. An update says what must hold before it: the name is
-ours by its mark, or nobody has it, or it means nothing but our addresses. So of two clusters that want one name at the
-same moment only one gets it.
+:mod:`clussvc.resources.dns_records` describes the records. Each update has a prerequisite: the name carries our
+ownership mark, or is unused, or resolves only to our addresses. If two clusters claim a name at the same moment, only
+one gets it.
 
 The same prerequisite stops a former owner. Every update gives the mark a new revision, and is sent only if this node
 was still the owner after it had read the mark. However late it arrives, it cannot follow an update of a later owner.
@@ -25,15 +25,15 @@ from clussvc.resources.dns_records import OWNER_PREFIX, REVISION_PREFIX, DnsReco
 from clussvc.resources.types.network.dns.zones import Zones
 
 TAKEN: Final = "name-taken"
-"""The code of the error that says that a name is somebody else's."""
+"""Error code for a name that belongs to someone else."""
 NOT_OWNER: Final = "not-owner"
-"""The code of the error for an update that was not sent because the resource has left this node."""
+"""Error code for an update that was not sent because the resource has left this node."""
 
 T = TypeVar("T")
 
 
 class Publisher:
-    """What one virtual server is called, at the first of some DNS servers that takes it."""
+    """Publishes one virtual server at the first DNS server that accepts the update."""
 
     def __init__(
         self,
@@ -44,18 +44,18 @@ class Publisher:
         ttl_s: int,
         is_owner: Callable[[], bool] = lambda: True,
     ) -> None:
-        """``key``: algorithm, name and secret. ``is_owner`` is asked before every update."""
+        """``key`` is the TSIG algorithm, name and secret. ``is_owner`` is called before every update."""
         self._is_owner = is_owner
         self.taken_aliases: dict[str, str] = {}
-        """The aliases that the last call left out because others have them, each with a sentence that says so."""
+        """The aliases that the last call left out because they are in use, each with a message."""
         self._wanted = wanted
         self._zones = [Zones(address, port, key) for address, port in servers]
         self._ttl_s = ttl_s
 
     def publish(self) -> tuple[str, ...]:
-        """Have the records as they are wanted; what could not be done about names of addresses, in sentences.
+        """Write the records, and return warnings about PTR records that could not be changed.
 
-        Raises ClusterError: ``name-taken``, ``not-owner``, or ``dns-failed``, which may pass.
+        Raises ClusterError: ``name-taken``, ``not-owner``, or ``dns-failed``, which may be temporary.
         """
         return self._on_any_server(self._publish)
 
@@ -68,7 +68,7 @@ class Publisher:
         self._on_any_server(lambda zones: self._require_free(zones, zones.zone_of(self._wanted.full_name)))
 
     def withdraw(self) -> tuple[str, ...]:
-        """Take away all records of the virtual server; the inverse."""
+        """Remove all records of the virtual server."""
         return self._on_any_server(self._withdraw)
 
     def _on_any_server(self, work: Callable[[Zones], T]) -> T:
@@ -81,7 +81,7 @@ class Publisher:
                     raise
                 errors.append(error.message)
             except DNSException as error:
-                errors.append(f"{self._wanted.full_name} cannot stand in the DNS: {error}")
+                errors.append(f"{self._wanted.full_name} is not a valid DNS name: {error}")
         raise ClusterError("dns-failed", "; ".join(errors), retryable=True)
 
     def _publish(self, zones: Zones) -> tuple[str, ...]:
@@ -105,9 +105,9 @@ class Publisher:
             if answer == Rcode.NOERROR:
                 return self._reverse(zones, had)
             if answer == Rcode.YXDOMAIN:
-                # Either the name is somebody else's, or another update came first.
+                # Either the name belongs to someone else, or another update came first.
                 self._require_free(zones, zone)
-        raise ClusterError("dns-failed", f"somebody else changes the records of {name} all the time", retryable=True)
+        raise ClusterError("dns-failed", f"the records of {name} keep being changed by another client", retryable=True)
 
     def _is_current(self, zones: Zones) -> bool:
         name = self._wanted.full_name
@@ -142,7 +142,7 @@ class Publisher:
         return replace(self._wanted, extras=tuple(each for each in self._wanted.extras if each not in taken)), free
 
     def _send(self, zones: Zones, update: UpdateMessage) -> Rcode:
-        """Send an update if this node is still the owner. All that it rests on was then read during its ownership."""
+        """Send an update if this node is still the owner. Its prerequisites were then all read during its ownership."""
         if not self._is_owner():
             raise ClusterError(NOT_OWNER, f"this node no longer has {self._wanted.full_name}")
         return zones.send(update)
@@ -154,14 +154,15 @@ class Publisher:
             return ()
         self._clear(update, mark, had)
         if self._send(zones, update) != Rcode.NOERROR:
-            return (f"the records of {self._wanted.full_name} were changed in the meantime, and stay",)
+            return (f"the records of {self._wanted.full_name} were changed in the meantime, and are not removed",)
         return self._reverse(zones, had, gone=True)
 
     def _require_ours(self, zones: Zones, update: UpdateMessage) -> tuple[str, list[str]]:
-        """Let the update rest on what makes the name ours, if it is; the mark that stands there, and its extras.
+        """If the name is ours, add the evidence as prerequisites. Return the existing mark and the extras that it
+        lists.
 
-        A name that means nothing but our addresses is ours as well: somebody has entered it by hand, or for a resource
-        that is no more.
+        A name that resolves only to our addresses also counts as ours. It was entered manually, or for a resource that
+        no longer exists.
         """
         name, own = self._wanted.full_name, quoted(OWNER_PREFIX + self._wanted.identity)
         found = {kind: zones.read(name, kind) for kind in ("TXT", "A", "AAAA")}
@@ -180,7 +181,7 @@ class Publisher:
         return mark, [each for each in texts if each and not each.startswith(REVISION_PREFIX)]
 
     def _clear(self, update: UpdateMessage, mark: str, extras: Iterable[str]) -> None:
-        """Take away what stands at the name, and these extras."""
+        """Add the deletion of the name's records and of these extras to the update."""
         name = _absolute(self._wanted.full_name)
         update.delete(name, "A")
         update.delete(name, "AAAA")
@@ -194,7 +195,7 @@ class Publisher:
         return [record for extra in there for record in self._wanted.records_of(extra)]
 
     def _reverse(self, zones: Zones, had: Iterable[str], *, gone: bool = False) -> tuple[str, ...]:
-        """The names of addresses are in zones of their own, which others may keep."""
+        """Update the PTR records, which are in separate zones that other servers may hold. Return warnings."""
         errors = []
         extras = () if gone else self._wanted.extras
         for extra in filter(reverse_name, dict.fromkeys((*extras, *had))):
@@ -207,19 +208,19 @@ class Publisher:
                     update.delete(_absolute(record.owner), record.kind, record.text)
                 self._send(zones, update)
             except ClusterError as error:
-                errors.append(f"the name of the address {extra} was not changed: {error.message}")
+                errors.append(f"the PTR record of {extra} was not changed: {error.message}")
         return tuple(errors)
 
 
 def _exists(zones: Zones, zone: str, name: str) -> bool:
-    """Ask by an update that changes nothing, since a query would also be answered from a wildcard."""
+    """Test for a name with an empty update, since a query would also be answered from a wildcard."""
     update = zones.update(zone)
     update.absent(_absolute(name))
     return zones.send(update) == Rcode.YXDOMAIN
 
 
 def _has_record(zones: Zones, record: DnsRecord) -> bool:
-    """Return whether the server has the record. A reverse zone that the server does not keep counts as correct."""
+    """Return whether the server has the record. A reverse zone that the server does not hold counts as correct."""
     if record.owner.endswith(".arpa"):
         try:
             zones.zone_of(record.owner)
@@ -231,8 +232,8 @@ def _has_record(zones: Zones, record: DnsRecord) -> bool:
 def _taken(zones: Zones, name: str) -> str:
     found = [f"{kind} {text}" for kind in ("A", "AAAA", "CNAME", "TXT") for text in zones.read(name, kind)]
     return (
-        f"somebody else has the name {name} ({', '.join(found) or 'other records'}): choose another one, or delete its"
-        " records if nobody uses them"
+        f"the name {name} is already in use ({', '.join(found) or 'other records'}): choose another one, or delete "
+        "its records if they are unused"
     )
 
 

@@ -1,4 +1,4 @@
-"""Reads the records of a DNS server, and changes them with signed updates of its zones (RFC 2136, RFC 8945)."""
+"""DNS client: reads records, and changes them with signed dynamic updates (RFC 2136, TSIG of RFC 8945)."""
 
 from __future__ import annotations
 
@@ -19,15 +19,15 @@ from dns.update import UpdateMessage
 from clussvc.model.errors import ClusterError
 
 TIMEOUT_S: Final = 2.0
-"""For one question; a server on the same site answers within some milliseconds."""
+"""Timeout for one request. A server on the same site replies within a few milliseconds."""
 CHANGED: Final = (Rcode.NXRRSET, Rcode.NXDOMAIN, Rcode.YXRRSET)
-"""What an update rests on does not hold, other than that a name is free."""
+"""Response codes for a failed prerequisite, other than "the name is unused"."""
 
 _REFUSALS: Final = {
-    Rcode.REFUSED: "refuses the change; let its zone be updated with the key in TsigKey (update-policy in BIND)",
-    Rcode.NOTAUTH: "is not responsible for the zone, or does not take changes of it",
-    Rcode.NOTIMP: "takes no changes",
-    Rcode.SERVFAIL: "could not store the change; its own log says why",
+    Rcode.REFUSED: "refuses the change; allow the key in TsigKey to update the zone (update-policy in BIND)",
+    Rcode.NOTAUTH: "is not authoritative for the zone, or does not accept updates of it",
+    Rcode.NOTIMP: "does not support updates",
+    Rcode.SERVFAIL: "could not store the change; see its log",
 }
 
 
@@ -40,27 +40,27 @@ class Zones:
         self._key = dns.tsig.Key(key[1], key[2], key[0]) if key else None
 
     def zone_of(self, name: str) -> str:
-        """The zone in which a name stands. Raises ClusterError."""
+        """Return the zone that contains a name. Raises ClusterError."""
         answer = self._exchange(self._make_query(name, "SOA"))
         if answer.flags & dns.flags.AA:
             for found in (*answer.answer, *answer.authority):
                 if found.rdtype == dns.rdatatype.SOA:
                     return found.name.to_text()
-        raise self._failed(f"is not responsible for {name}")
+        raise self._failed(f"is not authoritative for {name}")
 
     def read(self, name: str, kind: str) -> list[str]:
-        """The texts of the records of that kind. Raises ClusterError."""
+        """Return the records of that type as text. Raises ClusterError."""
         answer = self._exchange(self._make_query(name, kind))
         where, of_kind = dns.name.from_text(name), dns.rdatatype.from_text(kind)
         found = answer.get_rrset(answer.answer, where, dns.rdataclass.IN, of_kind)
         return sorted(each.to_text() for each in found or ())
 
     def update(self, zone: str) -> UpdateMessage:
-        """A change of a zone, in which nothing stands yet."""
+        """Create an empty update for a zone."""
         return UpdateMessage(zone, keyring=self._key)
 
     def send(self, update: UpdateMessage) -> Rcode:
-        """NOERROR, or that what the change rests on does not hold. Raises ClusterError for all else."""
+        """Send an update. Return NOERROR or the code of a failed prerequisite, and raise ClusterError otherwise."""
         code = self._exchange(update).rcode()
         if code in (Rcode.NOERROR, Rcode.YXDOMAIN, *CHANGED):
             return code
@@ -68,7 +68,7 @@ class Zones:
 
     def _make_query(self, name: str, kind: str) -> dns.message.Message:
         question = dns.message.make_query(name, kind, flags=0)
-        # Servers may show each client what its key allows.
+        # Servers may choose the view by the client's key.
         if self._key is not None:
             question.use_tsig(self._key)
         return question
@@ -81,7 +81,9 @@ class Zones:
         except dns.tsig.PeerBadSignature:
             raise self._failed("has another secret, or another algorithm, for the key in TsigKey") from None
         except dns.tsig.PeerBadTime:
-            raise self._failed("has another time than this node; keys need clocks that agree to 5 minutes") from None
+            raise self._failed(
+                "has a different time than this node; TSIG needs clocks that agree within 5 minutes"
+            ) from None
         except (dns.exception.DNSException, OSError, ValueError) as error:
             raise self._failed(f"does not answer ({str(error) or type(error).__name__})") from error
 

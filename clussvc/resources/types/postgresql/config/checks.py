@@ -26,7 +26,9 @@ _TRUE: Final = ("on", "true", "yes", "1")
 
 
 def check_properties(values: Mapping[str, PropertyValue], trial: Trial) -> list[str]:
-    """The problems with Settings and Access of a PostgreSQL Copy. A command is checked only for what it sets."""
+    """Return the problems with Settings and Access of a PostgreSQL Replica. A change is checked only for what
+    it sets.
+    """
     layout, changed = ReplicaLayout.of(values), {name.casefold() for name in trial.changed}
     checks = [
         (check, lines)
@@ -47,7 +49,7 @@ def check_properties(values: Mapping[str, PropertyValue], trial: Trial) -> list[
 
 
 def check_settings(settings: Sequence[str], layout: ReplicaLayout, programs: Path, trial: Trial) -> list[str]:
-    """What ``postgres -C`` and :func:`harmful_settings` find in the property Settings."""
+    """Return the problems that ``postgres -C`` and :func:`harmful_settings` find in the property Settings."""
     given = [each.partition("=")[0].strip().lower() for each in settings]
     problems = [
         f"Settings has {name}, which the cluster sets itself. Remove it"
@@ -66,7 +68,7 @@ def check_settings(settings: Sequence[str], layout: ReplicaLayout, programs: Pat
 
 
 def _too_few_connections(settings: Mapping[str, str]) -> Iterator[str]:
-    """``postgres -C`` does not compare max_connections with the reserved connections; only a start does."""
+    """Compare max_connections with the reserved connections. ``postgres -C`` does not; only a start does."""
     defaults = {"max_connections": "100", "superuser_reserved_connections": "3", "reserved_connections": "0"}
     values = [settings.get(name, default) for name, default in defaults.items()]
     if all(value.isdecimal() for value in values):
@@ -79,12 +81,12 @@ def _too_few_connections(settings: Mapping[str, str]) -> Iterator[str]:
 
 
 def reasons_in(output: str) -> str:
-    """Why ``postgres -C`` failed."""
+    """Return why ``postgres -C`` failed."""
     return "; ".join(re.findall(r"LOG: +(.*)", output) or [data_directory.failure_reason(output)])
 
 
 def harmful_settings(settings: Mapping[str, str], data: Path, programs: Path) -> Iterator[str]:
-    """Values that ``postgres -C`` accepts although they stop a server from starting or replicating."""
+    """Yield the values that ``postgres -C`` accepts although they stop a server from starting or replicating."""
     if settings.get("wal_level", "").lower() == "minimal":
         yield "wal_level is minimal, which rules out replicas. Use replica or logical"
     for name in ("max_wal_senders", "max_replication_slots"):
@@ -112,7 +114,7 @@ def _missing_libraries(settings: Mapping[str, str], data: Path, programs: Path) 
 
 
 def check_access(rules: Sequence[str], layout: ReplicaLayout, programs: Path, trial: Trial) -> list[str]:
-    """What ``pg_hba_file_rules`` finds in the property Access. It is queried in a temporary database."""
+    """Return the problems that ``pg_hba_file_rules`` finds in the property Access, using a temporary database."""
     text, _ = with_absolute_paths("".join(f"{rule}\n" for rule in rules), layout.directory)
     path, data, result = trial.write("pg_hba.conf", text), trial.folder / "data", trial.folder / "result"
     query = trial.write("query", f"copy ({' '.join(INVALID_RULES.split())}) to {literal(str(result))}\n")
@@ -128,7 +130,7 @@ def check_access(rules: Sequence[str], layout: ReplicaLayout, programs: Path, tr
 
 
 def check_running_server(values: Mapping[str, PropertyValue], trial: Trial) -> list[str]:
-    """The problems of a server on a shared disk, which only the node that runs it can find."""
+    """Return the problems of a server on a shared disk, which only the node that runs it can find."""
     data, changed = trial.path_on_disk(str(values["DataFolder"])), {name.casefold() for name in trial.changed}
     if data is None or not trial.online or not (data / "postmaster.pid").exists() or changed & NEEDS_RESTART:
         return []

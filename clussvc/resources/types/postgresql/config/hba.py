@@ -26,7 +26,7 @@ _INCLUDE: Final = re.compile(r'^([ \t]*include(?:_if_exists|_dir)?[ \t]+)("[^"\n
 
 
 def with_absolute_paths(rules: str, directory: Path) -> tuple[str, list[Path]]:
-    """Rules that mean the same in a file outside ``directory``, and the files that they refer to."""
+    """Rewrite rules so that they mean the same outside ``directory``. Return them and the files that they refer to."""
     files: list[Path] = []
 
     def absolute(name: str) -> str:
@@ -66,7 +66,7 @@ class HbaRules:
             talk.query("select pg_reload_conf()")
 
     def _accept(self, session: Session, shared: str, local: str, *, leads: bool) -> bool:
-        """Store the rules to be used. Returns False if the check was disturbed and must be repeated."""
+        """Store the rules to be used. Return False if the check was disturbed and must be repeated."""
         layout, rules = self._layout, shared + local
         verdict = self._first_error(session, rules, leads=leads)
         if verdict is None:
@@ -82,7 +82,7 @@ class HbaRules:
             if kept and self._first_error(session, kept, leads=leads) in (None, (0, "")):
                 rules, effect = kept, "The last valid rules stay in effect"
             else:
-                # The first matching rule decides, so a prefix admits nobody whom the whole file would reject.
+                # The first matching rule decides, so a prefix admits no client that the whole file would reject.
                 rules = "".join(rules.splitlines(keepends=True)[: max(line - 1, 0)])
                 effect = "Only the rules before it are in effect"
             problem = f"{where if line else 'an included file'} is invalid: {error}. {effect} until it is corrected"
@@ -92,7 +92,9 @@ class HbaRules:
         return True
 
     def _first_error(self, session: Session, rules: str, *, leads: bool) -> tuple[int, str] | None:
-        """The first invalid line and the reason, or ``(0, "")``. None if the primary's resource replaced the file."""
+        """Return the first invalid line and the reason, or ``(0, "")``. None if the primary's resource replaced the
+        file.
+        """
         layout = self._layout
         head = layout.own_rules + ("" if layout.admits_clients(leads=leads) else REJECT_ALL)
         layout.write("access.conf", head + rules)

@@ -1,4 +1,4 @@
-"""Keeps the running server of a replica on valid settings and access rules, and reports those that it cannot use."""
+"""Configuration manager of a replica: keeps the server on valid settings and access rules, and reports invalid ones."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ IS_PRIMARY: Final = (
 
 
 class ConfigManager:
-    """The configuration of one server. Both the follower's thread and ``reload`` use it."""
+    """Manages the configuration of one server. Both the follower thread and ``reload`` use it."""
 
     def __init__(self, resource: Resource, layout: ReplicaLayout, programs: Path) -> None:
         self._resource = resource
@@ -47,13 +47,13 @@ class ConfigManager:
         return [problem for name, problem in problems.items() if problem and name in changed]
 
     def update_access(self, session: Session, *, leads: bool) -> None:
-        """Have the server read changed rules."""
+        """Make the server reload changed access rules."""
         with self._lock:
             self._access.update(session, leads=leads)
             self._warn("access", self._access.problem)
 
     def update_settings(self, session: Session) -> bool:
-        """Have the server read changed settings. Returns whether it is a standby."""
+        """Make the server reload changed settings. Return whether it is a standby."""
         settings = self.settings
         ((standby, paused),) = session.query(RECOVERY_STATE)
         with self._lock:

@@ -1,7 +1,7 @@
-"""The settings of a copy's server: its own ``postgresql.conf``, and over it what the cluster has for all copies.
+"""Server settings of a replica: its own ``postgresql.conf``, overridden by the cluster-wide property Settings.
 
-A copy cannot replay the log of a leader that allows more sessions, workers or locks than itself. So whatever is
-configured, it runs with no less of these than its control file says that the leader has.
+A standby cannot replay the WAL of a primary that allows more sessions, workers or locks than it does. It therefore runs
+with at least the primary's values, taken from its control file, whatever is configured.
 
 Two earlier versions of the cluster's settings are kept. ``settings.good`` passed the checks last, and is used while the
 present ones do not. ``settings.started`` is what the server last started with, and is used after a start has failed
@@ -45,7 +45,7 @@ AT_LEAST_PRIMARY: Final = {
     "max_prepared_transactions": "max_prepared_xacts",
     "max_locks_per_transaction": "max_locks_per_xact",
 }
-"""With their names in the control file."""
+"""Settings that must be at least the primary's, each with its name in the control file."""
 FIXED: Final = {
     "hot_standby": "on",
     "synchronous_commit": "on",
@@ -64,11 +64,11 @@ PENDING: Final = """
 select string_agg(name, ', ' order by name) from pg_settings
 where pending_restart and source not in ('command line', 'override') and name not like 'recovery\\_target%'
 """
-"""The settings that wait for a restart of the server."""
+"""Query for the settings that wait for a restart of the server."""
 
 
 def settings_problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
-    """What can be said against them without a server."""
+    """Yield the problems of the property Settings that can be found without a server."""
     for each in listed(values.get("Settings")):
         name, sign, _ = each.partition("=")
         if not (sign and re.fullmatch(r"[\w.]+", name.strip()) and each.isprintable()):
@@ -78,7 +78,7 @@ def settings_problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
 
 
 class ServerSettings:
-    """Of one copy that has data."""
+    """The settings of one replica that has data."""
 
     def __init__(self, resource: Resource, layout: ReplicaLayout, programs: Path) -> None:
         self._resource = resource
@@ -88,7 +88,7 @@ class ServerSettings:
         self._text = self._written = self._starting = ""
         self._configured: dict[str, int] = {}
         self.raised: dict[str, int] = {}
-        """What is greater than configured, for the leader's sake."""
+        """Settings that are raised above their configured values to match the primary."""
         self.origin = Origin.MADE
         """The origin of the data, which decides how the server recovers."""
         self.problem = ""
@@ -101,7 +101,7 @@ class ServerSettings:
         self._pinned: dict[str, int] = {}
 
     def argv(self, *first: str, file: str = FILE) -> list[str]:
-        """The command that runs the server; what it says counts whatever any file does."""
+        """Return the server's command line. Its settings override all configuration files."""
         layout, keep = self._layout, f"{self._resource.properties['KeepMB']}MB"
         settings = {
             **data.settings_for(layout.data, ["*"], layout.port),
@@ -121,7 +121,7 @@ class ServerSettings:
         return [str(self._programs / "postgres"), *first, "-D", str(layout.data), *output]
 
     def _recovery(self) -> dict[str, str]:
-        """Settings that override whatever a backup tool has left in any file."""
+        """Return recovery settings that override whatever a backup tool has left in any file."""
         if self.origin is Origin.RESTORE:
             return {"recovery_target_action": "pause"}
         settings = dict.fromkeys(STOP_TARGETS, "") | {"recovery_target_timeline": "latest"}
@@ -132,8 +132,8 @@ class ServerSettings:
     def read(self) -> bool:
         """Check the files and the property if they have changed, and return whether they have.
 
-        If they are invalid, the last good ones stay and ``problem`` says why. Raises ClusterError(``bad-property``) if
-        there are none to start with.
+        If they are invalid, the last good ones stay and ``problem`` holds the reason. Raises
+        ClusterError(``bad-property``) if there are no good ones.
         """
         own, given = self._layout.data / "postgresql.conf", listed(self._resource.properties.get("Settings"))
         text = conf_text(own, given)
@@ -166,7 +166,7 @@ class ServerSettings:
         return True
 
     def _try_text(self, text: str) -> str:
-        """Why the server cannot use this text. If it can, the text is taken into use and the answer is empty."""
+        """Adopt this configuration text and return "", or return why the server cannot use it."""
         if harm := self._harmful_in(text):
             return f"the server would not start or replicate: {'; '.join(harm)}"
         try:
@@ -190,7 +190,7 @@ class ServerSettings:
         )
 
     def _is_repaired(self, text: str) -> bool:
-        """Whether a missing file has been installed since the last check."""
+        """Return whether a missing file has been installed since the last check."""
         return bool(self._harmful) and not self._harmful_in(text)
 
     def starting(self) -> None:
@@ -199,13 +199,13 @@ class ServerSettings:
         self._running, self._starting = self._configured | self.raised, self._text
 
     def started(self) -> None:
-        """Note that the server answers, so the settings of its start work."""
+        """Record that the server answers, so the settings of its start work."""
         text, self._starting = self._starting, ""
         if text:
             self._store(STARTED, text)
 
     def start_failed(self, reason: str) -> None:
-        """Note that the server has ended. If it was starting with new settings, the next start uses the old ones."""
+        """Record that the server has exited. If it was starting with new settings, the next start uses the old ones."""
         if not self._starting:
             return
         if self._stored(STARTED) not in ("", self._starting):
@@ -232,7 +232,7 @@ class ServerSettings:
             self._layout.write(name, text, durable=True)
 
     def write(self, *, leads: bool) -> bool:
-        """Make the file that the server reads; whether it is another one now."""
+        """Write the file that the server reads. Return whether it has changed."""
         control = {} if leads else self.control()
         needed = {name: int(control.get(f"{known} setting", 0)) for name, known in AT_LEAST_PRIMARY.items()}
         self.raised = {name: value for name, value in needed.items() if value > self._configured[name]}
@@ -244,15 +244,17 @@ class ServerSettings:
         return True
 
     def lower(self) -> None:
-        """Only a server that starts as no copy enters smaller values into its log. The one that has just led, and
-        was stopped in order, does so once, without clients."""
+        """Write lowered limits to the WAL, which only a server that is not a standby does.
+
+        A former primary that was shut down cleanly is started once for that, in single-user mode.
+        """
         if self.raised and self.control()["Database cluster state"] == "shut down":
             self.write(leads=True)
             self._run([*self.argv("--single"), "template1"])
             self.write(leads=False)
 
     def control(self) -> dict[str, str]:
-        """What the control file of the data says."""
+        """Return the fields of the control file, from pg_controldata."""
         output = self._run([str(self._programs / "pg_controldata"), str(self._layout.data)])
         return {name: value.strip() for name, _, value in (line.partition(":") for line in output.splitlines())}
 

@@ -1,4 +1,4 @@
-"""The checks that precede a promotion, and the choice of its timeline."""
+"""PostgreSQL promotion: the checks that precede it, and the choice of its timeline."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ CONFIRM_EVERY_MS: Final = 1_000
 
 
 def recorded_position(copies: Copies) -> WalPosition | None:
-    """The position that a node must have reached to be promoted."""
+    """Return the position that a node must have reached to be promoted."""
     return copies.history.position if copies.history else None
 
 
@@ -60,8 +60,8 @@ def await_positions(resource: Resource, copies: Copies) -> Copies:
             return True
         resource.raise_warning(
             "forced-start",
-            f"the quorum was forced, and {', '.join(history.awaited)} may have later commits. Start the copies there,"
-            f' or discard those commits: cluster res "{resource.name}" /forceleader:{resource.node_name} /yes',
+            f"the quorum was forced, and {', '.join(history.awaited)} may have later commits. Start the replicas "
+            f'there, or discard those commits: cluster res "{resource.name}" /forceleader:{resource.node_name} /yes',
         )
         return False
 
@@ -103,7 +103,7 @@ def require_position(resource: Resource, layout: ReplicaLayout, session: Session
 
 
 def next_timeline(resource: Resource, layout: ReplicaLayout, copies: Copies, *, first: bool) -> int:
-    """The timeline for this promotion. No earlier primary has used it, even one that this node never heard of."""
+    """Return the timeline for this promotion. No earlier primary has used it, even one unknown to this node."""
     if copies.history is not None and (first or copies.history.allotted):
         used = copies.history.allotted
     else:
@@ -140,4 +140,4 @@ class SkippedTimelines:
         elif not ready.exists():
             self._layout.write(f"data/pg_wal/archive_status/{ready.name}", "")
             for (pid,) in run_query("select pid from pg_stat_activity where backend_type = 'archiver'"):
-                os.kill(int(pid), signal.SIGUSR1)  # Otherwise it looks for new files only once a minute.
+                os.kill(int(pid), signal.SIGUSR1)  # Otherwise it checks for new files only once a minute.

@@ -1,4 +1,4 @@
-"""How the copies of a PostgreSQL leader stand, for the planner and for people."""
+"""Replica status and replication lag of a PostgreSQL database, for the planner and for administrators."""
 
 from __future__ import annotations
 
@@ -10,31 +10,36 @@ from clussvc.resources.replicas.replica_lag import ReplicationProgress
 from clussvc.resources.types.postgresql.config.settings import PENDING
 from clussvc.resources.types.postgresql.server.connection import Row
 
-ASYNCHRONOUS: Final = "commits wait for no copy (Asynchronous=1): what the next leader lacks at a failure is lost"
+ASYNCHRONOUS: Final = (
+    "commits wait for no replica (Asynchronous=1): a failover loses the commits that the next primary lacks"
+)
 HEAVY_SLOTS: Final = """
 select slot_name, wal_status = 'lost' from pg_replication_slots
 where wal_status = 'lost' or (not active and safe_wal_size < pg_current_wal_lsn() - restart_lsn) order by 1 limit 3
 """
-"""Those that have used up half of what they may keep."""
+"""Query for slots that are lost, or are inactive and have used half of the WAL that they may retain."""
 
 
 def remarks(run_query: Callable[[str], list[Row]], *, waits: bool, unlogged: bool = False) -> Iterator[str]:
-    """What an administrator should know of the leader."""
+    """Yield notes on the primary for administrators."""
     if not waits:
         yield ASYNCHRONOUS
     if pending := run_query(PENDING)[0][0]:
-        yield f"it waits for its restart to take {pending}"
+        yield f"a restart is pending to apply {pending}"
     if unlogged:
         yield "it has unlogged tables, which every move, restart and failover empties"
     for name, lost in run_query(HEAVY_SLOTS):
-        yield f"the slot {name} " + ("was given up at KeepMB" if lost == "t" else "keeps much of the log, up to KeepMB")
+        yield f"the slot {name} " + ("was invalidated at KeepMB" if lost == "t" else "retains much WAL, up to KeepMB")
 
 
 def replica_statuses(
     primary: str, timeline: int, progress: ReplicationProgress, *, in_sync: Collection[str], remarked: Collection[str]
 ) -> Iterator[ReplicaStatus]:
-    """``whole``: the copies that have every acknowledged commit. They are as fit as the leader, so that among them
-    the preferred owners decide."""
+    """Yield the status of the primary and of each replica.
+
+    ``in_sync`` are the replicas that have every acknowledged commit. They get the primary's promotion score, so that
+    the preferred owners decide among them.
+    """
     written, written_ms = progress.written
     words = "; ".join([f"leads on timeline {timeline}", *remarked])
     yield ReplicaStatus(node=primary, fitness=written, until_ms=written_ms, words=words)

@@ -1,18 +1,20 @@
-"""The keeper of a PostgreSQL leader: it has the database wait for the copies, and the log know who may lead.
+"""Synchronous replication on a PostgreSQL primary: manages ``synchronous_standby_names`` and the synchronous set.
 
-It looks at the database, asks :func:`clussvc.resources.replicas.sync_set.next_step`, does that one thing, and looks
+The manager polls the database, gets one step from :func:`clussvc.resources.copies.next_step`, carries it out, and polls
 again.
 
-**Who counts.** A server takes a copy's word for what it has, though a copy that was ahead of this leader when it began
-speaks of another history. So a copy is known by its node and the timeline it follows, and names itself so only when it
-does (:mod:`clussvc.resources.types.postgresql.replica`); each leadership has a timeline of its own.
+**Which replicas count.** A server trusts the positions that a replica reports, although a replica that was ahead of
+this primary at its promotion reports positions of another history. A replica is therefore named by its node and its
+timeline, and takes that name only once it streams that timeline (:mod:`..replica`). Each promotion has its own
+timeline.
 
-**When a requirement is in force.** Each sender of the server judges by its own reading of the settings, and a commit
-may still be acknowledged by one that has not read the new ones. So the place of each name in the list changes with
-every change, and the keeper waits until all senders show the new places. Whether commits wait at all is kept by the
-checkpointer, which reads the settings before each checkpoint; that matters when nobody was required before.
+**When a setting is effective.** Each WAL sender uses its own copy of the settings, and one that has not reloaded them
+can still acknowledge a commit. Every change therefore moves each name to another position in the list, and the manager
+waits until all senders show the new priorities. The checkpointer maintains the flag for whether commits wait at all,
+and reloads the settings before each checkpoint. That matters when no standby was required before.
 
-**Asynchronous** is all the same, but that the server is told to wait for nobody: then in step is who follows closely.
+**Asynchronous replication** works in the same way, except that the server waits for no standby. A replica then counts
+as in sync if its lag is small.
 """
 
 from __future__ import annotations
@@ -40,7 +42,7 @@ from clussvc.resources.types.postgresql.server.scram import scram_verifier
 POLL_INTERVAL_S: Final = 0.2
 FAST_POLL_INTERVAL_S: Final = 0.03
 FAST_POLL_PERIOD_S: Final = 1.0
-"""So long it looks more often, since clients wait for what it finds."""
+"""Poll faster for this long after a promotion, because commits wait until the standbys are known."""
 STATUS_INTERVAL_S: Final = 5.0
 RECORD_EVERY_S: Final = 1.0
 """How often a new WAL position is written to the Raft log."""
@@ -49,7 +51,7 @@ UNLOGGED_EVERY_S: Final = 30.0
 APPLY_TIMEOUT_S: Final = 5.0
 CHECKPOINT_TIMEOUT_S: Final = 600.0
 PADDING_PREFIX: Final = "-"
-"""No node is named so; such names only take places in the list."""
+"""Prefix of the dummy names that only shift positions in the list. No node name begins with it."""
 
 REWIND_FUNCTIONS: Final = (
     "pg_ls_dir(text, boolean, boolean)",
@@ -74,7 +76,9 @@ PRIORITIES: Final = "select application_name, sync_priority from pg_stat_replica
 
 
 def standby_names(copies: Collection[str], before: str) -> str:
-    """The setting that requires all of these, each at another place than ``before``."""
+    """Return a value of synchronous_standby_names that requires all these names, each at another position than
+    ``before``.
+    """
     if not copies:
         return ""
     old = priorities_in(before)
@@ -87,19 +91,19 @@ def standby_names(copies: Collection[str], before: str) -> str:
 
 
 def priorities_in(setting: str) -> dict[str, int]:
-    """The names in a setting that ``standby_names`` has made, with their places."""
+    """Return the names in a value from ``standby_names``, each with its position (priority)."""
     found = re.findall(r'"((?:[^"]|"")+)"', setting)
     names = [name.replace('""', '"') for name in found]
     return {name: at for at, name in enumerate(names, 1) if not name.startswith(PADDING_PREFIX)}
 
 
 def application_name(node: str, timeline: int) -> str:
-    """The name of a node's copy that follows this timeline."""
+    """Return the application_name of a node's replica that streams this timeline."""
     return f"{node}@{timeline}"
 
 
 def node_of(name: str) -> str:
-    """The node of a copy."""
+    """Return the node in a replica's application_name."""
     return name.rpartition("@")[0]
 
 
@@ -109,12 +113,14 @@ def _quoted(name: str) -> str:
 
 
 class SyncStandbyManager:
-    """Of one leadership. The server was promoted and requires what nobody gives; ``start`` lets it acknowledge."""
+    """Manages ``synchronous_standby_names`` for one term. Commits block on a dummy standby until ``start``."""
 
     def __init__(
         self, resource: Resource, layout: ReplicaLayout, copies: Copies, on_deposed: Callable[[str], None]
     ) -> None:
-        """``refused`` is told why the log does not take this leader's word any more."""
+        """``on_deposed`` is called with the reason when the replicated log no longer accepts this node as the
+        primary.
+        """
         self._resource = resource
         self._layout = layout
         self._me = resource.node_name
@@ -131,13 +137,13 @@ class SyncStandbyManager:
         self._progress = ReplicationProgress()
         self._status_at_s = 0.0
         self._password: tuple[str, list[Row]] = ("", [])
-        """As it was set last, and what the database made of it."""
+        """The password that was set last, and the role's state in the database afterwards."""
         self._effective: str | None = None
-        """The setting that is known to be in force."""
+        """The value of synchronous_standby_names that is known to be effective."""
         self._waits = True
-        """Whether the checkpointer knows that commits wait at all, as it does of a server that starts as a copy."""
+        """Whether the checkpointer knows that commits must wait. It does in a server that started as a standby."""
         self._stopping = threading.Event()
-        self._thread = threading.Thread(target=self._run, name="keeper of copies", daemon=True)
+        self._thread = threading.Thread(target=self._run, name="sync standby manager", daemon=True)
         self._last_warning = ""
         self._floor = WalFloor()
         self._statuses: list[ReplicaStatus] = []
@@ -147,7 +153,7 @@ class SyncStandbyManager:
         self._unlogged_at_s = 0.0
 
     def start(self, skipped: Collection[int] = ()) -> None:
-        """Have commits wait for all that may lead, and look after the copies from now on.
+        """Make commits wait for the whole synchronous set, and start the manager's thread.
 
         ``skipped`` are the timelines whose placeholder history files must be archived.
         """
@@ -170,15 +176,15 @@ class SyncStandbyManager:
 
     @property
     def has_sync_standby(self) -> bool:
-        """Whether another copy is in step."""
+        """Whether another replica is in sync."""
         return len(self._agreed) > 1
 
     def stop(self) -> None:
-        """Do nothing more; what is under way may still end."""
+        """Stop the manager. A step in progress may still complete."""
         self._stopping.set()
 
     def finish(self) -> None:
-        """Record the last position before an orderly stop, and do nothing more."""
+        """Stop the manager after recording the last position, before a clean shutdown."""
         self._finishing = True
         self.stop()
         if self._thread.is_alive():
@@ -190,12 +196,12 @@ class SyncStandbyManager:
         return self._timeline
 
     def query(self, query: str, *, limit_s: float | None = None) -> list[Row]:
-        """In the keeper's own session."""
+        """Run a query in the manager's own session."""
         if self._session is None:
             session = self._layout.connect()
             session.query(
                 f"prepare look as {REPLICATION_STATE}"
-            )  # Planning it would cost several times what running it does.
+            )  # Planning it would cost several times as much as running it.
             self._session = session
         try:
             return self._session.query(query, limit_s=limit_s)
@@ -205,8 +211,10 @@ class SyncStandbyManager:
             raise
 
     def _checkpoint(self) -> None:
-        """Only then the files say which timeline this is, without which no copy can be rewound."""
-        if self._stopping.wait(FAST_POLL_PERIOD_S):  # The disk is needed for what clients wait for.
+        """Run a checkpoint, which writes the new timeline to the control file. No replica can be rewound
+        before that.
+        """
+        if self._stopping.wait(FAST_POLL_PERIOD_S):  # Leave the disk to the work that clients are waiting for.
             return
         with contextlib.suppress(ClusterError), self._layout.connect(CHECKPOINT_TIMEOUT_S) as session:
             session.query("checkpoint")
@@ -251,15 +259,17 @@ class SyncStandbyManager:
 
     def _warn_once(self, message: str) -> None:
         if message != self._last_warning and not self._stopping.is_set():
-            self._resource.log_warning(f"looking after the copies: {message}")
+            self._resource.log_warning(f"managing the replicas: {message}")
         self._last_warning = message
 
     def _keep_password(self) -> None:
-        """Copies get in by the property, whatever anybody has made of their role."""
+        """Keep the replication role's password equal to the property, even if the role was changed manually."""
         password, found = self._layout.password, self.query(ROLE_STATE)
         if (password, found) != self._password:
             if password == self._password[0]:
-                self._resource.log_warning(f"the role {ROLE} was changed; it has the Password of the copies again")
+                self._resource.log_warning(
+                    f"the role {ROLE} was changed; its password was reset to the Password of the replicas"
+                )
             self.query(QUIET)
             try:
                 self.query(replication_role_sql(password))
@@ -282,7 +292,7 @@ class SyncStandbyManager:
         return self._unlogged
 
     def _find_unlogged_tables(self) -> None:
-        """List the files of all databases, which takes too long for the keeper's own thread."""
+        """List the files of all databases, which takes too long for the manager's own thread."""
         with contextlib.suppress(OSError):
             self._unlogged = bool(unlogged_tables(self._layout.data))
 
@@ -303,15 +313,15 @@ class SyncStandbyManager:
         return confirmed
 
     def _step(self) -> bool:
-        """Look, and do one thing; whether there was something to do."""
+        """Poll the server and carry out one step. Return whether there was one."""
         rows = self.query("execute look")
         setting, written = rows[0][0], int(rows[0][1])
-        if setting != self._effective:  # By somebody else, or by us without an end.
+        if setting != self._effective:  # It was changed manually, or our own change did not complete.
             self._require((self._agreed | (self._proposed or frozenset())) - {self._me})
             return True
         required = priorities_in(setting)
         if any(name in required and priority == "0" for _, _, name, _, priority, _, _ in rows):
-            self.query("select pg_reload_conf()")  # Its sender began when this server was a copy itself.
+            self.query("select pg_reload_conf()")  # Its WAL sender started while this server was still a standby.
         counts = self._observe(rows)
         connected = [ReplicaConnection(name=name, confirmed=at) for name, at in counts.items()]
         self._progress.sample(written, connected, time.time_ns() // 1_000_000)
@@ -336,7 +346,7 @@ class SyncStandbyManager:
         return True
 
     def _require(self, copies: Names) -> None:
-        """Have every commit wait for these, and return when each does."""
+        """Make every commit wait for these replicas, and return when that is effective."""
         for name in copies:
             self.query(create_slot_sql(name))
         before = self.query("show synchronous_standby_names")[0][0]
@@ -350,17 +360,17 @@ class SyncStandbyManager:
         deadline_s = time.monotonic() + APPLY_TIMEOUT_S
         while not self._is_effective(setting):
             if time.monotonic() > deadline_s:
-                raise ClusterError("not-in-time", "the server does not take over which copies it is to wait for")
+                raise ClusterError("not-in-time", "the server did not apply the new synchronous_standby_names")
             time.sleep(0.005)
         if setting and not self._waits:
-            for _ in range(2):  # The first one may have begun before.
+            for _ in range(2):  # The first checkpoint may have begun before the change.
                 self.query("checkpoint", limit_s=CHECKPOINT_TIMEOUT_S)
             self._waits = True
         self._mark = int(self.query("select pg_current_wal_flush_lsn() - '0/0'::pg_lsn")[0][0])
         self._effective, self._required = setting, copies
 
     def _is_effective(self, setting: str) -> bool:
-        """Whether a new session and every sender know the setting."""
+        """Return whether a new session and every WAL sender have loaded the setting."""
         try:
             with self._layout.connect() as new:
                 return _sees_setting(new.query, setting)
@@ -379,14 +389,14 @@ def _sees_setting(run_query: Callable[[str], list[Row]], setting: str) -> bool:
 
 
 def create_slot_sql(node: str) -> str:
-    """The query that makes a place for the node's copy, where there is none."""
+    """Return the SQL that creates a node's replication slot, unless it exists."""
     slot = literal(slot_of(node))
     there = f"select from pg_replication_slots where slot_name = {slot}"
     return f"select pg_create_physical_replication_slot({slot}) where not exists ({there})"
 
 
 def replication_role_sql(password: str) -> str:
-    """The query that lets copies in, and lets them rewind themselves."""
+    """Return the SQL that creates or resets the replication role, with the privileges that pg_rewind needs."""
     grants = "".join(f" grant execute on function pg_catalog.{each} to {ROLE};" for each in REWIND_FUNCTIONS)
     return (
         f"do $$ begin if not exists (select from pg_roles where rolname = '{ROLE}') then"

@@ -1,4 +1,4 @@
-"""The leader as a copy reaches it over the network: where it gets a place, its data, and a rewind."""
+"""The upstream primary as a replica sees it over the network: replication slot, pg_basebackup and pg_rewind."""
 
 from __future__ import annotations
 
@@ -37,10 +37,11 @@ IDENTITY: Final = (
 
 
 class ReplayProgress:
-    """Whether what a copy is sent gets it anywhere.
+    """Detects a diverged replica that appears to stream.
 
-    One that has what the leader never had asks for its old timeline again and again. On a busy machine it is being sent
-    that nearly all the time, like one that follows; but it replays nothing, and the leader is on another timeline.
+    A replica with WAL that the primary never had requests its old timeline again and again. On a busy machine it
+    appears to stream nearly all the time, like a healthy replica. But it replays nothing, and the primary is on another
+    timeline.
     """
 
     def __init__(self) -> None:
@@ -48,13 +49,16 @@ class ReplayProgress:
         self._interrupted = self._left = False
 
     def update(self, replayed: str, *, sent: bool) -> None:
-        """At each look."""
+        """Record the result of one poll."""
         if replayed != self._replayed:
             self._replayed, self._interrupted, self._left = replayed, False, False
         self._interrupted |= not sent
 
     def is_diverged(self, timeline: str, primary_timeline: Callable[[], int]) -> bool:
-        """While it is sent that timeline. The leader is asked only after an interruption that no progress followed."""
+        """Return whether a replica that streams ``timeline`` has diverged.
+
+        The primary is queried only after an interruption that no progress followed.
+        """
         if self._interrupted:
             self._interrupted = False
             self._left = primary_timeline() != int(timeline)
@@ -62,7 +66,7 @@ class ReplayProgress:
 
 
 class Upstream:
-    """Of one copy. Raises ClusterError(``leader-refuses``)."""
+    """One replica's access to its primary. Raises ClusterError(``leader-refuses``)."""
 
     def __init__(self, resource: Resource, home: ReplicaLayout, programs: Callable[[], Path]) -> None:
         self._resource = resource
@@ -78,7 +82,9 @@ class Upstream:
         return time.monotonic() >= self._retry_at_s
 
     def ensure_slot(self) -> str:
-        """Have a place at the leader; for whom its commits wait, by its setting."""
+        """Create this replica's slot on the primary, replacing a lost one. Return the primary's
+        synchronous_standby_names.
+        """
         slot = literal(slot_of(self._resource.node_name))
         lost = f"from pg_replication_slots where slot_name = {slot} and wal_status = 'lost' and not active"
         return self._query(
@@ -88,18 +94,18 @@ class Upstream:
         )
 
     def refuse_other_database(self, identifier: str) -> None:
-        """Raises ClusterError(``data-unusable``) unless the data here, of that system, are the leader's."""
+        """Raise ClusterError(``data-unusable``) unless the local version and system identifier match the primary's."""
         version, _, theirs = self._query(IDENTITY).partition("|")
         own = data.version_of(self._layout.data)
         if (version, theirs) != (own, identifier):
             raise self.unusable_error(
-                f"are another database (PostgreSQL {own}, system {identifier}) than the leader's"
-                f" (PostgreSQL {version}, system {theirs})",
+                f"are another database (PostgreSQL {own}, system {identifier}) than the primary's (PostgreSQL "
+                f"{version}, system {theirs})",
                 may_lead=True,
             )
 
     def unusable_error(self, problem: str, *, may_lead: bool = False) -> ClusterError:
-        """The error for data that cannot become a replica unless an administrator gives them up."""
+        """Log and return the error for data that cannot become a replica unless an administrator discards them."""
         code = discard_code(self._layout)
         promote = "promote them with /forceleader, or " if may_lead else ""
         discard = f'replace them: cluster res "{self._resource.base_name}" /priv Discard={code}'
@@ -109,9 +115,9 @@ class Upstream:
         return ClusterError("data-unusable", message)
 
     def protect_later_commits(self) -> None:
-        """Before a rewind: raise ClusterError(``data-unusable``) if it could discard acknowledged commits.
+        """Raise ClusterError(``data-unusable``) if a rewind could discard acknowledged commits.
 
-        That is so for data from before a forced start, unless an administrator has chosen the primary.
+        That applies to data from before a forced start, unless an administrator has chosen the primary.
         """
         with self._layout.connect() as session:
             ((mark,),) = session.query(FORCED_START)
@@ -132,9 +138,10 @@ class Upstream:
         raise self.unusable_error("are a restored backup, and another node is the primary", may_lead=True)
 
     def adopt(self, identifier: str) -> bool:
-        """Take over data of that system which the cluster did not create, if they are an earlier state of the primary.
+        """Adopt data that the cluster did not create, if they are an earlier state of the primary.
 
-        Returns False if this node is the primary. Raises ClusterError(``data-unusable``) for any other data.
+        ``identifier`` is their system identifier. Returns False if this node is the primary. Raises
+        ClusterError(``data-unusable``) for any other data.
         """
         layout = self._layout
         self.timeline()  # This fails unless a primary answers.
@@ -150,13 +157,13 @@ class Upstream:
                 "were not created by the cluster, and have changes that the primary lacks", may_lead=True
             )
         self._resource.log_information(
-            f"the data in {layout.data} are an earlier state of the primary and now follow it"
+            f"the data in {layout.data} are an earlier state of the primary, and now replicate from it"
         )
         record_origin(layout, Origin.ADOPTED)
         return True
 
     def lineage(self) -> Lineage:
-        """The end of the primary's WAL and its history."""
+        """Return the end of the primary's WAL and its history."""
         timeline = self.timeline()
         path = literal(f"pg_wal/{history_name(timeline)}")
         system, offset, history = self._query(LINEAGE.format(path), limit_ms=QUERY_TIMEOUT_MS).split("|")
@@ -164,28 +171,28 @@ class Upstream:
         return Lineage(end=WalPosition(system=system, timeline=timeline, offset=int(offset)), ancestors=ancestors)
 
     def timeline(self) -> int:
-        """The one on which it writes."""
+        """Return the primary's current timeline."""
         return int(
             self._query("select pg_walfile_name(pg_current_wal_insert_lsn())", limit_ms=QUERY_TIMEOUT_MS)[:8], 16
         )
 
     def _query(self, *queries: str, limit_ms: int = CHECKPOINT_TIMEOUT_MS) -> str:
-        """The last line of the answers."""
+        """Run queries on the primary with psql, and return the last line of the output."""
         words = [str(self._programs() / "psql"), "-XAtqw", "-d", f"{self.conninfo()} dbname=postgres"]
         words += [word for query in queries for word in ("-c", query)]
         done = self._resource.run(words, user=self._layout.user, limit_ms=limit_ms, environment=SESSION)
         if done.status:
-            raise ClusterError("leader-refuses", f"the leader does not let this copy in: {done.output}")
+            raise ClusterError("leader-refuses", f"the primary refuses this replica: {done.output}")
         return done.output.split("\n")[-1]
 
     def rewind(self) -> bool:
-        """Take back what the leader never had; whether that could be done."""
+        """Run pg_rewind to discard the changes that the primary never had. Return whether it succeeded."""
         origin = origin_of(self._layout)
         if not origin.is_own:
-            raise self.unusable_error("were not created by the cluster and cannot follow the primary")
+            raise self.unusable_error("were not created by the cluster and cannot replicate from the primary")
         self._resource.report_event(
-            f"the data in {self._layout.data} cannot follow the primary and are rewound, which discards any changes that"
-            " the primary lacks"
+            f"the data in {self._layout.data} have diverged from the primary and are rewound, which discards any "
+            "changes that the primary lacks"
         )
         source = f"--source-server={self.conninfo()} dbname=postgres"
         self._layout.clear_standby_mark()
@@ -193,15 +200,18 @@ class Upstream:
         failed = self._run_without_timeout("pg_rewind", f"--target-pgdata={self._layout.data}", source)
         record_origin(self._layout, origin)  # pg_rewind removes the token and writes a backup_label.
         if failed:
-            self._resource.log_warning(f"it cannot be rewound: {data.failure_reason(self._resource.last_output())}")
+            self._resource.log_warning(
+                f"the replica cannot be rewound: {data.failure_reason(self._resource.last_output())}"
+            )
             return False
         (self._layout.directory / "rewinding").unlink()
         return True
 
     def base_backup(self, *, discard: bool = False) -> None:
-        """Get all data anew; a failure is logged. Raises ClusterError(``data-unusable``).
+        """Replace the data by a base backup. A failed backup is logged. Raises ClusterError(``data-unusable``).
 
-        ``discard``: an administrator has given up the present data. They are removed once the new ones are complete.
+        ``discard`` means that an administrator has given up the present data. They are removed once the new ones are
+        complete.
         """
         layout, new = self._layout, self._layout.directory / "new"
         if not discard:
@@ -210,7 +220,7 @@ class Upstream:
         shutil.rmtree(new, ignore_errors=True)
         try:
             self.ensure_slot()
-            self._resource.log_information(f"the data are copied from the leader to {layout.data}")
+            self._resource.log_information(f"taking a base backup of the primary into {layout.data}")
             ended = self._run_without_timeout("pg_basebackup", "-D", str(new), "-c", "fast", "-d", self.conninfo())
             if ended:
                 raise ClusterError("not-copied", data.failure_reason(self._resource.last_output()))
@@ -222,7 +232,7 @@ class Upstream:
         self._pause_s, self._last_error = RETRY_S, ""
         self._resource.clear_warning("base-backup")
         if not discard:
-            self._refuse_to_replace()  # Somebody may have put data there meanwhile.
+            self._refuse_to_replace()  # Data may have been put there meanwhile.
         layout.install(new, lambda made: record_origin(layout, Origin.MADE, made))
         if replaced:
             self._resource.report_event(f"the data in {layout.data} were replaced by a base backup of the primary")
@@ -242,10 +252,10 @@ class Upstream:
 
     def _refuse_to_replace(self) -> None:
         if not may_replace(self._layout):
-            raise self.unusable_error("were not created by the cluster and cannot follow the primary")
+            raise self.unusable_error("were not created by the cluster and cannot replicate from the primary")
 
     def _run_without_timeout(self, program: str, *words: str) -> int | None:
-        """However long it takes."""
+        """Run a PostgreSQL program without a timeout, and return its exit status."""
         process = self._resource.start_process(
             [str(self._programs() / program), *words], user=self._layout.user, essential=False, environment=SESSION
         )
@@ -253,7 +263,7 @@ class Upstream:
         return process.ended
 
     def is_listening(self) -> bool:
-        """Whether anybody listens at its address."""
+        """Return whether anything listens at the primary's address."""
         address = text_property(self._resource, "LeaderAddress")
         try:
             socket.create_connection((address, self._layout.port), timeout=1.0).close()
@@ -262,7 +272,7 @@ class Upstream:
         return True
 
     def conninfo(self, timeline: int = 0) -> str:
-        """How libpq finds the leader, and who it says that it is."""
+        """Return the libpq connection string for the primary, with this replica's application_name."""
         words = {
             "host": text_property(self._resource, "LeaderAddress"),
             "port": self._layout.port,

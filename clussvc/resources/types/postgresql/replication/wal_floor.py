@@ -1,4 +1,4 @@
-"""The WAL position that all in-sync nodes are known to have on disk."""
+"""WAL floor: the WAL position (LSN) that all in-sync nodes are known to have on disk."""
 
 from __future__ import annotations
 
@@ -24,7 +24,9 @@ class WalFloor:
         self._samples: deque[int] = deque()
 
     def update(self, *, inserted: int, flushed: int, confirmed: Mapping[str, int], replicas: Collection[str]) -> None:
-        """Take the primary's positions and those of its replicas; ``replicas`` are or may become in sync."""
+        """Update the floor from the positions of the primary and its replicas. ``replicas`` are or may become
+        in sync.
+        """
         if inserted % PAGE_BYTES in PAGE_HEADER_BYTES:
             inserted -= inserted % PAGE_BYTES  # The previous record ended with its page.
         if inserted > (self._samples[-1] if self._samples else self.offset):

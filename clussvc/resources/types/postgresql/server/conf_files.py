@@ -19,30 +19,30 @@ _SETTING: Final = re.compile(r"\s*([\w.]+)\s*=?\s*(?:'((?:[^'\\]|\\.|'')*)'|([^\
 
 
 def listed(value: PropertyValue | None) -> tuple[str, ...]:
-    """The lines of a property that is a list."""
+    """Return the entries of a list property."""
     return value if isinstance(value, tuple) else ()
 
 
 def name_in(line: str) -> str:
-    """The name of the setting on a line, in lower case; empty for a comment."""
+    """Return the name of the setting on a line, in lower case; empty for a comment."""
     found = _SETTING.match(line)
     return found[1].lower() if found else ""
 
 
 def read_settings(*files: Path) -> dict[str, str]:
-    """The settings in these files and in those they include. A later value wins, and a missing file is skipped."""
+    """Return the settings in these files and their includes. A later value wins, and a missing file is skipped."""
     return {name: value for path in files for name, value in _entries(path, INCLUDE_DEPTH_MAX)}
 
 
 def conf_text(base: Path | None, settings: Sequence[str]) -> str:
-    """A configuration file that includes ``base`` and overrides it with NAME=VALUE pairs."""
+    """Return a configuration file that includes ``base`` and overrides it with NAME=VALUE pairs."""
     pairs = (each.partition("=") for each in settings)
     include = f"include {_quoted(str(base))}\n" if base else ""
     return include + "".join(f"{name} = {_quoted(value)}\n" for name, _, value in pairs)
 
 
 def _quoted(value: str) -> str:
-    """A value as a configuration file has it, whether it was typed with apostrophes or without."""
+    """Quote a value for a configuration file, whether or not it was typed with quotes."""
     return literal(re.sub(r"^'(.*)'$", r"\1", value.strip())).replace("\\", "\\\\")
 
 

@@ -1,4 +1,4 @@
-"""The data folder of a PostgreSQL server: which programs fit it, whether and how a server may start, and a new one."""
+"""PostgreSQL data directory (PGDATA): matching programs, checks before a start, and initdb."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ from clussvc.resources.types.base import Resource
 from clussvc.resources.value_rules import check_absolute
 
 INSTALL_ROOT: Final = "/usr/lib/postgresql"
-"""Below it Debian and its relatives have a folder for each major version."""
+"""Debian and its derivatives have a directory for each major version below this one."""
 STOP_SIGNALS: Final[Mapping[str, int]] = {
     "fast": signal.SIGINT,
     "smart": signal.SIGTERM,
     "immediate": signal.SIGQUIT,
 }
 SOCKET_PATH_MAX: Final = 90
-"""The kernel allows 107 characters for the path of a socket, and its name takes some."""
+"""The kernel allows 107 characters for the path of a socket, and the file name takes some of them."""
 QUICK_SYNC_VERSION: Final = 14
 REMEDIES: Final = {
     "No space left on device": "free some space on the disk of the data, or enlarge it",
@@ -34,13 +34,13 @@ REMEDIES: Final = {
     "could not bind": "another program has its port, or the node does not have the address",
 }
 _FORBIDDEN_MODE: Final = 0o027
-"""PostgreSQL refuses a folder into which others can look, or the group can write."""
+"""PostgreSQL refuses a data directory that others can access or the group can write to."""
 _SEVERE: Final = re.compile(r"(?:FATAL|PANIC|: error): +(.*(?<!contains errors))$|LOG: +(.* in file .* line .*)")
-"""Of a file with errors the lines before the last one say which."""
+"""For a configuration file with errors, the lines before the last one give the details."""
 
 
 def property_problems(values: Mapping[str, PropertyValue]) -> list[str]:
-    """Words that mean nothing, a folder that cannot hold a socket, and root as the user, in sentences."""
+    """Report an invalid StopMode, root as the user, and a data directory that is unsuitable or cannot hold a socket."""
     problems = list(check_absolute(values, "ProgramFolder"))
     directory, mode, user = (str(values.get(name) or "").strip() for name in ("DataFolder", "StopMode", "User"))
     if mode not in STOP_SIGNALS:
@@ -48,14 +48,14 @@ def property_problems(values: Mapping[str, PropertyValue]) -> list[str]:
     if user in ("", "root", "0"):
         problems.append(f"User is {user!r}; PostgreSQL runs as an ordinary user, such as postgres")
     if ".." in Path(directory).parts or Path(directory) in (Path("/"), Path(".")):
-        problems.append(f"DataFolder is {directory!r}; give a folder of its own, such as data or /srv/sql/data")
+        problems.append(f"DataFolder is {directory!r}; give a dedicated directory, such as data or /srv/sql/data")
     if not _may_hold_socket(directory):
-        problems.append(f"DataFolder has a comma or more than {SOCKET_PATH_MAX} characters: no socket can be in it")
+        problems.append(f"DataFolder has a comma or more than {SOCKET_PATH_MAX} characters, so it cannot hold a socket")
     return problems
 
 
 def settings_for(directory: Path, addresses: Sequence[str], port: int) -> dict[str, object]:
-    """What counts whatever the configuration of the server says."""
+    """Return the command-line settings, which override the server's configuration files."""
     settings: dict[str, object] = {
         "data_directory": directory,
         "listen_addresses": ",".join(addresses),
@@ -63,13 +63,14 @@ def settings_for(directory: Path, addresses: Sequence[str], port: int) -> dict[s
         "unix_socket_directories": directory,
     }
     if int(version_of(directory).partition(".")[0]) >= QUICK_SYNC_VERSION:
-        # Before it recovers it has all data synced, and would else open every single file for that.
+        # The server syncs all data before crash recovery, and would otherwise open every file for that.
         settings["recovery_init_sync_method"] = "syncfs"
     return settings
 
 
 def find_programs(given: str, wanted: str = "") -> Path:
-    """The folder of the programs for data of that version, else of the newest ones; ``given`` is taken as it is.
+    """Return the directory of the programs for version ``wanted``, or of the newest ones. ``given`` overrides the
+    search.
 
     Raises ClusterError(``program-not-found``).
     """
@@ -86,43 +87,45 @@ def find_programs(given: str, wanted: str = "") -> Path:
     if wanted and wanted not in known:
         raise ClusterError(
             "program-not-found",
-            f"the data are of PostgreSQL {wanted}, and this node has {', '.join(versions)}: install postgresql-{wanted}"
-            " here, or bring the data to the other version with pg_upgrade",
+            f"the data directory is from PostgreSQL {wanted}, but this node has {', '.join(versions)}: install "
+            f"postgresql-{wanted} here, or upgrade the data with pg_upgrade",
         )
     return known[wanted or versions[-1]]
 
 
 def check(directory: Path, user: str) -> None:
-    """Whether the server would take the folder. Raises ClusterError(``data-unusable``) with the way out."""
+    """Check that the server would accept the directory. Raises ClusterError(``data-unusable``) with the remedy."""
     if not _may_hold_socket(str(directory)):
         raise _unusable(
-            f"{directory} has a comma or more than {SOCKET_PATH_MAX} characters, so no socket can be in it: mount the disk"
-            " elsewhere"
+            f"{directory} has a comma or more than {SOCKET_PATH_MAX} characters, so it cannot hold a socket: mount "
+            "the disk elsewhere"
         )
     if not directory.is_dir():
         raise _unusable(
-            f"there is no folder {directory} on this node: is its disk mounted? Initialize=1 makes a new one"
+            f"there is no directory {directory} on this node: is its disk mounted? Initialize=1 creates a new database"
         )
     if not version_of(directory):
-        remedy = "set Initialize=1 to make a database" if is_empty(directory) else "name the folder that has PG_VERSION"
+        remedy = (
+            "set Initialize=1 to create a database" if is_empty(directory) else "name the directory that has PG_VERSION"
+        )
         raise _unusable(f"{directory} holds no database: {remedy}")
     if not (directory / "postgresql.conf").exists():
         raise _unusable(
-            f"there is no postgresql.conf in {directory}: copy it there with pg_hba.conf, pg_ident.conf and conf.d, which"
-            " Debian keeps in /etc/postgresql, so that they follow the group"
+            f"there is no postgresql.conf in {directory}: copy it there with pg_hba.conf, pg_ident.conf and conf.d, "
+            "which Debian keeps in /etc/postgresql, so that they move with the group"
         )
     found, account = directory.stat(), _account(user)
     if found.st_uid != account.pw_uid:
         raise _unusable(
-            f"{directory} belongs to {_name_of(found.st_uid)}, and {user} has the number {account.pw_uid} on this node:"
-            f" give {user} the same number on all nodes, or the data to it (chown -R {user} {directory})"
+            f"{directory} is owned by {_name_of(found.st_uid)}, but {user} has user id {account.pw_uid} on this node: "
+            f"give {user} the same id on all nodes, or change the owner (chown -R {user} {directory})"
         )
     if stat.S_IMODE(found.st_mode) & _FORBIDDEN_MODE:
-        raise _unusable(f"others can get into {directory}, which PostgreSQL refuses: chmod 0700 {directory}")
+        raise _unusable(f"other users can access {directory}, which PostgreSQL refuses: chmod 0700 {directory}")
 
 
 def processes_in(directory: Path) -> list[int]:
-    """All processes of servers that run on that data folder."""
+    """Return the processes of all servers that run on that data directory."""
     found, here = [], directory.stat()
     for pid in sorted(int(name) for name in os.listdir("/proc") if name.isdecimal()):
         with contextlib.suppress(OSError):
@@ -134,7 +137,7 @@ def processes_in(directory: Path) -> list[int]:
 
 
 def refuse_second_server(directory: Path) -> None:
-    """Nobody on another node runs it, but this machine itself may. Raises ClusterError(``already-running``)."""
+    """Raise ClusterError(``already-running``) if a server on this machine uses the directory. No other node can."""
     for pid in processes_in(directory):
         with contextlib.suppress(OSError):
             unit = re.search(r"([^/\n]+\.service)$", Path(f"/proc/{pid}/cgroup").read_text(), re.MULTILINE)
@@ -147,13 +150,15 @@ def refuse_second_server(directory: Path) -> None:
 
 
 def remove_stale_locks(directory: Path) -> None:
-    """What a killed server left says that it runs as soon as another process of its user has its number."""
+    """Remove the lock files of a killed server. They would block a start once another process of its user reuses the
+    id.
+    """
     for path in (directory / "postmaster.pid", *directory.glob(".s.PGSQL.*")):
         path.unlink(missing_ok=True)
 
 
 def is_empty(directory: Path) -> bool:
-    """Whether nothing is there, or no folder."""
+    """Return whether the directory is empty or missing."""
     return not directory.exists() or (directory.is_dir() and not any(directory.iterdir()))
 
 
@@ -165,7 +170,7 @@ def initdb(
     *options: str,
     mark: Callable[[Path], None] | None = None,
 ) -> None:
-    """Make a new database beside the folder, and put it there whole. What is there already is kept.
+    """Create a database beside the directory, and move it into place atomically. Existing contents are kept.
 
     ``mark`` is called with the new directory before it is moved. Raises ClusterError(``not-initialised``).
     """
@@ -174,21 +179,21 @@ def initdb(
     new.mkdir(mode=0o700, parents=True)
     shutil.chown(new, user)
     argv = [str(programs / "initdb"), "-D", str(new), "--data-checksums", "--encoding=UTF8", *options]
-    # The order of texts must not depend on the node, or indexes would be wrong on the next one.
+    # The collation must not depend on the node, or indexes would be wrong after a failover.
     argv += ["--locale=C.UTF-8", "--auth-local=peer", "--auth-host=scram-sha-256"]
     try:
         done = resource.run(argv, user=user, limit_ms=resource.pending_timeout_ms * 3 // 4)
         if done.status:
             raise ClusterError(
-                "not-initialised", f"no database could be made in {directory}: {failure_reason(done.output)}"
+                "not-initialised", f"no database could be created in {directory}: {failure_reason(done.output)}"
             )
         with open(new / "pg_hba.conf", "a") as rules:
-            rules.write("\n# Who has a password, from the networks of the nodes.\nhost all all samenet scram-sha-256\n")
+            rules.write("\n# Password logins from the networks of the nodes.\nhost all all samenet scram-sha-256\n")
             rules.flush()
             os.fsync(rules.fileno())
         if mark is not None and is_empty(directory):
             mark(new)
-        os.replace(new, directory)  # Refused by the system when the folder is not empty.
+        os.replace(new, directory)  # The kernel refuses this if the directory is not empty.
     finally:
         shutil.rmtree(new, ignore_errors=True)
     above = os.open(directory.parent, os.O_RDONLY)
@@ -199,7 +204,7 @@ def initdb(
 
 
 def failure_reason(output: str) -> str:
-    """Why a program of PostgreSQL ended, from what it printed; with the way out where there is one."""
+    """Extract the reason for a failure from the output of a PostgreSQL program, with a remedy if one is known."""
     lines = output.strip().splitlines()
     severe = (found[1] or found[2] for line in reversed(lines) if (found := _SEVERE.search(line)))
     said = next(severe, lines[-1].strip() if lines else "")
@@ -212,7 +217,7 @@ def _may_hold_socket(directory: str) -> bool:
 
 
 def version_of(directory: Path) -> str:
-    """The major version of the data, empty when there are none."""
+    """Return the major version of the data directory; empty if it has no database."""
     with contextlib.suppress(FileNotFoundError, NotADirectoryError):
         return (directory / "PG_VERSION").read_text().strip()
     return ""
@@ -228,7 +233,7 @@ def _account(user: str) -> pwd.struct_passwd:
 def _name_of(uid: int) -> str:
     with contextlib.suppress(KeyError):
         return f"{pwd.getpwuid(uid).pw_name} ({uid})"
-    return f"the number {uid}, which no user has here"
+    return f"the unknown user id {uid}"
 
 
 def _unusable(message: str) -> ClusterError:

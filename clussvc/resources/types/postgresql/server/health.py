@@ -27,7 +27,7 @@ select pg_current_wal_flush_lsn(), pg_current_wal_insert_lsn() - pg_current_wal_
 
 
 class WriteProbe:
-    """Notices that a primary cannot write. The server does the writing, so a hung disk blocks no thread of ours.
+    """Detects that a primary cannot write. The server does the writing, so a hung disk blocks no thread of ours.
 
     It writes a small file in the data directory, and watches whether pending WAL is flushed. It keeps its session,
     because clients may use up all connections.
@@ -46,14 +46,14 @@ class WriteProbe:
         return time.monotonic() - self._progress_s > self._limit_s
 
     def stop(self) -> None:
-        """End the probe."""
+        """Stop the probe."""
         self._stopping.set()
 
     def _run(self) -> None:
         while not self._stopping.is_set():
             with contextlib.suppress(ClusterError), self._layout.connect(NO_LIMIT_MS / 1000) as session:
                 self._probe(session)
-            self._progress_s = time.monotonic()  # An error is an answer; other checks deal with it.
+            self._progress_s = time.monotonic()  # An error is not a stall; other checks deal with it.
             self._stopping.wait(PROBE_EVERY_S)
 
     def _probe(self, session: Session) -> None:
@@ -71,7 +71,7 @@ class WriteProbe:
 
 
 def free_connections(layout: ReplicaLayout) -> None:
-    """End a few remote sessions of a standby that has no connection left for its promotion."""
+    """Terminate a few remote sessions of a standby that has no connection left for its promotion."""
     sessions = []
     for pid in data_directory.processes_in(layout.data):
         with contextlib.suppress(OSError):

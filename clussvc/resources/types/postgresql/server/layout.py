@@ -1,22 +1,22 @@
-"""Where a copy of a database lives on its node, and what the cluster decides about its server.
+"""Directory layout of a PostgreSQL replica on its node, and the files by which the cluster controls its server.
 
-=================  =================================================================================================
-``data``           the data, as every PostgreSQL server has them
-``.s.PGSQL.PORT``  the socket; only root and the server's user get into the folder, so whoever reaches it is trusted
-``access.conf``    who may connect: copies, and at the leader whoever ``data/pg_hba.conf`` lets in
-``clients``        the rules of the property Access, and ``readable`` whether they count at a copy as well
-``access.good``    the last valid client rules; see :mod:`clussvc.resources.types.postgresql.config.hba`
-``origin``         see :mod:`clussvc.resources.types.postgresql.server.origin`
-``settings.conf``  see :mod:`clussvc.resources.types.postgresql.config.settings`
-``follows``        the number of the data folder while it is a copy: if it is none, somebody else has let it write
-``password``       by which copies reach the leader
-``made``           the number of the data folder that the cluster has made, and so may make anew
-``stopped``        the number of the server that the leader's resource has ended: it comes back as a copy
-``rewinding``      the data are being rewound, and no server may use them before that is finished
-=================  =================================================================================================
+- ``data``: the data directory.
+- ``.s.PGSQL.PORT``: the socket. Only root and the server's user can enter the directory, so its clients are trusted.
+- ``access.conf``: the active authentication rules, for replicas and, on the primary, those of ``data/pg_hba.conf``.
+- ``clients``: the rules of the property Access. ``readable`` records whether client rules also apply on a standby.
+- ``access.good``: the last valid client rules; see :mod:`..config.hba`.
+- ``origin``: see :mod:`.origin`.
+- ``settings.conf``: see :mod:`..config.settings`.
+- ``follows``: the inode number of the data directory while it is a standby. If it is marked but is no standby, it was
+  promoted outside the cluster.
+- ``password``: the replication password.
+- ``made``: the inode number of a data directory that the cluster created, and may therefore replace.
+- ``stopped``: the process id of a server that the primary's resource stopped. It is restarted as a standby.
+- ``rewinding``: a rewind is in progress, and no server may use the data until it has finished.
 
-A server starts as a copy, always: with ``standby.signal``, and waiting at each commit for somebody who never comes. So
-neither a former leader nor one that was promoted by hand acknowledges anything before the cluster makes it the leader.
+A server always starts as a standby: with ``standby.signal``, and with a dummy synchronous standby that never connects.
+Neither a former primary nor a server that was promoted manually can then acknowledge a commit before the cluster makes
+it the primary.
 """
 
 from __future__ import annotations
@@ -43,9 +43,9 @@ from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, Se
 from clussvc.resources.types.postgresql.server.timelines import remove_unused_placeholders
 
 ROLE: Final = "clussvc"
-"""By which copies reach the leader."""
+"""The database role with which replicas connect to the primary."""
 DUMMY_STANDBY: Final = 'FIRST 1 ("-")'
-"""Requires a copy that there never is: no node has such a name."""
+"""A value of synchronous_standby_names that blocks all commits, because no node can have this name."""
 SLOT_PREFIX: Final = "clussvc_"
 KILL_TIMEOUT_S: Final = 5.0
 MARK_TIMEOUT_S: Final = 0.2
@@ -54,7 +54,7 @@ ACCEPTED_RULES: Final = "access.good"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReplicaLayout:
-    """See the module."""
+    """The directory, port and user of one replica, with the operations on its files."""
 
     directory: Path
     port: int
@@ -62,25 +62,25 @@ class ReplicaLayout:
 
     @classmethod
     def of(cls, values: Mapping[str, Any]) -> ReplicaLayout:
-        """By the properties of a PostgreSQL Copy."""
+        """Create the layout from the properties of a PostgreSQL Replica."""
         return cls(directory=Path(str(values["Folder"])), port=int(str(values["Port"])), user=str(values["User"]))
 
     @property
     def data(self) -> Path:
-        """The data folder."""
+        """The data directory."""
         return self.directory / "data"
 
     @property
     def has_data(self) -> bool:
-        """Whether there are any that a server can use."""
+        """Whether there are data that a server can use."""
         return bool(data_directory.version_of(self.data)) and not (self.directory / "rewinding").exists()
 
     def connect(self, limit_s: float = 3.0) -> Session:
-        """A session as the server's own user."""
+        """Open a session as the server's own user."""
         return Session(self.directory, self.port, self.user, limit_s=limit_s)
 
     def responds(self) -> bool:
-        """Whether the server answers a query, or reports that all its connections are in use. Raises ClusterError."""
+        """Return whether the server answers a query or reports that all connections are in use. Raises ClusterError."""
         try:
             with self.connect() as session:
                 return bool(session.query("select 1"))
@@ -90,11 +90,13 @@ class ReplicaLayout:
             return True
 
     def write(self, name: str, text: str, *, durable: bool = False) -> None:
-        """A small file for the server's user alone, whole or as it was; ``durable``: also after a loss of power."""
-        new = self.directory / f"{name}.{os.getpid()}-{threading.get_ident()}"  # Both resources write here.
+        """Atomically write a small file that only the server's user can read. ``durable`` also syncs it to disk."""
+        # The replica and the primary resource both write here.
+        new = self.directory / f"{name}.{os.getpid()}-{threading.get_ident()}"
         new.unlink(missing_ok=True)
         with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
-            shutil.chown(new, self.user)  # At once: what a crash leaves to root would fail every base backup.
+            # At once: a file that a crash leaves owned by root would fail every base backup.
+            shutil.chown(new, self.user)
             file.write(text)
             file.flush()
             if durable:
@@ -104,7 +106,7 @@ class ReplicaLayout:
             sync_mount_point(str((self.directory / name).parent))
 
     def prepare(self, password: str, clients: Sequence[str], *, readable: bool) -> None:
-        """Make the folder, have the password where libpq looks for it, and the rules where the leader does."""
+        """Create the directory, the password file for libpq, and the file with the client rules."""
         self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         shutil.chown(self.directory, self.user)
         self.directory.chmod(0o700)
@@ -115,7 +117,7 @@ class ReplicaLayout:
 
     @property
     def password(self) -> str:
-        """What ``prepare`` wrote."""
+        """The replication password that ``prepare`` wrote."""
         line = (self.directory / "password").read_text().rstrip("\n")
         return re.sub(r"\\(.)", r"\1", line.removeprefix(f"*:*:*:{ROLE}:"))
 
@@ -131,13 +133,13 @@ class ReplicaLayout:
         return path.read_text() if path.exists() else ""
 
     def admits_clients(self, *, leads: bool) -> bool:
-        """Whether the rules for clients apply on this node."""
+        """Return whether the rules for clients apply on this node."""
         return leads or bool((self.directory / "readable").stat().st_size)
 
     def write_access(self, *, leads: bool) -> bool:
-        """Say who may connect; whether that has changed, and the server is to read it again.
+        """Write the authentication rules. Return whether they have changed, so that the server must reload them.
 
-        Unless it is readable, clients come to the leader alone: a copy may lack the newest commits for a moment.
+        Unless Readable is set, only the primary admits clients, because a standby may briefly lack the newest commits.
         """
         rules = self.own_rules + (self.accepted_rules if self.admits_clients(leads=leads) else "")
         path = self.directory / "access.conf"
@@ -146,10 +148,10 @@ class ReplicaLayout:
         self.write("access.conf", rules)
         return True
 
-    # --- whose data these are -------------------------------------------------------------------------------------
+    # --- ownership of the data ----------------------------------------------------------------------------------------
 
     def install(self, new: Path, mark: Callable[[Path], None]) -> None:
-        """Put data that the cluster has made where they belong; ``mark`` records their origin."""
+        """Move a data directory that the cluster created into place. ``mark`` records its origin."""
         old = self.directory / "old"
         self.clear_standby_mark()
         shutil.rmtree(old, ignore_errors=True)
@@ -161,38 +163,38 @@ class ReplicaLayout:
         shutil.rmtree(old, ignore_errors=True)
 
     def names_data(self, mark: str) -> bool:
-        """Whether the file ``mark`` holds the inode number of the data directory."""
+        """Return whether the file ``mark`` holds the inode number of the data directory."""
         path = self.directory / mark
         return path.exists() and self.data.exists() and path.read_text() == str(self.data.stat().st_ino)
 
     def clear_standby_mark(self) -> None:
-        """The cluster itself is about to make something else than a copy of the data."""
+        """Remove the standby mark, before the cluster itself promotes, rewinds or replaces the data."""
         (self.directory / "follows").unlink(missing_ok=True)
         sync_mount_point(str(self.directory))
 
     def refuse_if_promoted(self) -> None:
-        """Raises ClusterError(``data-unusable``) for a copy that somebody else has let write."""
+        """Raise ClusterError(``data-unusable``) if the standby was promoted outside the cluster."""
         sign = self.data / "standby.signal"
         if not sign.exists() and self.names_data("follows") and not (self.data / "recovery.signal").exists():
             raise ClusterError(
                 "data-unusable",
-                f"the copy in {self.data} was promoted without the cluster, and may have been written to. It is kept:"
-                f" save what you need of it, then let it be rewound ('touch {sign}')",
+                f"the replica in {self.data} was promoted outside the cluster, and may have been written to. It is "
+                f"kept: save the data that you need, then allow a rewind ('touch {sign}')",
             )
 
     # --- the server -----------------------------------------------------------------------------------------------
 
     def configure_standby(self, conninfo: str, *, restoring: bool = False) -> None:
-        """See to it that the server, which does not run, starts as a copy of the leader that libpq finds so.
+        """Configure the stopped server to start as a standby of the primary at ``conninfo``.
 
-        Recovery targets are removed unless a backup is being restored: a replica would stop at them.
+        Recovery targets are removed unless a backup is being restored, because a replica would stop at them.
         """
         data_directory.remove_stale_locks(self.data)
         unfinished = (f"data/{name}.[0-9]*-{'[0-9]' * 9}*" for name in ("postgresql.auto.conf", "standby.signal"))
         for path in [path for pattern in (".s.PGSQL.*", *unfinished) for path in self.directory.glob(pattern)]:
             path.unlink()
         for slot in (self.data / "pg_replslot").glob(f"{SLOT_PREFIX}*"):
-            shutil.rmtree(slot)  # Else it keeps the log for copies that follow another leader now.
+            shutil.rmtree(slot)  # It would retain WAL for replicas that now use another primary.
         remove_unused_placeholders(self.data)
         settings = self.data / AUTO_CONF
         lines = settings.read_text().splitlines() if settings.exists() else []
@@ -207,21 +209,24 @@ class ReplicaLayout:
         self.write("access.conf", self.own_rules)
 
     def postmaster_pid(self) -> int:
-        """The number of the server's first process. Raises OSError or ValueError when none runs."""
+        """Return the process id of the postmaster. Raises OSError or ValueError if no server runs."""
         return int((self.data / "postmaster.pid").read_text().split("\n")[0])
 
     def mark_stopped(self, server: int) -> None:
-        """Its end, which follows, is meant. On a full disk it is ended all the same, and has failed then."""
+        """Mark the coming exit of this server as intended. On a full disk the mark is lost, and the exit counts as a
+        failure.
+        """
         with suppress(OSError):
             self.write("stopped", str(server))
 
     def was_stopped(self, server: int) -> bool:
-        """Whether the end of that server was meant."""
+        """Return whether the exit of that server was intended."""
         path = self.directory / "stopped"
         return path.exists() and path.read_text() == str(server)
 
     def kill_primary(self, server: int, started: int | None) -> None:
-        """Kill the server with that number and time of start, and all its sessions, which might write on without it.
+        """Kill the server with that process id and start time, and all its backends, which could keep writing without
+        it.
 
         Raises ClusterError(``still-running``).
         """
@@ -233,7 +238,7 @@ class ReplicaLayout:
         deadline_s = time.monotonic() + KILL_TIMEOUT_S
         while left := [pid for pid in data_directory.processes_in(self.data) if not _is_doomed(pid)]:
             if started_at(server) != started and (self.data / "standby.signal").exists():
-                return  # These belong to the next one, which starts when no other process is left.
+                return  # These belong to the next server, which starts only when no old process is left.
             if time.monotonic() > deadline_s:
                 raise ClusterError(STILL_RUNNING, f"processes of the database server cannot be killed: {left}")
             for pid in left:
@@ -245,7 +250,7 @@ class ReplicaLayout:
 
 
 def _is_doomed(pid: int) -> bool:
-    """Whether a process waits in the kernel with SIGKILL pending.
+    """Return whether a process waits in the kernel with SIGKILL pending.
 
     It never runs its own code again, so it cannot acknowledge a commit, and it can write only to this node's disk.
     """
@@ -258,5 +263,5 @@ def _is_doomed(pid: int) -> bool:
 
 
 def slot_of(node: str) -> str:
-    """The replication slot of a node's copy. One connection at a time has it, so no copy is counted for two."""
+    """Return the name of a node's replication slot. A slot has one connection at a time, so no replica counts twice."""
     return SLOT_PREFIX + re.sub("[^a-z0-9]", lambda found: f"_{ord(found[0]):x}_", node.lower())

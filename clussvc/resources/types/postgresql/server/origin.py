@@ -1,8 +1,8 @@
-"""Where the data directory of a replica came from, which decides what the cluster may do with it.
+"""Origin of a replica's data directory, which decides whether the cluster may rewind or replace it.
 
-The file ``origin`` beside the directory holds the answer and a random token. The token is also in the directory, in
-``pg_stat_tmp``, whose contents backup tools leave out. So a restore into the same directory is noticed by the missing
-token, and in any case by a ``backup_label`` or ``recovery.signal`` that the cluster did not write.
+The file ``origin`` beside the directory holds the origin and a random token. The token is also stored in the directory,
+in ``pg_stat_tmp``, whose contents backup tools leave out. A restore into the same directory is therefore detected by
+the missing token, and in any case by a ``backup_label`` or ``recovery.signal`` that the cluster did not write.
 """
 
 from __future__ import annotations
@@ -32,9 +32,9 @@ class Origin(Enum):
     ADOPTED = "adopted"
     """The cluster promoted it or found it to be an earlier state of the primary. It may only be rewound."""
     FOREIGN = "foreign"
-    """Somebody else put it there. It is not connected to the primary before it has been compared with it."""
+    """It was put there outside the cluster. It is not connected to the primary before it has been compared with it."""
     RESTORE = "restore"
-    """A backup that is being restored. It keeps its recovery target and never follows a primary."""
+    """A backup that is being restored. It keeps its recovery target and never replicates from a primary."""
 
     @property
     def is_own(self) -> bool:
@@ -43,7 +43,7 @@ class Origin(Enum):
 
 
 def origin_of(layout: ReplicaLayout) -> Origin:
-    """The origin of the present data. This changes nothing."""
+    """Return the origin of the present data, without changing anything."""
     recorded = _recorded(layout)
     if recorded is Origin.RESTORE and not (layout.data / "standby.signal").exists():
         return Origin.FOREIGN if layout.names_data("follows") else Origin.ADOPTED  # It has been promoted since.
@@ -91,12 +91,12 @@ def record_origin(layout: ReplicaLayout, origin: Origin, data: Path | None = Non
 
 
 def may_replace(layout: ReplicaLayout) -> bool:
-    """Whether the directory may be replaced by a base backup without a command."""
+    """Return whether the directory may be replaced by a base backup without an administrator's command."""
     return data_directory.is_empty(layout.data) or origin_of(layout) is Origin.MADE
 
 
 def discard_code(layout: ReplicaLayout, what: str = "data") -> str:
-    """The value of the property Discard that gives up ``what`` in this directory, and in no later one.
+    """Return the value of the property Discard that gives up ``what`` in this directory, and in no later one.
 
     It is empty for a directory whose origin has not been recorded.
     """
@@ -106,14 +106,14 @@ def discard_code(layout: ReplicaLayout, what: str = "data") -> str:
 
 
 def unlogged_tables(data: Path) -> int:
-    """The number of unlogged tables, with their TOAST tables, that have pages. A start as a standby empties them."""
+    """Count the unlogged tables, with their TOAST tables, that have pages. A start as a standby empties them."""
     forks = [*data.glob("base/*/*_init"), *data.glob("pg_tblspc/*/*/*/*_init")]
     tables = [fork.with_name(fork.name.removesuffix("_init")) for fork in forks if not fork.stat().st_size]
     return sum(1 for table in tables if table.exists() and table.stat().st_size)
 
 
 def _recorded(layout: ReplicaLayout) -> Origin | None:
-    """The recorded origin, if the record is about the present data."""
+    """Return the recorded origin, if the record is about the present data."""
     try:
         record = json.loads(_read(layout.directory / RECORD))
         same = (record["token"], record["inode"]) == (_read(layout.data / TOKEN), layout.data.stat().st_ino)
@@ -124,7 +124,7 @@ def _recorded(layout: ReplicaLayout) -> Origin | None:
 
 
 def _of_earlier_release(layout: ReplicaLayout) -> Origin | None:
-    """The origin of data that release 0.2.0 managed. It left no mark on a primary but its connection string."""
+    """Return the origin of data that release 0.2.0 managed. It left no mark on a primary but its connection string."""
     if (layout.directory / RECORD).exists():
         return None
     if _label(layout.data) and not (layout.directory / "rewinding").exists():

@@ -1,4 +1,4 @@
-"""Finds a PostgreSQL server that runs on a data directory without the cluster."""
+"""Probe for a PostgreSQL server that runs on a data directory outside the cluster."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from clussvc.resources.types.postgresql.server.data_directory import processes_i
 
 
 def find_server(directory: Path) -> str | Activity:
-    """The result of the probe. The cluster never stops or adopts such a server."""
+    """Return the result of the probe. The cluster never stops or adopts such a server."""
     pids = processes_in(directory) if directory.is_dir() else []
     # Backends overwrite their environment with their title, so only the postmaster is sure to show the cluster's mark.
     if pids and all(is_foreign(pid) or not Path(f"/proc/{pid}").exists() for pid in pids):

@@ -1,4 +1,4 @@
-"""How far the standby on this node has got with the WAL that it has."""
+"""WAL replay progress of the standby on this node."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from clussvc.resources.types.postgresql.server.timelines import Lineage, lineage
 
 POLL_EVERY_MS: Final = 20
 STALLED_S: Final = 30.0
-"""A replay that stands still for this long counts as ended. A slow restore_command hides the wait for more WAL."""
+"""A replay without progress for this long counts as ended. A slow restore_command hides the wait for more WAL."""
 WAITS_FOR_MORE: Final = frozenset({"RecoveryRetrieveRetryInterval", "RecoveryWalStream", "RecoveryWalAll"})
 REPLAY: Final = """
 select system_identifier, greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) - '0/0'::pg_lsn,
@@ -35,7 +35,7 @@ class Replay:
         self._moved_s = time.monotonic()
         self.paused = False
         self.ended = False
-        """It is paused, or has replayed all the WAL that it can find."""
+        """Whether the replay is paused, or has applied all the WAL that it can find."""
 
     def wait(self, resource: Resource, session: Session, *, until: WalPosition | None = None) -> Replay:
         """Wait until the replay has ended or the WAL contains ``until``, however long that takes.

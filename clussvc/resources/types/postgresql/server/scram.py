@@ -25,7 +25,9 @@ _PROHIBITED: Final = (
 
 
 def scram_verifier(password: str) -> str:
-    """The value for ALTER ROLE ... PASSWORD. The server stores it as it is, whatever password_encryption says."""
+    """Return the value for ALTER ROLE ... PASSWORD. The server stores it unchanged, regardless of
+    password_encryption.
+    """
     salt = secrets.token_bytes(16)
     salted = hashlib.pbkdf2_hmac("sha256", _prepared(password).encode(), salt, ITERATIONS)
     stored = hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest()
@@ -36,7 +38,7 @@ def scram_verifier(password: str) -> str:
 
 
 def _prepared(password: str) -> str:
-    """The password after SASLprep (RFC 4013). Like libpq, this uses it unchanged if SASLprep rejects it."""
+    """Apply SASLprep (RFC 4013). Like libpq, return the password unchanged if SASLprep rejects it."""
     spaced = (" " if stringprep.in_table_c12(each) else each for each in password)
     mapped = "".join(each for each in spaced if not stringprep.in_table_b1(each))
     if not mapped or any(table(each) for each in mapped for table in _PROHIBITED):

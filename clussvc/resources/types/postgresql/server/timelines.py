@@ -1,4 +1,4 @@
-"""Timelines of a PostgreSQL data directory: their history files, and whether one history contains another.
+"""PostgreSQL timelines: their history files, and whether one history contains another.
 
 PostgreSQL finds the newest timeline by trying one number after the other, and a WAL receiver fetches the history file
 of every number up to the primary's. A number that a promotion must skip therefore gets a placeholder file. It lists no
@@ -28,7 +28,7 @@ class Lineage:
     """The offset at which each earlier timeline was left."""
 
     def contains(self, position: WalPosition) -> bool:
-        """Whether this WAL includes everything up to ``position``."""
+        """Return whether this WAL includes everything up to ``position``."""
         if position.system != self.end.system:
             return False
         if position.timeline == self.end.timeline:
@@ -36,29 +36,29 @@ class Lineage:
         return position.offset <= self.ancestors.get(position.timeline, -1)
 
     def continues(self, other: Lineage) -> bool:
-        """Whether ``other`` is an earlier state of this WAL. Unrelated promotions can choose the same number."""
+        """Return whether ``other`` is an earlier state of this WAL. Unrelated promotions can choose the same number."""
         shared = {timeline: offset for timeline, offset in self.ancestors.items() if timeline < other.end.timeline}
         return self.contains(other.end) and shared == other.ancestors
 
 
 def describe(position: WalPosition) -> str:
-    """A position as PostgreSQL's own tools print it."""
+    """Format a position as PostgreSQL's own tools do."""
     high, low = divmod(position.offset, 1 << 32)
     return f"timeline {position.timeline}, WAL position {high:X}/{low:X}"
 
 
 def history_name(timeline: int) -> str:
-    """The name of a timeline's history file."""
+    """Return the name of a timeline's history file."""
     return f"{timeline:08X}.history"
 
 
 def parse_history(text: str) -> dict[int, int]:
-    """The ancestors that a history file lists."""
+    """Return the ancestors that a history file lists."""
     return {int(entry[1]): int(entry[2], 16) << 32 | int(entry[3], 16) for entry in _ENTRY.finditer(text)}
 
 
 def read_history(data: Path, timeline: int) -> str:
-    """The text of a history file; empty if there is none."""
+    """Return the text of a history file; empty if there is none."""
     try:
         return (data / "pg_wal" / history_name(timeline)).read_text(errors="replace")
     except FileNotFoundError:
@@ -66,12 +66,12 @@ def read_history(data: Path, timeline: int) -> str:
 
 
 def newest_timeline(data: Path) -> int:
-    """The highest timeline that has a real history file."""
+    """Return the highest timeline that has a real history file."""
     return next((each for each in reversed(_numbers(data)) if parse_history(read_history(data, each))), 1)
 
 
 def lineage_at(data: Path, system: str, offset: int, segment_bytes: int) -> Lineage:
-    """The lineage of a standby whose WAL ends at ``offset``.
+    """Return the lineage of a standby whose WAL ends at ``offset``.
 
     A standby also fetches the history of timelines that it cannot follow, so its segment files decide.
     """

@@ -15,7 +15,7 @@ T = TypeVar("T")
 def wait_for(
     resource: Resource, question: Callable[[], T], problem: str, *, limit_ms: int | None = None, every_ms: int = 100
 ) -> T:
-    """Like ``Resource.wait_until``, but a timeout reports ``problem`` instead of the name of ``question``."""
+    """Wait like ``Resource.wait_until``, but on timeout report ``problem`` instead of the name of ``question``."""
     try:
         return resource.wait_until(question, limit_ms=limit_ms, every_ms=every_ms)
     except ClusterError as error:

@@ -26,7 +26,7 @@ time.sleep(1000)
 
 
 def test_crash_is_noticed_by_event(driver: Driver, tmp_path: Path) -> None:
-    """No poll is set up at all, and still the death of the process is reported."""
+    """The exit of the process is reported although no health check is configured."""
     line = f"sh -c 'echo $$ > {tmp_path}/pid; exec sleep 1000'"
     app = spec("app", "generic application", CommandLine=line, looks_alive_interval_ms=0, is_alive_interval_ms=0)
     assert ResourceState.ONLINE is driver.online(app).state
@@ -38,8 +38,7 @@ def test_crash_is_noticed_by_event(driver: Driver, tmp_path: Path) -> None:
     assert 1 == failed.epoch
 
 
-def test_an_instance_knows_where_and_which_it_is(driver: Driver, tmp_path: Path) -> None:
-    """A program of a parallel group can tell itself apart from its brothers."""
+def test_an_instance_gets_its_node_and_number_in_the_environment(driver: Driver, tmp_path: Path) -> None:
     line = f"sh -c 'echo $CLUSSVC_NODE $CLUSSVC_INSTANCE > {tmp_path}/told; exec sleep 1000'"
     app = replace(spec("app#2", "Generic Application", CommandLine=line), node_name="NODE3", instance=2)
     assert ResourceState.ONLINE is driver.online(app).state
@@ -61,8 +60,7 @@ def test_whole_tree_is_killed(driver: Driver, tmp_path: Path) -> None:
     wait_until(lambda: not Path(f"/proc/{daemon}").exists(), "the adopted orphan is reaped")
 
 
-def test_offline_lets_it_end_by_itself(driver: Driver, tmp_path: Path) -> None:
-    """SIGTERM comes first, and a program that heeds it is not killed."""
+def test_offline_sends_sigterm_first(driver: Driver, tmp_path: Path) -> None:
     note = tmp_path / "note"
     app = spec(
         "app",
@@ -79,15 +77,14 @@ def test_offline_lets_it_end_by_itself(driver: Driver, tmp_path: Path) -> None:
 
 
 def test_missing_program_fails_with_its_name(driver: Driver) -> None:
-    """The report says what cannot be found."""
     failed = driver.online(spec("app", "Generic Application", CommandLine="/no/such/program --x"))
 
     assert ResourceState.FAILED is failed.state
     assert "/no/such/program" in failed.detail
 
 
-def test_monitor_is_killed_and_the_next_one_sweeps(driver: Driver, tmp_path: Path) -> None:
-    """kill -9 of the monitor: its death is told once, and nothing of its resources outlives the next one's start."""
+def test_the_next_monitor_kills_the_processes_of_a_killed_one(driver: Driver, tmp_path: Path) -> None:
+    """The monitor's death is reported, and no process of its resources survives the start of the next monitor."""
     program = tmp_path / "double_fork.py"
     program.write_text(DOUBLE_FORK)
     app = spec("app", "Generic Application", CommandLine=f"{sys.executable} {program} {tmp_path}")

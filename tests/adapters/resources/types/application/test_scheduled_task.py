@@ -1,4 +1,4 @@
-"""Scheduled Task in a real monitor; the test is the log, which keeps LastRun from one owner to the next."""
+"""Scheduled Task in a real monitor. The test plays the replicated log, which carries LastRun to the next owner."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.adapters.resources.conftest import alive, read_pid, spec
 
 LONG_AGO = "1999-01-01T00:00:00+00:00 succeeded"
 RARELY = "every 99999d"
-"""Once in the year 2000, and not again in this century."""
+"""A schedule that is due once in the year 2000, and not again in this century."""
 
 
 class Task:
@@ -47,7 +47,7 @@ class Task:
         return len(self.file.read_text().split())
 
 
-def test_a_run_starts_only_when_the_log_has_it(driver, tmp_path):
+def test_a_run_starts_only_after_it_is_recorded(driver, tmp_path):
     task = Task(driver, tmp_path, "exit 3", Schedule="every 1s")
     task.notes("not yet", "begun", "failed", "begun", "failed")
     assert "begun" in driver.wait(PropertyChanged).value
@@ -55,8 +55,8 @@ def test_a_run_starts_only_when_the_log_has_it(driver, tmp_path):
     assert task.runs == 2
 
 
-def test_what_was_missed_is_skipped_on_demand(driver, tmp_path):
-    """Then its first run is at a moment of the schedule that has come since."""
+def test_a_missed_run_can_be_skipped(driver, tmp_path):
+    """The first run is then at the next scheduled time."""
     before_s = datetime.now().timestamp()
     Task(driver, tmp_path, Schedule="every 2s", IfMissed="skip", LastRun=LONG_AGO)
     begun = datetime.fromisoformat(driver.wait(PropertyChanged).value.split()[0])
@@ -64,7 +64,7 @@ def test_what_was_missed_is_skipped_on_demand(driver, tmp_path):
 
 
 @pytest.mark.parametrize(("choice", "outcome"), [("skip", "interrupted"), ("run", "begun")])
-def test_what_was_missed_is_run_and_not_again_unless_wanted(driver, tmp_path, choice, outcome):
+def test_a_missed_run_is_made_up_and_repeated_only_if_configured(driver, tmp_path, choice, outcome):
     task = Task(driver, tmp_path, "sleep 1000", LastRun=LONG_AGO, IfInterrupted=choice)
     task.notes("begun")
     pid = read_pid(task.file)
@@ -74,7 +74,7 @@ def test_what_was_missed_is_run_and_not_again_unless_wanted(driver, tmp_path, ch
     task.notes(outcome)
 
 
-def test_a_task_that_never_ends(driver, tmp_path):
+def test_a_run_is_killed_at_its_time_limit(driver, tmp_path):
     task = Task(driver, tmp_path, "sleep 1000", LastRun=LONG_AGO, TimeLimit=2)
     task.notes("begun", "failed")
     assert "TimeLimit of 2 s" in driver.wait_state(task.spec, ResourceState.FAILED).detail
@@ -94,7 +94,7 @@ def test_a_task_that_never_ends(driver, tmp_path):
         ("every 15 min", "UTC", "2026-06-01T00:15", "2026-06-01T00:30"),
     ],
 )
-def test_schedules_mean_what_they_mean_to_cron(text, zone, after, due):
+def test_schedules_match_cron(text, zone, after, due):
     assert CronSchedule(text, zone).after(datetime.fromisoformat(f"{after}Z")) == datetime.fromisoformat(f"{due}Z")
 
 
@@ -110,7 +110,7 @@ def test_schedules_mean_what_they_mean_to_cron(text, zone, after, due):
         ("LastRun", "never", "LastRun"),
     ],
 )
-def test_what_cannot_be_read_is_refused(name, value, words):
+def test_invalid_properties_are_refused(name, value, words):
     values = complete_private(ScheduledTask.info, {"CommandLine": "true", "Schedule": "@daily", name: value})
     (said,) = ScheduledTask.check(values)
     assert words in said

@@ -1,4 +1,4 @@
-"""Container with the real podman, whose store is the test's own."""
+"""Container with the real podman and a private image store."""
 
 import re
 import shutil
@@ -34,7 +34,7 @@ def left(site):
 
 
 @real
-def test_it_serves_and_leaves_nothing_however_it_ends(site, image):
+def test_a_container_serves_and_leaves_nothing_after_a_kill_or_stop(site, image):
     values = {"Image": image, "CommandLine": WEB, "Volumes": (".:/data",), "Environment": ("WORD=a b",), "Port": 80}
     web = site.online(site.resource("Container", **values))
     assert len(left(site)) > 1
@@ -49,7 +49,7 @@ def test_it_serves_and_leaves_nothing_however_it_ends(site, image):
 
 
 @real
-def test_failures_have_their_cause(site, image):
+def test_failures_report_their_cause(site, image):
     assert "there is no image nowhere" in site.fails(site.resource("Container", Image="nowhere", CommandLine="x"))
     ends = site.resource("Container", Image=image, CommandLine="/busybox sh -c 'echo no licence; exit 4'", Port=80)
     assert "exit status 4: no licence" in site.fails(ends)
@@ -62,7 +62,7 @@ def test_failures_have_their_cause(site, image):
     assert left(site) == []
 
 
-def test_wrong_values():
+def test_invalid_properties_are_refused():
     assert "leave --restart to the cluster" in refusal("Container", Image="a", Options="--restart=always")
     assert "FOLDER:/INSIDE" in refusal("Container", Image="a", Volumes=("data",))
     assert "NAME=VALUE" in refusal("Container", Image="a", Environment=("A",))
@@ -76,7 +76,7 @@ def test_options_without_an_effect_are_refused(option):
 
 @pytest.fixture(scope="module")
 def database(machine, tmp_path_factory):
-    """An image with two volumes, and a directory that belongs to the user of its server."""
+    """Provide an image with two volumes, and a directory that belongs to the user of its server."""
     packed = tmp_path_factory.mktemp("image") / "database.tar"
     with tarfile.open(packed, "w", dereference=True) as archive:
         archive.add(shutil.which("busybox"), "busybox")
@@ -93,9 +93,10 @@ def warnings(site):
 
 
 def ask(site, expression, **values):
-    """Evaluate an expression about the type where the store of podman is."""
+    """Evaluate an expression about the type inside the namespace that has podman's store."""
     code = (
-        "from clussvc.resources.types.container.container import Container; from clussvc.model.resources.probes import Probe;"
+        "from clussvc.resources.types.container.container import Container;"
+        "from clussvc.model.resources.probes import Probe;"
         "from clussvc.resources.sdk.probing import run_probes;"
         "from clussvc.resources.types.config_check import ConfigCheck, run_check;"
         f"values = {complete_private(Container.info, values)!r}; print({expression})"

@@ -1,4 +1,4 @@
-"""A machine for tests of disks: a mount namespace with a monitor in it, and files with real file systems."""
+"""Fixtures for disk tests: a mount namespace with a resource monitor, and image files with real file systems."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ MAKERS = {
     "xfs": (("mkfs.xfs", "-q", "-f"), 320),
     "btrfs": (("mkfs.btrfs", "-q", "-f"), 128),
 }
-"""How to make a file system of each kind, and how many MB it wants."""
+"""The mkfs command and the minimum size in MB for each file system."""
 
 needs_loops = pytest.mark.skipif(
     os.geteuid() != 0 or not os.path.exists("/dev/loop-control"), reason="mounting files needs root and loop devices"
@@ -29,7 +29,7 @@ needs_loops = pytest.mark.skipif(
 
 
 def needs(kind: str) -> None:
-    """Skip where the machine has no such file system."""
+    """Skip the test if this machine does not support the file system."""
     if shutil.which(MAKERS[kind][0][0]) is None:
         pytest.skip(f"{MAKERS[kind][0][0]} is missing (packages e2fsprogs, xfsprogs, btrfs-progs)")
     subprocess.run(["modprobe", "-q", kind], check=False) if shutil.which("modprobe") else None
@@ -47,21 +47,21 @@ class Machine:
 
     @property
     def point(self) -> Path:
-        """Where the disk is to be mounted."""
+        """The mount point of the disk."""
         return self.folder / "point"
 
     def run(self, *words: str, check: bool = True) -> str:
-        """A command in the namespace."""
+        """Run a command in the namespace."""
         return subprocess.run(
             self.enter(*words), check=check, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=60
         ).stdout
 
     def enter(self, *words: str) -> tuple[str, ...]:
-        """The words that run a command in the namespace."""
+        """Return the command line that runs a command in the namespace."""
         return ("nsenter", "-t", str(self.holder.pid), "-m", "--", *words)
 
     def disk(self, kind: str = "ext4", name: str = "disk", size_mb: int = 0) -> str:
-        """A new file with a file system of that kind."""
+        """Create an image file with a file system of that kind."""
         needs(kind)
         maker, least_mb = MAKERS[kind]
         path = self.folder / name
@@ -71,33 +71,33 @@ class Machine:
         return str(path)
 
     def mounted(self, point: Path | None = None) -> bool:
-        """Whether something is mounted there."""
+        """Return whether anything is mounted there."""
         table = Path(f"/proc/{self.holder.pid}/mountinfo").read_text()
         return f" {point or self.point} " in table
 
     def spec(self, disk: str, name: str = "disk", **changes: object) -> object:
-        """A resource for that disk."""
+        """Return a Physical Disk resource for that disk."""
         values = {"Disk": disk, "MountPoint": str(self.point), "pending_timeout_ms": 10_000 * SLOWNESS, **changes}
         return spec(name, "Physical Disk", **values)
 
     def wait_gone(self, disk: str) -> None:
-        """No loop device shows that file any more; whoever looks at all disks of the machine may delay that."""
+        """Wait until no loop device uses the file. Any program that scans all disks may delay that."""
         wait_until(lambda: not devices_of(disk), f"{disk} is free")
 
     def offline(self, resource: object, epoch: int = 1) -> object:
-        """Take it offline and give the report."""
+        """Take the resource offline and return the report."""
         self.driver.send(TakeOffline(resource=resource.resource, epoch=epoch))
         return self.driver.wait_state(resource, ResourceState.OFFLINE, ResourceState.FAILED)
 
     def terminate(self, resource: object, epoch: int = 1) -> None:
-        """As the service does after every failure."""
+        """Terminate the resource, as the service does after every failure."""
         self.driver.send(TerminateResource(resource=resource.resource, epoch=epoch))
         self.driver.wait_state(resource, ResourceState.OFFLINE)
 
 
 @pytest.fixture
 def machine(tmp_path: Path) -> Iterator[Machine]:
-    """The namespace ends with the test, whatever is mounted in it."""
+    """Provide a machine whose namespace ends with the test, whatever is mounted in it."""
     holder = subprocess.Popen(
         ["unshare", "--mount", "--propagation", "private", "sh", "-c", "echo ready; exec sleep 3600"],
         stdout=subprocess.PIPE,

@@ -1,4 +1,4 @@
-"""Physical Disk and disks that are not what they should be."""
+"""Physical Disk with damaged, missing and otherwise unusable disks."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ pytestmark = needs_loops
 
 
 def corrupt(disk: str, *requests: str) -> None:
-    """Change a file system of ext4 behind its back, and have it say that it is not whole."""
+    """Change an ext4 file system with debugfs, and mark it as having errors."""
     for request in (*requests, "ssv state 2"):
         subprocess.run(["debugfs", "-w", "-R", request, disk], check=True, capture_output=True)
 
@@ -83,8 +83,7 @@ def nowhere(machine: Machine) -> dict[str, object]:
         (nowhere, "does not reach the disk"),
     ],
 )
-def test_what_cannot_be_mounted_is_refused_with_the_cause(machine: Machine, bad: object, said: str) -> None:
-    """And nothing of it is left."""
+def test_an_unusable_disk_is_refused_with_the_cause_and_released(machine: Machine, bad: object, said: str) -> None:
     values = bad(machine)
     resource = machine.spec(**{"disk": values.pop("Disk"), **values})
 
@@ -100,8 +99,7 @@ def test_what_cannot_be_mounted_is_refused_with_the_cause(machine: Machine, bad:
     machine.wait_gone(resource.private["Disk"])
 
 
-def test_a_disk_that_cannot_be_written_to(machine: Machine) -> None:
-    """A device that is write-protected is mounted only when nothing else is wanted."""
+def test_a_write_protected_disk_is_mounted_only_with_the_option_ro(machine: Machine) -> None:
     disk = machine.disk()
     device = subprocess.run(
         ["losetup", "--read-only", "--find", "--show", disk], check=True, capture_output=True, text=True
@@ -118,8 +116,8 @@ def test_a_disk_that_cannot_be_written_to(machine: Machine) -> None:
         subprocess.run(["losetup", "--detach", device], check=True)
 
 
-def test_damage_is_repaired_or_mounted_as_the_properties_say(machine: Machine) -> None:
-    """The rules of the original, and the checker's own words in a log that is named."""
+def test_damage_is_repaired_or_ignored_according_to_the_properties(machine: Machine) -> None:
+    """The rules are those of MSCS, and the message names the log with the checker's output."""
     disk = machine.disk()
     resource = machine.spec(disk)
     machine.driver.online(resource)
@@ -143,8 +141,8 @@ def test_damage_is_repaired_or_mounted_as_the_properties_say(machine: Machine) -
     machine.offline(resource, epoch=3)
 
 
-def test_a_full_disk_is_told(machine: Machine) -> None:
-    """It is mounted, since what is on it may be wanted, or deleted."""
+def test_a_full_disk_is_mounted_with_a_warning(machine: Machine) -> None:
+    """Users may need to read or delete its files."""
     disk = machine.disk()
     resource = machine.spec(disk)
     machine.driver.online(resource)
@@ -155,8 +153,8 @@ def test_a_full_disk_is_told(machine: Machine) -> None:
     assert any("is full: programs that write to" in str(each) for each in machine.driver.seen)
 
 
-def test_a_disk_without_protection_must_be_known_to_the_cluster(machine: Machine) -> None:
-    """Nothing else tells two resources that have one disk under different names. Here nobody stores what is noted."""
+def test_a_disk_without_a_reservation_needs_a_stored_signature(machine: Machine) -> None:
+    """Only the signature detects two resources that name one disk differently. At first the test does not store it."""
     device = subprocess.run(
         ["losetup", "--find", "--show", machine.disk()], check=True, capture_output=True, text=True
     ).stdout.strip()
@@ -179,15 +177,14 @@ def test_a_disk_without_protection_must_be_known_to_the_cluster(machine: Machine
         subprocess.run(["losetup", "--detach", device], check=True)
 
 
-def test_several_nodes_at_once_have_no_disk(machine: Machine) -> None:
-    """As the instances of a parallel group would."""
+def test_a_disk_is_refused_in_a_parallel_group(machine: Machine) -> None:
     refused = machine.driver.online(replace(machine.spec(machine.disk()), instance=1))
     assert "a disk is mounted on one node at a time" in refused.detail
 
 
 @pytest.fixture
 def checker(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The program that monitors take for e2fsck."""
+    """Return the path of a program that monitors will run as e2fsck."""
     folder = tmp_path / "programs"
     folder.mkdir()
     monkeypatch.setenv("PATH", f"{folder}:{os.environ['PATH']}")
@@ -195,8 +192,10 @@ def checker(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 @pytest.mark.parametrize(("work", "state"), [("dd if=$2 of=/dev/null count=1 iflag=direct", "Online"), (":", "Failed")])
-def test_a_check_may_take_long_while_the_disk_works(checker: Path, machine: Machine, work: str, state: str) -> None:
-    """Longer than the pending timeout; one that hangs on a dead disk may not."""
+def test_a_check_may_exceed_the_pending_timeout_while_the_disk_makes_progress(
+    checker: Path, machine: Machine, work: str, state: str
+) -> None:
+    """A check that hangs on a dead disk still times out."""
     checker.write_text(f"#!/bin/sh\nfor each in $(seq 15); do {work}; sleep 0.3; done\n")
     checker.chmod(0o755)
     resource = machine.spec(machine.disk(), pending_timeout_ms=3_000)

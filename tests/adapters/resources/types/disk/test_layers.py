@@ -1,6 +1,6 @@
-"""Physical Disk on what only a kernel with device mapper and a SCSI target has: reservations, LVM, LUKS.
+"""Physical Disk with SCSI reservations, LVM and LUKS, which need a kernel with device mapper and a SCSI target.
 
-``script/test-kernels`` runs them. Two monitors are two nodes, each with its own way to the disk.
+``script/test-kernels`` runs these tests. Two monitors act as two nodes, each with its own path to the disk.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ def run(*words: str, said: str = "") -> str:
 
 @contextmanager
 def another_node(machine: Machine, name: str, *environment: str) -> Iterator[Driver]:
-    """One more monitor in the same namespace."""
+    """Provide another monitor in the same namespace."""
     made = Driver(machine.folder / name, command=machine.enter("env", *environment, *COMMAND))
     made.start()
     try:
@@ -54,14 +54,14 @@ def another_node(machine: Machine, name: str, *environment: str) -> Iterator[Dri
 
 
 @needs_target
-def test_a_node_that_was_shut_out_cannot_write(machine: Machine) -> None:
-    """The first one never lets go, as if it had been paused: the next one has the disk all the same, and alone."""
+def test_a_preempted_node_cannot_write(machine: Machine) -> None:
+    """The first node never releases the disk, as if it were paused. The second still gets exclusive access."""
     file = Path(machine.disk(size_mb=32))
     with kernel_target.KernelTarget(file) as target:
         one = replace(machine.spec(target.place(1)), node_name="NODE1")
         two = replace(machine.spec(target.place(2), MountPoint=str(machine.folder / "elsewhere")), node_name="NODE2")
         assert ResourceState.ONLINE is (report := machine.driver.online(one)).state, report
-        assert reports_reservations(target.place(2))  # As validation asks, which harms nobody.
+        assert reports_reservations(target.place(2))  # Validation's query, which must not disturb the owner.
         machine.run("sh", "-c", f"echo kept > {machine.point}/kept; sync {machine.point}/kept")
         with another_node(machine, "two") as second:
             assert ResourceState.ONLINE is (report := second.online(two, epoch=2)).state, report
@@ -83,7 +83,7 @@ def test_a_node_that_was_shut_out_cannot_write(machine: Machine) -> None:
 
 
 def volumes_of(folder: Path, node: str) -> str:
-    """The setting by which LVM takes this process for that machine."""
+    """Return the environment variable that gives LVM the system ID of that node."""
     home = folder / f"lvm-{node}"
     home.mkdir()
     (home / "lvm.conf").write_text(
@@ -98,7 +98,7 @@ def volumes_of(folder: Path, node: str) -> str:
 @needs_mapper
 @pytest.mark.skipif(shutil.which("lvm") is None, reason="needs lvm2")
 def test_a_volume_group_passes_from_node_to_node(machine: Machine) -> None:
-    """With its system ID; that of a stranger is left alone."""
+    """The system ID moves with the volume group, and a foreign volume group is left alone."""
     first, second = (volumes_of(machine.folder, node) for node in ("NODE1", "NODE2"))
     file = machine.folder / "pv"
     with file.open("wb") as made:
@@ -121,7 +121,7 @@ def test_a_volume_group_passes_from_node_to_node(machine: Machine) -> None:
             assert ResourceState.ONLINE is one.online(resource).state
             settings = machine.folder / "lvm-NODE1" / "lvm.conf"
             mine = settings.read_text()
-            settings.write_text(mine.replace('"NODE1"', '"NODE9"'))  # To this machine the group is a stranger's now.
+            settings.write_text(mine.replace('"NODE1"', '"NODE9"'))  # The volume group is now foreign to this node.
             one.send(TakeOffline(resource=resource.resource, epoch=1))
             assert "" == one.wait_state(resource, ResourceState.OFFLINE).detail
             assert not os.path.exists(f"/dev/mapper/{group}-data")
@@ -156,7 +156,7 @@ def encrypted(machine: Machine) -> str:
 @pytest.mark.skipif(shutil.which("cryptsetup") is None, reason="needs cryptsetup-bin")
 @pytest.mark.parametrize("key", ["passphrase", "token"])
 def test_an_encrypted_disk_is_open_while_it_is_used(machine: Machine, key: str) -> None:
-    """By its property, or by a token in its header that finds the key in the kernel's memory."""
+    """The disk is opened with Passphrase, or with a token in its header that finds the key in the kernel keyring."""
     disk = encrypted(machine)
     locked = machine.driver.online(machine.spec(disk))
     assert "is encrypted, and cannot be opened: no token" in locked.detail
@@ -183,7 +183,7 @@ def test_an_encrypted_disk_is_open_while_it_is_used(machine: Machine, key: str) 
 
 @contextmanager
 def tpm(folder: Path) -> Iterator[None]:
-    """Meanwhile this machine has the chip whose memory is in that folder; it is made of software."""
+    """Attach a software TPM whose state is in that directory."""
     folder.mkdir(exist_ok=True)
     device = Path("/dev/tpmrm0")
     for _ in range(5):
@@ -201,8 +201,8 @@ def tpm(folder: Path) -> Iterator[None]:
 
 
 @pytest.mark.skipif(not os.environ.get("CLUSSVC_TPM"), reason="only in the machine of script/test-kernels")
-def test_the_key_follows_in_the_header_and_fits_the_chips_of_the_nodes(machine: Machine) -> None:
-    """Nothing that is on any disk opens it elsewhere. The registers are those of the manual."""
+def test_tpm_tokens_open_the_disk_only_on_enrolled_nodes(machine: Machine) -> None:
+    """Nothing stored on any disk opens it on another machine. The PCRs are those in the manual."""
     disk = encrypted(machine)
     resource, nodes = machine.spec(disk), {"one": "7", "two": "7+23"}
     for node, registers in nodes.items():

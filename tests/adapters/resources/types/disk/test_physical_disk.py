@@ -1,4 +1,4 @@
-"""Physical Disk on plain files with real file systems: coming, going, and what can happen meanwhile."""
+"""Physical Disk on image files with real file systems: mounting, unmounting and failures."""
 
 from __future__ import annotations
 
@@ -30,8 +30,8 @@ pytestmark = needs_loops
 
 
 @pytest.mark.parametrize("kind", list(MAKERS))
-def test_what_is_written_follows(machine: Machine, kind: str) -> None:
-    """Mounted, written to, unmounted, mounted again: and nothing is left between."""
+def test_written_data_survive_a_remount(machine: Machine, kind: str) -> None:
+    """No mount or loop device is left while the resource is offline."""
     disk = machine.disk(kind)
     resource = machine.spec(disk)
 
@@ -46,8 +46,8 @@ def test_what_is_written_follows(machine: Machine, kind: str) -> None:
     assert "kept\n" == machine.run("cat", f"{machine.point}/file")
 
 
-def test_who_still_uses_it_is_named_and_ended(machine: Machine) -> None:
-    """A process of somebody else has a file open, and would not end by itself."""
+def test_a_remaining_user_is_logged_and_killed(machine: Machine) -> None:
+    """A foreign process has a file open, and ignores SIGTERM."""
     disk = machine.disk()
     resource = machine.spec(disk)
     machine.driver.online(resource)
@@ -73,8 +73,8 @@ def test_who_still_uses_it_is_named_and_ended(machine: Machine) -> None:
     assert not machine.mounted()
 
 
-def test_copies_of_the_mount_go_as_well(machine: Machine) -> None:
-    """A mount namespace that was made meanwhile would keep the disk in use for ever."""
+def test_the_mount_is_removed_from_other_namespaces(machine: Machine) -> None:
+    """A mount namespace that was created meanwhile would keep the disk in use forever."""
     disk = machine.disk()
     resource = machine.spec(disk)
     machine.driver.online(resource)
@@ -94,7 +94,7 @@ def test_copies_of_the_mount_go_as_well(machine: Machine) -> None:
 
 
 def test_a_killed_monitor_leaves_nothing(machine: Machine) -> None:
-    """The next monitor unmounts what the dead one had mounted, with what others have mounted below."""
+    """The next monitor unmounts the dead one's mount, including foreign mounts below it."""
     disk = machine.disk()
     resource = machine.spec(disk)
     machine.driver.online(resource)
@@ -111,7 +111,7 @@ def test_a_killed_monitor_leaves_nothing(machine: Machine) -> None:
 
 
 def test_a_disk_that_another_node_has_is_not_mounted(machine: Machine) -> None:
-    """Two monitors with one file: the second one waits, and gives up."""
+    """Two resources use one file. The second waits for the lock and gives up."""
     disk = machine.disk()
     assert ResourceState.ONLINE is machine.driver.online(machine.spec(disk)).state
     other = machine.spec(disk, "other", MountPoint=str(machine.folder / "elsewhere"), pending_timeout_ms=2_500)
@@ -125,7 +125,6 @@ def test_a_disk_that_another_node_has_is_not_mounted(machine: Machine) -> None:
 
 
 def test_a_mount_that_vanishes_is_a_failure(machine: Machine) -> None:
-    """Somebody unmounts it."""
     resource = machine.spec(machine.disk())
     machine.driver.online(resource)
     machine.run("umount", str(machine.point))
@@ -135,7 +134,7 @@ def test_a_mount_that_vanishes_is_a_failure(machine: Machine) -> None:
 
 
 def test_a_file_system_that_turns_read_only_is_a_failure(machine: Machine) -> None:
-    """As the kernel makes it when it meets damage."""
+    """The kernel remounts a file system read-only when it finds damage."""
     resource = machine.spec(machine.disk())
     machine.driver.online(resource)
     machine.run("mount", "-o", "remount,ro", str(machine.point))
@@ -144,8 +143,8 @@ def test_a_file_system_that_turns_read_only_is_a_failure(machine: Machine) -> No
     assert any("the kernel writes no more" in str(each) for each in machine.driver.seen)
 
 
-def test_the_disk_is_known_again(machine: Machine) -> None:
-    """The first online notes the file system; another one in its place is refused until it is taken for the old one."""
+def test_the_disk_is_identified_by_its_signature(machine: Machine) -> None:
+    """The first online records the file system. A replacement is refused until its signature is set."""
     disk = machine.disk()
     resource = machine.spec(disk)
     machine.driver.online(resource)
@@ -164,8 +163,7 @@ def test_the_disk_is_known_again(machine: Machine) -> None:
 
 
 @pytest.mark.parametrize("kind", list(MAKERS))
-def test_a_disk_that_grows_is_followed(machine: Machine, kind: str) -> None:
-    """While it is used."""
+def test_the_file_system_grows_online_with_its_disk(machine: Machine, kind: str) -> None:
     if kind == "ext4" and not may_resize():
         pytest.skip("to resize ext4 while it is mounted takes CAP_SYS_RESOURCE, which this machine's root lacks")
     disk = machine.disk(kind)
@@ -178,8 +176,8 @@ def test_a_disk_that_grows_is_followed(machine: Machine, kind: str) -> None:
     wait_until(lambda: os.statvfs(point).f_blocks > before * 3 // 2, "the file system has grown")
 
 
-def test_a_disk_below_another_one_needs_it(machine: Machine) -> None:
-    """Without a dependency it is refused; with one both come, and go in order."""
+def test_a_nested_mount_needs_a_dependency(machine: Machine) -> None:
+    """Without a dependency the inner disk is refused. With one, both go online and offline."""
     outer = machine.spec(machine.disk(name="outer"), "outer")
     inner = machine.spec(machine.disk(name="inner"), "inner", MountPoint=f"{machine.point}/inner")
     machine.driver.online(outer)
@@ -194,8 +192,8 @@ def test_a_disk_below_another_one_needs_it(machine: Machine) -> None:
     assert not machine.mounted()
 
 
-def test_a_lost_lease_leaves_no_time_to_write(machine: Machine) -> None:
-    """What is in memory is given up, as by a loss of power; what was synced is there."""
+def test_a_lost_lease_unmounts_without_a_full_flush(machine: Machine) -> None:
+    """Cached writes are lost as in a power failure, and synced data survive."""
     disk = machine.disk(size_mb=512)
     resource = machine.spec(disk)
     machine.driver.online(resource)
@@ -217,6 +215,6 @@ def test_a_lost_lease_leaves_no_time_to_write(machine: Machine) -> None:
 
 
 def may_resize() -> bool:
-    """Whether this process has CAP_SYS_RESOURCE."""
+    """Return whether this process has CAP_SYS_RESOURCE."""
     line = next(line for line in Path("/proc/self/status").read_text().splitlines() if line.startswith("CapEff"))
     return bool(int(line.split()[1], 16) >> 24 & 1)

@@ -1,4 +1,4 @@
-"""Physical Disk is offline only when the device is free, and it ends only the processes that use the device."""
+"""Physical Disk is offline only when the device is free, and it kills only the processes that use the device."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def output(*words: str) -> str:
 
 @contextlib.contextmanager
 def lun(machine: Machine, kind: str = "ext4", **values: object) -> Iterator[tuple[str, object]]:
-    """A block device without reservations, and a resource that has it online."""
+    """Provide a block device without reservations, and a resource that has it online."""
     disk = machine.disk(kind)
     signature = output("blkid", "-p", "-o", "value", "-s", "UUID", disk)
     device = output("losetup", "--find", "--show", disk)
@@ -46,7 +46,7 @@ def lun(machine: Machine, kind: str = "ext4", **values: object) -> Iterator[tupl
 
 @contextlib.contextmanager
 def running(machine: Machine, script: str, *prefix: str) -> Iterator[subprocess.Popen[bytes]]:
-    """A process that has run a shell script and then waits."""
+    """Provide a process that has run a shell script and then waits."""
     words = machine.enter(*prefix, "sh", "-ec", f"{script}; echo ready; exec sleep 600")
     with subprocess.Popen(words, stdout=subprocess.PIPE) as process:
         try:
@@ -62,7 +62,7 @@ def directory(machine: Machine, name: str) -> Path:
 
 
 @pytest.mark.parametrize("kind", ["ext4", "btrfs"])
-def test_bind_mounts_are_removed_and_only_their_users_are_ended(machine: Machine, kind: str) -> None:
+def test_bind_mounts_are_removed_and_only_their_users_are_killed(machine: Machine, kind: str) -> None:
     point, export, backup = machine.point, directory(machine, "export"), directory(machine, "backup")
     elsewhere = f"umount -R {point}; mount --bind {directory(machine, 'other')} {point}; cd {point}"
     with lun(machine, kind) as (device, resource), contextlib.ExitStack() as stack:
@@ -93,7 +93,7 @@ def test_bind_mounts_are_removed_and_only_their_users_are_ended(machine: Machine
 
 
 @pytest.mark.parametrize(("kind", "then"), [("ext4", ":"), ("btrfs", ":"), ("xfs", "xfs_io -x -c shutdown .")])
-def test_users_of_a_lazily_unmounted_disk_are_ended(machine: Machine, kind: str, then: str) -> None:
+def test_users_of_a_lazily_unmounted_disk_are_killed(machine: Machine, kind: str, then: str) -> None:
     script = f"cd {machine.point}; exec 3>file; umount -l {machine.point}; {then}; cd /"
     with lun(machine, kind) as (device, resource), running(machine, script) as user:
         machine.driver.wait_state(resource, ResourceState.FAILED)
@@ -104,7 +104,9 @@ def test_users_of_a_lazily_unmounted_disk_are_ended(machine: Machine, kind: str,
 
 
 def test_hidden_holders_are_found(machine: Machine) -> None:
-    """A namespace without processes, a locked copy in a user namespace, a raw writer and a frozen file system."""
+    """Covers a namespace without processes, a locked mount in a user namespace, a raw writer and a frozen
+    file system.
+    """
     pin = machine.folder / "pin"
     pin.touch()
     with lun(machine) as (device, resource):
@@ -130,7 +132,7 @@ def test_hidden_holders_are_found(machine: Machine) -> None:
 
 
 @pytest.mark.parametrize("kind", ["ext4", "btrfs"])
-def test_a_process_with_a_bound_unix_socket_is_ended(machine: Machine, kind: str) -> None:
+def test_a_process_with_a_bound_unix_socket_is_killed(machine: Machine, kind: str) -> None:
     def bind(path: Path) -> str:
         code = "import os, socket, time; s = socket.socket(socket.AF_UNIX); s.bind('s'); os.chdir('/')"
         return f"cd {path}; exec {sys.executable} -c \"{code}; print('ready', flush=True); time.sleep(600)\""

@@ -1,4 +1,4 @@
-"""Message Queuing and Message Trigger with the real RabbitMQ; in one story, since each start takes seconds."""
+"""Message Queuing and Message Trigger with the real RabbitMQ, in one scenario because each start takes seconds."""
 
 import sys
 from dataclasses import replace
@@ -28,13 +28,13 @@ while (got := channel.basic_get("orders.failed"))[0]:
 
 
 @needs(rabbitmqctl="rabbitmq-server")
-def test_messages_outlive_a_kill_and_start_a_program(site):
+def test_messages_survive_a_kill_and_trigger_a_program(site):
     broker = site.online(site.resource("Message Queuing", Password=PASSWORD))
     site.run(sys.executable, "-c", CLIENT + SEND)
     site.kill(broker)
     site.online(broker)
 
-    # A second one beside it, which is full. That is a warning, since readers must get in, unless FailIfFull is set.
+    # A second broker that is full. That is only a warning, so that consumers can connect, unless FailIfFull is set.
     full = {"Folder": "other", "Settings": ("disk_free_limit.absolute = 900000GB",), "is_alive_interval_ms": 500}
     other = site.online(site.resource("Message Queuing", at=SECOND, Password="x", **full))
     assert "(Free disk space alarm" in site.driver.wait(ResourceLogged, lambda each: "is full" in each.text).text
@@ -63,6 +63,6 @@ def test_messages_outlive_a_kill_and_start_a_program(site):
     site.offline(broker)
 
 
-def test_wrong_values():
+def test_invalid_properties_are_refused():
     assert "line breaks" in refusal("Message Queuing", Settings=("a\nb",))
     assert "cannot be split" in refusal("Message Trigger", CommandLine="echo 'a")

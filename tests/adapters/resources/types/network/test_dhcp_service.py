@@ -21,7 +21,7 @@ def lease(site, card):
 
 
 @real
-def test_leases_outlive_a_kill_and_reservations_come_while_it_serves(site):
+def test_leases_survive_a_kill_and_reservations_apply_online(site):
     server = site.online(site.resource("DHCP Service", Scopes=(SCOPE,)))
     assert [lease(site, 1), lease(site, 2)] == [120, 121]
     site.kill(server)
@@ -36,7 +36,7 @@ def test_leases_outlive_a_kill_and_reservations_come_while_it_serves(site):
 
 
 @real
-def test_what_kea_refuses_is_told_in_its_words(site):
+def test_an_error_of_kea_is_reported(site):
     assert "rooters" in site.fails(site.resource("DHCP Service", Scopes=("10.77.0.0/24 rooters=10.77.0.1",)))
 
 
@@ -51,5 +51,5 @@ def test_what_kea_refuses_is_told_in_its_words(site):
         ({"Settings": "[1]"}, "write an object"),
     ],
 )
-def test_wrong_values(values, said):
+def test_invalid_properties_are_refused(values, said):
     assert said in refusal("DHCP Service", **{"Scopes": (SCOPE,), **values})

@@ -61,15 +61,15 @@ class Cable:
     driver: Driver
 
     def has_address(self) -> bool:
-        """Whether the cluster's address is on the node."""
+        """Return whether the node has the virtual address."""
         return f"inet {VIP}/24" in ip("-n", self.here, "address", "show", "dev", "eth0")
 
     def mac(self, name: str) -> str:
-        """The hardware address of a card of the machine."""
+        """Return the MAC address of an interface of the node."""
         return ip("-n", self.here, "-br", "link", "show", name).split()[2]
 
     def who_answers(self) -> set[str]:
-        """The hardware addresses of all that answer the neighbour for the cluster's address."""
+        """Return the MAC addresses that reply to the neighbour's ARP probes for the virtual address."""
         done = subprocess.run(
             ["ip", "netns", "exec", self.there, sys.executable, "-c", WHO_ANSWERS],
             check=True,
@@ -82,14 +82,16 @@ class Cable:
 
 @pytest.fixture
 def cable(tmp_path: Path) -> Iterator[Cable]:
-    """The cable, with a monitor that runs and holds a lease."""
+    """Provide the two namespaces, with a monitor that runs and holds a lease."""
     with cabled(tmp_path, ("10.77.0.1/24",)) as cable:
         yield cable
 
 
 @contextlib.contextmanager
 def cabled(folder: Path, addresses: tuple[str, ...], command: tuple[str, ...] = COMMAND) -> Iterator[Cable]:
-    """A machine with a card (eth0, eth1, ...) for each address; all cables end in a switch, which is the neighbour."""
+    """Provide a node with one interface (eth0, eth1, ...) for each address, all connected to a bridge on the
+    neighbour.
+    """
     here, there = f"clu-a-{os.getpid()}", f"clu-b-{os.getpid()}"
     made = []
     driver = None
@@ -124,8 +126,8 @@ def cabled(folder: Path, addresses: tuple[str, ...], command: tuple[str, ...] = 
 ADDRESS = spec("vip", "IP Address", Address=VIP, SubnetMask="255.255.255.0", looks_alive_interval_ms=0)
 
 
-def test_address_comes_and_goes_and_neighbours_learn(cable: Cable) -> None:
-    """Online adds the address to the right interface, the neighbour's table follows, offline takes it away."""
+def test_address_is_added_announced_and_removed(cable: Cable) -> None:
+    """Online adds the address to the right interface and updates the neighbour's ARP table. Offline removes it."""
     ip("-n", cable.there, "neigh", "replace", VIP, "lladdr", "02:00:00:00:00:99", "dev", "eth0", "nud", "stale")
     hardware = ip("-n", cable.here, "-br", "link", "show", "eth0").split()[2]
 
@@ -143,7 +145,7 @@ def test_address_comes_and_goes_and_neighbours_learn(cable: Cable) -> None:
 
 
 def test_duplicate_on_the_network_is_refused(cable: Cable) -> None:
-    """Another host has the address: online fails with its hardware address, and succeeds when the host gives it up."""
+    """Online fails with the other host's MAC address, and succeeds once that host gives up the address."""
     ip("-n", cable.there, "address", "add", f"{VIP}/24", "dev", "eth0")
     other = ip("-n", cable.there, "-br", "link", "show", "eth0").split()[2]
 
@@ -157,8 +159,7 @@ def test_duplicate_on_the_network_is_refused(cable: Cable) -> None:
 
 
 def test_a_host_that_claims_the_address_later_is_noticed(cable: Cable) -> None:
-    """It answered none of the first probes. The address is asked for again while it is announced; the first answer is
-    defended against, the second one is a failure with the hardware address."""
+    """The probe is repeated during the announcements. The first conflict is defended, and the second is a failure."""
     assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
     ip("-n", cable.there, "address", "add", f"{VIP}/24", "dev", "eth0")
     other = ip("-n", cable.there, "-br", "link", "show", "eth0").split()[2]
@@ -169,8 +170,10 @@ def test_a_host_that_claims_the_address_later_is_noticed(cable: Cable) -> None:
 
 
 def test_address_of_this_host_is_refused(cable: Cable) -> None:
-    """An address that the administrator configured is not taken over, and so never taken away. The way out is another
-    one for the machine's own, without which nobody would reach it."""
+    """An address that the administrator configured is never adopted or removed.
+
+    The remedy differs for the node's own address, without which the node would be unreachable.
+    """
     ip("-n", cable.here, "address", "add", f"{VIP}/24", "dev", "eth0")
     own = spec("own", "IP Address", Address="10.77.0.1", SubnetMask="255.255.255.0", looks_alive_interval_ms=0)
 
@@ -187,7 +190,7 @@ def test_address_of_this_host_is_refused(cable: Cable) -> None:
 
 @pytest.mark.parametrize("mask", ["255.0.0.0", "25"])
 def test_the_mask_is_that_of_the_subnet(cable: Cable, mask: str) -> None:
-    """Another one would change how the machine reaches hosts on the segment and behind its routers."""
+    """Another mask would change how the node reaches hosts on the segment and behind its routers."""
     routes = ip("-n", cable.here, "route", "show")
     typed = spec("vip", "IP Address", Address=VIP, SubnetMask=mask, looks_alive_interval_ms=0)
 
@@ -211,7 +214,7 @@ while True:
 
 
 def test_an_address_is_announced_again_when_the_network_has_healed(cable: Cable) -> None:
-    """As often as when it came online, which is over by then; a second word while it is at it changes nothing."""
+    """The full series of announcements is repeated once. A second NetworkHealed during the series changes nothing."""
     series = 2 * len(ANNOUNCEMENT_DELAYS_S)
     command = ["ip", "netns", "exec", cable.there, sys.executable, "-c", COUNT_ANNOUNCEMENTS]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as neighbour:
@@ -231,22 +234,22 @@ def test_an_address_is_announced_again_when_the_network_has_healed(cable: Cable)
 
 
 @pytest.mark.parametrize("second", ["10.77.0.3/24", "10.78.0.1/24"], ids=["one-subnet", "two-subnets"])
-def test_several_cards_on_one_segment(tmp_path: Path, second: str) -> None:
-    """The machine's second card hears who asks for the address, and would answer as well. That is no other host; and
-    clients learn the card that has the address, also when they ask anew."""
+def test_several_interfaces_on_one_segment(tmp_path: Path, second: str) -> None:
+    """The node's second interface would also reply to ARP. That is no conflict, and only the right interface
+    replies.
+    """
     with cabled(tmp_path, ("10.77.0.1/24", second)) as cable:
         assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
 
         wait_until(lambda: cable.who_answers() == {cable.mac("eth0")}, "only the card with the address answers")
-        # It may have been said before the address was reported online.
+        # It may have been logged before the address was reported online.
         early = [each for each in cable.driver.seen if isinstance(each, ResourceLogged) and "arp_ignore" in each.text]
         said = early[0] if early else cable.driver.wait(ResourceLogged, lambda report: "arp_ignore" in report.text)
         assert f"eth1, which is on the same segment as eth0, answered for {VIP} too" in said.text
 
 
-def test_the_other_card_on_the_segment_takes_over(tmp_path: Path) -> None:
-    """The cable of the first card is pulled: brought online again, the address is on the second, which clients learn.
-    It stays so when the first one works again."""
+def test_the_other_interface_on_the_segment_takes_over(tmp_path: Path) -> None:
+    """After the first link fails, the address comes online on the second, and stays there when the first recovers."""
     with cabled(tmp_path, ("10.77.0.1/24", "10.77.0.3/24")) as cable:
         assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
         ip("-n", cable.there, "link", "set", "port0", "down")
@@ -261,7 +264,7 @@ def test_the_other_card_on_the_segment_takes_over(tmp_path: Path) -> None:
 
 
 def test_link_down_is_a_failure_at_once(cable: Cable) -> None:
-    """Without any poll due, a cable that is cut fails the address."""
+    """A lost carrier fails the address without any poll."""
     assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
     ip("-n", cable.there, "link", "set", "port0", "down")
     assert "down or has lost its carrier" in cable.driver.wait_state(ADDRESS, ResourceState.FAILED).detail
@@ -275,7 +278,7 @@ def wait_restored(cable: Cable) -> None:
 
 
 def test_a_removed_address_is_added_again(cable: Cable) -> None:
-    """Also after a network manager has flushed the interface; the node's own address is the primary one then."""
+    """It is also restored after a flush of the interface, as a secondary to the node's own address."""
     assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
     ip("-n", cable.here, "address", "delete", f"{VIP}/24", "dev", "eth0")
     wait_restored(cable)
@@ -300,7 +303,7 @@ def test_a_removed_address_that_another_host_has_taken_is_a_failure(cable: Cable
     assert not cable.has_address()
 
 
-def test_an_address_that_is_removed_all_the_time_is_a_failure(cable: Cable) -> None:
+def test_an_address_that_is_removed_repeatedly_is_a_failure(cable: Cable) -> None:
     assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
     for _ in range(21):
         wait_until(cable.has_address, "it is added again")
@@ -324,21 +327,20 @@ def test_a_prefix_that_covers_another_node_is_refused(cable: Cable) -> None:
 
 
 def test_wrong_interface_is_named(cable: Cable) -> None:
-    """The error lists what there is."""
+    """The error lists the existing interfaces."""
     wrong = spec("vip", "IP Address", Address=VIP, SubnetMask="24", Network="eth7")
     assert "no network interface 'eth7'; it has: lo, eth0" in cable.driver.online(wrong).detail
 
 
-def test_deadman_takes_the_address_away(cable: Cable) -> None:
-    """The lease ends: the address is gone before the deadman reports."""
+def test_deadman_removes_the_address(cable: Cable) -> None:
+    """When the lease expires, the address is gone before the deadman reports."""
     assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
     cable.driver.expire_lease()
     assert () == cable.driver.wait(DeadmanFired).left
     assert not cable.has_address()
 
 
-def test_killed_monitor_leaves_a_trail(cable: Cable) -> None:
-    """kill -9 of the monitor leaves the address; the next monitor takes it away when told to terminate everything."""
+def test_the_next_monitor_removes_the_address_of_a_killed_one(cable: Cable) -> None:
     assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
     pid = cable.driver.host.pid
     assert pid is not None

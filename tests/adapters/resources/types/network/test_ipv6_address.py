@@ -1,4 +1,4 @@
-"""IPv6 Address on real interfaces; what it shares with IP Address is tested there."""
+"""IPv6 Address on real interfaces. The logic that it shares with IP Address is tested with that type."""
 
 from __future__ import annotations
 
@@ -46,22 +46,24 @@ while True:
 
 
 def state(cable: Cable) -> str:
-    """What the node's kernel says of the cluster's address."""
+    """Return the kernel's description of the virtual address."""
     return ip("-n", cable.here, "-6", "address", "show", "dev", "eth0", "to", VIP)
 
 
 @pytest.fixture
 def cable(tmp_path: Path) -> Iterator[Cable]:
-    """Both ends have an IPv6 address, too."""
+    """Provide the two namespaces, each with an IPv6 address as well."""
     with cabled(tmp_path, ("10.77.0.1/24",)) as cable:
         ip("-n", cable.here, "address", "add", "fd77::1/64", "dev", "eth0", "nodad")
         ip("-n", cable.there, "address", "add", "fd77::2/64", "dev", "eth0", "nodad")
         yield cable
 
 
-def test_it_comes_and_goes_and_neighbours_learn(cable: Cable) -> None:
-    """It serves at once, while the kernel still asks whether somebody has it; and a neighbour that knew another machine
-    by the address follows. Routes stay as they are, and the machine's own connections begin elsewhere."""
+def test_address_is_added_announced_and_removed(cable: Cable) -> None:
+    """The address is usable during duplicate address detection, and a neighbour's stale entry is updated.
+
+    Routes are unchanged, and the node does not use the address as the source of its own connections.
+    """
     routes = ip("-n", cable.here, "-6", "route", "show")
     ip("-n", cable.there, "neigh", "replace", VIP, "lladdr", "02:00:00:00:00:99", "dev", "eth0", "nud", "reachable")
 
@@ -83,7 +85,7 @@ def test_it_comes_and_goes_and_neighbours_learn(cable: Cable) -> None:
         finally:
             server.kill()
     wait_until(lambda: "tentative" not in state(cable), "the kernel has asked")
-    # Longer than the lifetime that the kernel was told.
+    # Longer than the address's lifetime in the kernel.
     end_s = time.monotonic() + 4
     wait_until(lambda: not state(cable) or time.monotonic() > end_s, "the address lives on")
     assert VIP in state(cable)
@@ -95,7 +97,7 @@ def test_it_comes_and_goes_and_neighbours_learn(cable: Cable) -> None:
 
 
 def test_duplicate_on_the_network_is_refused(cable: Cable) -> None:
-    """Another host has it: online fails with its hardware address, and succeeds when the host gives it up."""
+    """Online fails with the other host's MAC address, and succeeds once that host gives up the address."""
     ip("-n", cable.there, "address", "add", f"{VIP}/64", "dev", "eth0", "nodad")
     other = ip("-n", cable.there, "-br", "link", "show", "eth0").split()[2]
 
@@ -109,7 +111,7 @@ def test_duplicate_on_the_network_is_refused(cable: Cable) -> None:
 
 
 def test_a_host_that_claims_the_address_later_is_noticed(cable: Cable) -> None:
-    """By the kernel, which takes the address away, or by who asks again while it is announced."""
+    """The conflict is detected by the kernel, which removes the address, or by the probes during the announcements."""
     assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
     ip("-n", cable.there, "address", "add", f"{VIP}/64", "dev", "eth0", "nodad")
 
@@ -124,8 +126,7 @@ def test_a_removed_address_is_added_again_and_usable_at_once(cable: Cable) -> No
     assert VIP in state(cable) and "tentative" not in state(cable)
 
 
-def test_where_it_cannot_be_used_at_once(tmp_path: Path) -> None:
-    """Online returns when programs can use it; here somebody else has the say over that setting."""
+def test_online_waits_for_dad_if_optimistic_dad_cannot_be_enabled(tmp_path: Path) -> None:
     hidden = 'mount --bind /dev/null /proc/sys/net/ipv6/conf/eth0/optimistic_dad && exec "$0" "$@"'
     with cabled(tmp_path, ("10.77.0.1/24",), command=("sh", "-c", hidden, *COMMAND)) as cable:
         ip("-n", cable.here, "address", "add", "fd77::1/64", "dev", "eth0", "nodad")
@@ -134,7 +135,7 @@ def test_where_it_cannot_be_used_at_once(tmp_path: Path) -> None:
         assert VIP in state(cable) and "tentative" not in state(cable)
 
 
-def test_without_the_check_nobody_is_asked(cable: Cable) -> None:
+def test_the_duplicate_check_can_be_disabled(cable: Cable) -> None:
     ip("-n", cable.there, "address", "add", f"{VIP}/64", "dev", "eth0", "nodad")
     unasked = spec("vip", "IPv6 Address", Address=VIP, DuplicateCheck=0, PrefixLength=64, looks_alive_interval_ms=0)
 
@@ -142,8 +143,8 @@ def test_without_the_check_nobody_is_asked(cable: Cable) -> None:
     assert "tentative" not in state(cable)
 
 
-def test_a_subnet_that_the_machine_does_not_know(cable: Cable) -> None:
-    """The interface must be named, and the prefix counts that was typed; the subnet is reached there then."""
+def test_an_address_in_an_unknown_subnet_needs_a_named_interface(cable: Cable) -> None:
+    """The configured prefix is used, and the subnet gets a route on that interface."""
     far = spec("far", "IPv6 Address", Address="fd99::100", PrefixLength=48, looks_alive_interval_ms=0)
     named = spec(
         "named", "IPv6 Address", Address="fd99::100", PrefixLength=48, Network="eth0", looks_alive_interval_ms=0
@@ -156,7 +157,7 @@ def test_a_subnet_that_the_machine_does_not_know(cable: Cable) -> None:
     assert "fd99::/48 dev eth0" in ip("-n", cable.here, "-6", "route", "show")
 
 
-def test_nothing_is_left_by_a_lease_that_ends_or_a_monitor_that_is_killed(cable: Cable) -> None:
+def test_the_address_is_removed_after_a_killed_monitor_or_an_expired_lease(cable: Cable) -> None:
     assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
     pid = cable.driver.host.pid
     assert pid is not None

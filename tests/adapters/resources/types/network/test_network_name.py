@@ -37,13 +37,13 @@ SIX = "fd77::9"
 
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[NameServer]:
-    """It runs."""
+    """Provide a running DNS server."""
     with NameServer(tmp_path / "named") as server:
         yield server
 
 
 def named(at: str, name: str = "FS1", key: str = KEY, **more: object) -> ResourceSpec:
-    """The name, on an address of each version."""
+    """Return a Network Name that depends on an IPv4 and an IPv6 address."""
     known = ProviderSpec(name="ip", type="IP Address", private={"Address": ADDRESS})
     six = ProviderSpec(name="ip6", type="IPv6 Address", private={"Address": SIX}, stands_for="IP Address")
     private: dict[str, object] = {"DnsSuffix": "corp.test", "DnsServers": (at,), "TsigKey": key, "HostRecordTTL": 20}
@@ -55,7 +55,7 @@ def where(server: NameServer) -> str:
 
 
 def log_text(driver: Driver) -> str:
-    """What was logged before the last state was reached."""
+    """Return everything that has been logged so far."""
     return "\n".join(report.text for report in driver.seen if isinstance(report, ResourceLogged))
 
 
@@ -65,8 +65,8 @@ def offline(driver: Driver, resource: ResourceSpec, reason: StateChangeReason) -
 
 
 @needs_server
-def test_clients_find_the_name_and_what_it_offers(driver: Driver, server: NameServer) -> None:
-    """A move leaves the records, so that nobody remembers that there is no such name; an administrator does not."""
+def test_the_name_aliases_and_services_are_published(driver: Driver, server: NameServer) -> None:
+    """A move keeps the records, so that no client caches a negative answer. An administrator's offline removes them."""
     offer = {"PublishPTRRecords": 1, "Aliases": ("files", "www"), "Services": ("_smb._tcp 445 path=/x",)}
     name = named(where(server), **offer)
 
@@ -82,7 +82,7 @@ def test_clients_find_the_name_and_what_it_offers(driver: Driver, server: NameSe
         ("fs1._smb._tcp.corp.test", "TXT"): ['"path=/x"'],
         (ADDRESS, "PTR"): ["fs1.corp.test."],
     }
-    # No zone of this server has the name of the other address, which is only told.
+    # This server has no reverse zone for the IPv6 address, which causes only a warning.
     assert f"the name of the address {SIX} was not changed: the DNS server 127.0.0.1 is not responsible" in log_text(
         driver
     )
@@ -96,7 +96,7 @@ def test_clients_find_the_name_and_what_it_offers(driver: Driver, server: NameSe
 
 
 @needs_server
-def test_a_change_is_taken_over_while_it_is_online(driver: Driver, server: NameServer) -> None:
+def test_a_changed_alias_is_published_while_online(driver: Driver, server: NameServer) -> None:
     before = named(where(server), Aliases=("files",))
     assert ResourceState.ONLINE is driver.online(before).state
 
@@ -109,8 +109,8 @@ def test_a_change_is_taken_over_while_it_is_online(driver: Driver, server: NameS
 
 @needs_server
 @pytest.mark.parametrize("required", [0, 1])
-def test_a_name_of_somebody_else_is_refused(driver: Driver, server: NameServer, required: int) -> None:
-    """Whatever the DNS is needed for; and nothing is left of the attempt."""
+def test_a_name_that_is_in_use_is_refused(driver: Driver, server: NameServer, required: int) -> None:
+    """The name is refused regardless of RequireDNS, and the attempt leaves no records."""
     failed = driver.online(named(where(server), "taken", Aliases=("free",), RequireDNS=required))
 
     assert ResourceState.FAILED is failed.state
@@ -145,7 +145,7 @@ def test_a_taken_alias_is_a_warning_until_it_is_free(driver: Driver, server: Nam
 
 
 @needs_server
-def test_an_alias_that_somebody_else_has_taken_since_is_left_alone(server: NameServer) -> None:
+def test_an_alias_that_was_reassigned_is_left_alone(server: NameServer) -> None:
     ours = publisher(server, extras=("www",))
     ours.publish()
     change_by_hand(server, "www", "CNAME", "other.corp.test.")
@@ -156,7 +156,7 @@ def test_an_alias_that_somebody_else_has_taken_since_is_left_alone(server: NameS
 
 @needs_server
 def test_servers_that_are_set_while_it_is_online_are_used_at_once(driver: Driver, server: NameServer) -> None:
-    """A later change that would keep it offline on the next node is rejected."""
+    """A later change that would keep the name offline on the next node is rejected."""
     assert ResourceState.ONLINE is driver.online(named(where(server), DnsServers=(), TsigKey="")).state
     driver.send(OpenResource(spec=named(where(server))))
     wait_until(lambda: server.ask("fs1.corp.test") == [ADDRESS], "the name is published")
@@ -191,7 +191,7 @@ def test_correct_records_need_no_update(server: NameServer) -> None:
 def test_a_late_update_of_a_former_owner_is_refused(
     server: NameServer, monkeypatch: pytest.MonkeyPatch, late: str
 ) -> None:
-    """The group moves while the update is on its way, and the former owner does not try again."""
+    """The group moves while the update is in transit, and the former owner does not retry."""
     owners, send = ["former"], Zones.send
     later = publisher(server, addresses=("10.77.0.10",))
     wanted = VirtualServer(identity="r1", name="fs1", suffix="corp.test", addresses=(ADDRESS,), extras=())
@@ -221,8 +221,8 @@ def test_a_late_update_of_a_former_owner_is_refused(
 
 
 @needs_server
-def test_a_server_that_is_down_is_asked_again(driver: Driver, server: NameServer) -> None:
-    """Where the DNS is not required the name goes online with a warning; else it fails and says why."""
+def test_a_server_that_is_down_is_retried(driver: Driver, server: NameServer) -> None:
+    """Without RequireDNS the name goes online with a warning. With it, the name fails with the reason."""
     server.stop()
 
     failed = driver.online(named(where(server), RequireDNS=1))
@@ -235,8 +235,8 @@ def test_a_server_that_is_down_is_asked_again(driver: Driver, server: NameServer
     wait_until(lambda: server.ask("fs1.corp.test"), "the name is published after all")
 
 
-def test_a_server_that_says_nothing_holds_up_nobody(driver: Driver) -> None:
-    """It takes connections and never answers. Offline does not wait for it for long, either."""
+def test_an_unresponsive_server_does_not_block_online_or_offline(driver: Driver) -> None:
+    """The server accepts connections and never replies."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
         name = named(f"127.0.0.1:{silent.getsockname()[1]}")
         begin_s = time.monotonic()
@@ -245,8 +245,8 @@ def test_a_server_that_says_nothing_holds_up_nobody(driver: Driver) -> None:
         offline(driver, name, StateChangeReason.ADMINISTRATOR)
 
 
-def test_without_a_server_it_is_a_name_for_programs(driver: Driver, tmp_path: Path) -> None:
-    """Which NetBIOS may know by another one."""
+def test_without_a_dns_server_the_name_is_a_host_name_for_programs(driver: Driver, tmp_path: Path) -> None:
+    """A name that is too long for NetBIOS causes a warning."""
     long = replace(named("unused", "FINANCE-DATABASE"), private={"Name": "FINANCE-DATABASE"})
     assert ResourceState.ONLINE is driver.online(long).state
     assert "clients that use NetBIOS know it as FINANCE-DATABAS" in log_text(driver)
@@ -260,7 +260,7 @@ def test_without_a_server_it_is_a_name_for_programs(driver: Driver, tmp_path: Pa
 
 
 def publisher(server: NameServer, *others: tuple[str, int], identity: str = "r1", **more: object) -> Publisher:
-    """For fs1 unless said otherwise."""
+    """Return a publisher, by default for the name fs1."""
     key = str(more.pop("key", KEY))
     fields = {"name": "fs1", "suffix": "corp.test", "addresses": (ADDRESS,), "extras": (), **more}
     wanted = VirtualServer(identity=identity, **fields)  # type: ignore[arg-type]
@@ -268,10 +268,10 @@ def publisher(server: NameServer, *others: tuple[str, int], identity: str = "r1"
 
 
 @needs_server
-def test_who_has_a_name(server: NameServer) -> None:
-    """Who has published it, and who has the address that it means."""
+def test_ownership_of_a_name(server: NameServer) -> None:
+    """A name belongs to the resource that published it, or to the one that has its address."""
     publisher(server).publish()
-    # The resource got another address, and was made anew with that.
+    # The resource got another address, and was then recreated with that address.
     publisher(server, addresses=("10.77.0.10",), extras=("old",)).publish()
     publisher(server, addresses=("10.77.0.10",), identity="r2", extras=("new",)).publish()
     assert (["10.77.0.10"], [], ["fs1.corp.test."]) == (
@@ -298,7 +298,7 @@ def test_who_has_a_name(server: NameServer) -> None:
         ({"suffix": ".".join(["x" * 60] * 5)}, "cannot stand in the DNS"),
     ],
 )
-def test_a_server_that_refuses(server: NameServer, changes: dict[str, str], words: str) -> None:
+def test_a_refused_update_is_reported(server: NameServer, changes: dict[str, str], words: str) -> None:
     with pytest.raises(ClusterError, match=words) as refused:
         publisher(server, **changes).publish()
     assert refused.value.code == "dns-failed"

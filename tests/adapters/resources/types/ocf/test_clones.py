@@ -1,4 +1,4 @@
-"""What OCF agents are told about themselves and their peers, and when they may be promoted."""
+"""OCF clones: the clone variables of agents, their view of peers, and when they may be promoted."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def start_leader(driver):
 
 
 @pytest.mark.parametrize(("score", "words"), [("-INFINITY", "score -INFINITY"), ("", "no promotion score")])
-def test_a_copy_with_a_negative_or_missing_score_is_not_promoted(agent, driven, tmp_path, score, words):
+def test_a_replica_with_a_negative_or_missing_score_is_not_promoted(agent, driven, tmp_path, score, words):
     (tmp_path / "state.score").write_text(score)
     assert ONLINE is driven.online(as_copy(spec("copy#1", "OCF Agent", **agent(PROMOTABLE, monitor=MONITOR)))).state
 
@@ -76,7 +76,7 @@ def test_the_score_is_read_again_before_a_promotion_unless_that_is_forced(agent,
     assert "promoted\n" == (tmp_path / "state").read_text()
 
 
-def test_an_agent_is_told_its_identity_and_whether_it_is_a_clone(agent, driven, tmp_path):
+def test_an_agent_gets_its_instance_name_and_clone_variables(agent, driven, tmp_path):
     values = agent(start='env >"$OCF_RESKEY_state"')
 
     def environment(name, private, **more):
@@ -95,7 +95,7 @@ def test_an_agent_is_told_its_identity_and_whether_it_is_a_clone(agent, driven, 
 
 
 def test_a_parameter_named_instance_reaches_the_agent(agent, driven, tmp_path):
-    """The db2 agent has one."""
+    """The db2 agent has such a parameter."""
     told = metadata(parameters='<parameter name="instance"><content type="string"/></parameter>')
     values = agent(told, start='echo $OCF_RESKEY_instance >"$OCF_RESKEY_state"')
     assert ONLINE is driven.online(spec("db", "OCF Agent", **values, instance="db2inst1")).state
@@ -104,7 +104,7 @@ def test_a_parameter_named_instance_reaches_the_agent(agent, driven, tmp_path):
 
 @pytest.fixture
 def modprobe(tmp_path, monkeypatch):
-    """Filesystem insists on this program, which containers lack."""
+    """Provide a dummy modprobe, which the Filesystem agent requires and containers lack."""
     (tmp_path / "modprobe").symlink_to("/bin/true")
     monkeypatch.setenv("PATH", f"{os.environ['PATH']}:{tmp_path}")
 
@@ -116,7 +116,7 @@ def test_filesystem_refuses_ext4_in_a_parallel_group(modprobe, driver, tmp_path)
     assert FAILED is report.state and "NOT cluster-aware" in report.detail, report.detail
 
 
-def test_stand_ins_do_not_answer_for_other_nodes(tmp_path):
+def test_crm_shims_do_not_answer_for_other_nodes(tmp_path):
     crm_shims.install_shims(tmp_path)
     own = {"OCF_RESKEY_CRM_meta_on_node": "NODE1", "OCF_RESOURCE_INSTANCE": "db", "PATH": f"{tmp_path}:/usr/bin:/bin"}
     environment = own | clones.clone_environment(3, 1, promotable=True)

@@ -1,4 +1,4 @@
-"""OCF agents on a real monitor: those of the distribution, and some that do what no agent should."""
+"""OCF agents on a real monitor: those of the distribution, and misbehaving ones."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ needs_agents = pytest.mark.skipif(not AGENTS.is_dir(), reason="needs the package
 
 
 def metadata(timeout: str = "5s", parameters: str = "", actions: str = "") -> str:
-    """What an honest agent prints."""
+    """Return valid metadata."""
     known = "".join(f'<action name="{name}" timeout="{timeout}"/>' for name in ACTIONS)
     return (
         '<?xml version="1.0"?>\n<!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd">\n<resource-agent name="a"><parameters>'
@@ -47,7 +47,9 @@ esac
 
 @pytest.fixture
 def agent(tmp_path, monkeypatch):
-    """Makes an agent ``ocf:test:own`` out of pieces of shell; the others behave."""
+    """Provide a factory for the agent ``ocf:test:own``, built from shell fragments. Omitted actions behave
+    correctly.
+    """
     monkeypatch.setenv("OCF_ROOT", str(tmp_path / "ocf"))
 
     def make(told: str | bytes = "", **pieces: str) -> dict[str, str]:
@@ -71,7 +73,7 @@ def agent(tmp_path, monkeypatch):
 
 @pytest.fixture
 def driven(agent, tmp_path):
-    """A monitor that was started after OCF_ROOT was set."""
+    """Provide a monitor that was started after OCF_ROOT was set."""
     made = Driver(tmp_path / "run").start()
     yield made
     made.finish()
@@ -87,8 +89,7 @@ def take_offline(driver: Driver, resource) -> str:
 
 @needs_agents
 @pytest.mark.parametrize("name", ["Dummy", "heartbeat/Dummy", "ocf:heartbeat:Delay", "symlink"])
-def test_agents_live_and_die(driver: Driver, tmp_path, name: str) -> None:
-    """They start, answer and stop; when what they keep vanishes, the polls notice and say why."""
+def test_agents_start_and_stop(driver: Driver, tmp_path, name: str) -> None:
     (tmp_path / "target").write_text("x")
     own = {
         "ocf:heartbeat:Delay": {"startdelay": 0, "stopdelay": "0", "mondelay": 0},
@@ -118,8 +119,8 @@ def test_a_service_that_vanishes_is_noticed(driver: Driver, tmp_path) -> None:
 
 
 @needs_agents
-def test_what_a_dead_monitor_left_is_stopped(tmp_path) -> None:
-    """The next monitor has the agent stop its service, with the parameters with which it was started."""
+def test_the_service_of_a_dead_monitor_is_stopped(tmp_path) -> None:
+    """The next monitor runs the agent's stop, with the parameters with which the service was started."""
     first, state = Driver(tmp_path / "run").start(), tmp_path / "state"
     assert ResourceState.ONLINE is first.online(spec("d", "OCF Agent", Agent="Dummy", state=str(state))).state
     os.kill(first.host.pid, 9)
@@ -136,8 +137,7 @@ def test_what_a_dead_monitor_left_is_stopped(tmp_path) -> None:
 @needs_agents
 @pytest.mark.namespaces
 @pytest.mark.skipif(os.geteuid() != 0 or shutil.which("ip") is None, reason="namespaces need root and the ip command")
-def test_an_address_comes_and_goes(tmp_path) -> None:
-    """IPaddr2 in a network namespace of its own."""
+def test_ipaddr2_adds_and_removes_an_address(tmp_path) -> None:
     with cabled(tmp_path, ("10.77.0.1/24",)) as cable:
         resource = spec("ip", "OCF Agent", Agent="IPaddr2", ip=VIP, cidr_netmask=24, arp_count=1)
 
@@ -162,17 +162,17 @@ def test_an_address_comes_and_goes(tmp_path) -> None:
         ({"Agent": "Dummy", "state": "/proc/nosuch/state"}, "does not take these values"),
     ],
 )  # fmt: skip
-def test_values_are_judged_by_the_agent(values, words: str) -> None:
+def test_values_are_validated_by_the_agent(values, words: str) -> None:
     assert words in "; ".join(call_check(TYPE, values))
 
 
 def test_a_node_without_the_agent_is_not_ready() -> None:
-    """But the values may be right: another node may have it."""
+    """The values are still accepted, because another node may have the agent."""
     assert () == call_check(TYPE, {"Agent": "ocf:heartbeat:nosuch", "x": 1})
     assert "package resource-agents" in "".join(call_ready(TYPE, {"Agent": "ocf:heartbeat:nosuch", "x": 1}).problems)
 
 
-# --- agents that do what no agent should -----------------------------------------------------------------------------
+# --- misbehaving agents -----------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -187,17 +187,17 @@ def test_a_node_without_the_agent_is_not_ready() -> None:
         ({"start": "exit 200"}, "200 (no answer that OCF knows)"),
     ],
 )  # fmt: skip
-def test_a_failed_start_says_why(driven: Driver, agent, pieces, words: str) -> None:
+def test_a_failed_start_reports_the_reason(driven: Driver, agent, pieces, words: str) -> None:
     report = driven.online(spec("a", "OCF Agent", pending_timeout_ms=30_000, **agent(**pieces)))
 
     assert ResourceState.FAILED is report.state
     assert words in report.detail
-    # The monitor lives, and the resource can be started when its agent is well again.
+    # The monitor survives, and the resource starts once its agent is fixed.
     assert ResourceState.ONLINE is driven.online(spec("a", "OCF Agent", **agent())).state
 
 
-def test_a_start_that_hangs_ends_and_leaves_nothing(driven: Driver, agent, tmp_path) -> None:
-    """The report says what hung, also when the question before the start was slow."""
+def test_a_hung_start_is_killed_with_its_children(driven: Driver, agent, tmp_path) -> None:
+    """The report names the action that hung, even if the probe before the start was slow."""
     values = agent(metadata("1s"), monitor="sleep 0.4; exit 7", start=f"sleep 1000 & echo $! >{tmp_path}/pid; wait")
 
     report = driven.online(spec("a", "OCF Agent", pending_timeout_ms=3000, **values))
@@ -207,15 +207,14 @@ def test_a_start_that_hangs_ends_and_leaves_nothing(driven: Driver, agent, tmp_p
     wait_until(lambda: not alive(read_pid(tmp_path / "pid")), "what it started is gone")
 
 
-def test_an_agent_gets_the_time_that_it_advises(driven: Driver, agent) -> None:
-    """Also when that is longer than the pending timeout."""
+def test_an_advised_timeout_overrides_a_shorter_pending_timeout(driven: Driver, agent) -> None:
     values = agent(metadata("30s"), start='sleep 3; touch "$OCF_RESKEY_state"')
 
     assert ResourceState.ONLINE is driven.online(spec("a", "OCF Agent", pending_timeout_ms=2500, **values)).state
 
 
-def test_an_agent_is_told_of_time_enough_to_try(driven: Driver, agent) -> None:
-    """Filesystem tries to unmount once for every two seconds that it has, also where everything hurries."""
+def test_an_agent_is_given_at_least_the_default_timeout_in_its_environment(driven: Driver, agent) -> None:
+    """Filesystem makes one unmount attempt for every two seconds of its timeout, even in a termination."""
     stop = 'if [ "$OCF_RESKEY_CRM_meta_timeout" -ge 20000 ]; then rm -f "$OCF_RESKEY_state"; fi'
     resource = spec("a", "OCF Agent", **agent(stop=stop))
     assert ResourceState.ONLINE is driven.online(resource).state
@@ -225,8 +224,8 @@ def test_an_agent_is_told_of_time_enough_to_try(driven: Driver, agent) -> None:
     assert "" == driven.wait_state(resource, ResourceState.OFFLINE, ResourceState.FAILED).detail
 
 
-def test_what_forks_away_ends_with_the_resource(driven: Driver, agent, tmp_path) -> None:
-    """A daemon that leaves its session and its environment, and whose agent says that it stopped."""
+def test_a_detached_daemon_is_killed_with_the_resource(driven: Driver, agent, tmp_path) -> None:
+    """The daemon leaves its session and clears its environment, and its agent reports a successful stop."""
     hidden = f"setsid env -i /bin/sh -c 'echo $$ >{tmp_path}/pid; exec sleep 1000' >/dev/null 2>&1 &"
     resource = spec("a", "OCF Agent", **agent(start=f'{hidden} touch "$OCF_RESKEY_state"'))
     assert ResourceState.ONLINE is driven.online(resource).state
@@ -237,8 +236,8 @@ def test_what_forks_away_ends_with_the_resource(driven: Driver, agent, tmp_path)
     assert not alive(pid)
 
 
-def test_an_agent_whose_service_runs_on_is_not_believed(driven: Driver, agent, tmp_path) -> None:
-    """Stop succeeds and changes nothing: the resource is not offline before its monitor agrees."""
+def test_a_successful_stop_is_not_trusted_while_the_service_runs(driven: Driver, agent, tmp_path) -> None:
+    """Stop succeeds and changes nothing. The resource is not offline until the monitor action agrees."""
     lets_go = tmp_path / "lets-go"
     resource = spec("a", "OCF Agent", **agent(stop=f'[ -e {lets_go} ] && rm -f "$OCF_RESKEY_state"; exit 0'))
     assert ResourceState.ONLINE is driven.online(resource).state
@@ -250,8 +249,8 @@ def test_an_agent_whose_service_runs_on_is_not_believed(driven: Driver, agent, t
     driven.wait_state(resource, ResourceState.OFFLINE)
 
 
-def test_a_killed_service_counts_as_gone_by_the_word_of_stop(driven: Driver, agent, tmp_path) -> None:
-    """Agents with a file for the number of their process find it dead for ever, and say neither yes nor no."""
+def test_a_successful_stop_is_trusted_after_a_kill(driven: Driver, agent, tmp_path) -> None:
+    """An agent with a stale pid file returns an error forever, instead of running or not running."""
     own = f"{tmp_path}/own-pid"
     look = f"[ -e {own} ] || exit 7; kill -0 $(cat {own}) || exit 1"
     stop = f"if kill -0 $(cat {own}); then kill $(cat {own}); rm {own}; fi"
@@ -278,7 +277,7 @@ def test_a_killed_service_counts_as_gone_by_the_word_of_stop(driven: Driver, age
         (b"", {"meta": "sleep 1000"}, "did not end within"),
     ],
 )
-def test_metadata_that_lie_are_refused(driven: Driver, agent, monkeypatch, told, pieces, words: str) -> None:
+def test_invalid_metadata_are_refused(driven: Driver, agent, monkeypatch, told, pieces, words: str) -> None:
     if words == "did not end within":
         monkeypatch.setattr(program, "METADATA_TIMEOUT_MS", 500)
     values = agent(told, **pieces)
@@ -289,22 +288,22 @@ def test_metadata_that_lie_are_refused(driven: Driver, agent, monkeypatch, told,
     assert words in report.detail
 
 
-def test_metadata_in_an_old_alphabet_are_read(agent) -> None:
+def test_metadata_in_latin_1_are_read(agent) -> None:
     """Only names matter, and these are ASCII."""
     told = metadata(parameters='<parameter name="b"><longdesc>Köln</longdesc></parameter>').encode("latin-1")
 
     assert () == call_check(TYPE, agent(told) | {"b": "x"})
 
 
-def test_a_question_leaves_nothing(agent, tmp_path) -> None:
-    """What validate-all puts into the background ends with the question."""
+def test_validation_leaves_no_process(agent, tmp_path) -> None:
+    """A background process of validate-all is killed when the action ends."""
     values = agent(validate=f"setsid sleep 1000 & echo $! >{tmp_path}/pid; exit 6")
 
     assert "6 (wrongly configured)" in "".join(call_check(TYPE, values))
     assert not alive(read_pid(tmp_path / "pid"))
 
 
-def test_deeper_looks_count_once_they_have_succeeded(driven: Driver, agent, tmp_path) -> None:
+def test_deeper_monitor_checks_count_once_they_have_succeeded(driven: Driver, agent, tmp_path) -> None:
     well = tmp_path / "well"
     look = f'[ -e "$OCF_RESKEY_state" ] || exit 7; [ "$OCF_CHECK_LEVEL" != 10 ] || [ -e {well} ]'
     told = metadata(actions='<action name="monitor" depth="0"/><action name="monitor" depth="10"/>')
@@ -321,7 +320,7 @@ def test_deeper_looks_count_once_they_have_succeeded(driven: Driver, agent, tmp_
     assert "1 (an error)" in driven.wait_state(resource, ResourceState.FAILED).detail
 
 
-def test_what_an_agent_can_reload_needs_no_stop(driven: Driver, agent, tmp_path) -> None:
+def test_reloadable_parameters_need_no_restart(driven: Driver, agent, tmp_path) -> None:
     """Other parameters wait for the next online."""
     told = metadata(
         parameters='<parameter name="colour" reloadable="1"/><parameter name="size"/>',
@@ -338,8 +337,8 @@ def test_what_an_agent_can_reload_needs_no_stop(driven: Driver, agent, tmp_path)
     driven.wait(ResourceLogged, lambda report: "when it is next brought online: size" in report.text)
 
 
-def test_stand_ins_answer_from_what_is_known(tmp_path) -> None:
-    """As agents ask: the node, attributes set and read again, and what nobody can answer."""
+def test_crm_shims_answer_from_local_state(tmp_path) -> None:
+    """Covers the node name, setting and reading attributes, and queries that cannot be answered."""
     crm_shims.install_shims(tmp_path)
 
     def ask(line: str) -> tuple[int, str]:

@@ -1,4 +1,4 @@
-"""A copy of a database and its leader on one node, with a log that is played by the test."""
+"""A PostgreSQL replica and its primary resource on one node. The test plays the replicated log."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def home() -> Iterator[ReplicaLayout]:
 
 
 class Pair:
-    """Both resources, and what the log knows of who may lead."""
+    """A replica resource, a primary resource, and the synchronous set of the simulated log."""
 
     def __init__(self, driver: Driver, home: ReplicaLayout) -> None:
         self.driver = driver
@@ -65,7 +65,7 @@ class Pair:
         self.term = 0
         self.refusal = ""
         self.history: WalHistory | None = None
-        """None plays functional level 1."""
+        """None simulates functional level 1."""
         private = complete_private(
             COPY.info,
             {
@@ -94,7 +94,7 @@ class Pair:
         self.driver.send(BringOnline(resource=resource.resource, epoch=epoch))
 
     def answer_until(self, resource: ResourceSpec, *states: ResourceState) -> ResourceReported:
-        """Be the log until the resource is in one of these states."""
+        """Answer for the replicated log until the resource is in one of these states."""
         while True:
             report = self.driver.wait(
                 SyncSetRequested | ResourceReported,
@@ -137,7 +137,7 @@ class Pair:
 
 @pytest.fixture
 def pair(home: ReplicaLayout, driver: Driver, new_data: Path) -> Pair:
-    """Online, and leading a database that an administrator has made."""
+    """Provide an online primary of a database that an administrator has created."""
     fill(home, new_data)
     return start_primary(home, driver)
 
@@ -156,8 +156,8 @@ def start_primary(home: ReplicaLayout, driver: Driver) -> Pair:
     return made
 
 
-def test_the_first_leader_makes_the_data(home: ReplicaLayout, driver: Driver) -> None:
-    """Nobody else may lead by then. When it is stopped, its server is a copy again, and the next term goes on."""
+def test_the_first_primary_creates_the_database(home: ReplicaLayout, driver: Driver) -> None:
+    """Only its node is in sync. After an offline the server is a standby again, and the next term continues."""
     pair = start_primary(home, driver)
     assert ("NODE1",) == pair.in_sync
     changed = {each.name: each.value for each in pair.driver.seen if isinstance(each, PropertyChanged)}
@@ -174,15 +174,15 @@ def test_the_first_leader_makes_the_data(home: ReplicaLayout, driver: Driver) ->
     assert "7" == pair.query("select seven from t")
 
 
-def test_a_killed_server_fails_both(pair: Pair) -> None:
+def test_a_killed_server_fails_both_resources(pair: Pair) -> None:
     os.kill(pair.home.postmaster_pid(), signal.SIGKILL)
     failed: set[str] = set()
     while len(failed) < 2:
         failed.add(pair.driver.wait(ResourceReported, lambda each: each.state is ResourceState.FAILED).resource)
 
 
-def test_terminated_it_writes_no_more(pair: Pair) -> None:
-    """Not even in a session that was open; and the copy is no failure."""
+def test_a_terminated_primary_accepts_no_more_writes(pair: Pair) -> None:
+    """Even an open session cannot write, and the replica resource does not fail."""
     with pair.home.connect() as session:
         session.query("create table t(n int)")
         pair.driver.send(TerminateResource(resource=pair.leader.resource, epoch=1))
@@ -193,18 +193,18 @@ def test_terminated_it_writes_no_more(pair: Pair) -> None:
     assert not [one for one in pair.driver.seen if getattr(one, "state", None) is ResourceState.FAILED]
 
 
-def test_commits_wait_for_nobody_when_it_is_alone(pair: Pair) -> None:
-    """And somebody who changes the setting by hand finds it put right."""
+def test_commits_wait_for_no_standby_on_a_lone_primary(pair: Pair) -> None:
+    """A manual change of synchronous_standby_names is reverted."""
     pair.query("alter system set synchronous_standby_names = 'other'")
     pair.query("select pg_reload_conf()")
     wait_until(lambda: pair.query("show synchronous_standby_names") == "[('',)]", "it is put right")
     pair.query("set synchronous_commit = on; create table t(n int)")
 
 
-def test_a_copy_that_was_promoted_by_hand_acknowledges_nothing(
+def test_a_manually_promoted_replica_acknowledges_no_commit(
     home: ReplicaLayout, driver: Driver, new_data: Path
 ) -> None:
-    """And the cluster makes a copy of it again before it leads."""
+    """The cluster restarts it as a standby before promoting it."""
     fill(home, new_data)
     pair = Pair(driver, home)
     pair.start(pair.copy)
@@ -218,8 +218,8 @@ def test_a_copy_that_was_promoted_by_hand_acknowledges_nothing(
     assert "promoted" in pair.log_text()
 
 
-def test_what_an_interrupted_start_left_among_the_data_is_removed(home: ReplicaLayout, new_data: Path) -> None:
-    """The server could not read it, and so nobody could copy from it."""
+def test_temporary_files_of_an_interrupted_start_are_removed(home: ReplicaLayout, new_data: Path) -> None:
+    """The server could not read them, so every base backup would fail."""
     fill(home, new_data)
     left, kept = home.data / "postgresql.auto.conf.77-140234567890123", home.data / "postgresql.auto.conf.2026-01-01"
     left.touch()
@@ -236,8 +236,8 @@ def is_standby(pair: Pair) -> bool:
         return False
 
 
-def test_each_change_moves_every_name_that_stays() -> None:
-    """So a sender that has not read the new setting can be told by the place that it shows."""
+def test_each_change_gives_every_remaining_name_a_new_priority() -> None:
+    """A WAL sender that has not loaded the new setting can then be recognised by its priority."""
     setting = ""
     for copies in (["b"], ["b", "c"], ["c"], ['c"d', "c"], ["a", "b", "c"], ["b", "c"], ["b", "c"]):
         before, setting = priorities_in(setting), standby_names(copies, setting)
@@ -257,7 +257,7 @@ def test_each_change_moves_every_name_that_stays() -> None:
     ],
     ids=["has what the leader never had", "idle after an interruption", "catches up", "idle"],
 )
-def test_being_sent_a_timeline_is_not_following(looks, leader_at, in_vain):
+def test_a_diverged_replica_is_detected_although_it_streams(looks, leader_at, in_vain):
     headway, answers = ReplayProgress(), [] if leader_at is None else [leader_at]
     for replayed, sent in looks:
         headway.update(replayed, sent=sent)

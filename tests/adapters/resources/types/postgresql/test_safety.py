@@ -216,7 +216,7 @@ def test_a_database_with_old_recovery_targets_and_unlogged_tables_is_taken_over(
 
 
 def test_skipped_timelines_get_history_files_in_the_archive(node: Node) -> None:
-    """Timelines 2 to 4 were reserved by primaries that this node never heard of, and one of them archived its file."""
+    """Timelines 2 to 4 were reserved by primaries unknown to this node, and one of them archived its file."""
     archive = archiving(node)
     real = archive / "00000004.history"
     real.write_text("1\t0/1000000\tno recovery target specified\n")
@@ -263,7 +263,7 @@ def test_the_replication_password_is_hashed_before_it_is_sent(node: Node, tmp_pa
     assert "pg_authid" in log and "secret" not in log and "SCRAM-SHA-256$" not in log
 
 
-def test_a_server_comes_back_with_its_last_good_settings(node: Node) -> None:
+def test_a_server_restarts_with_its_last_good_settings(node: Node) -> None:
     node.set(Settings=("work_mem=7MB",))
     node.start_copy()
     node.stop(node.copy)
@@ -273,7 +273,7 @@ def test_a_server_comes_back_with_its_last_good_settings(node: Node) -> None:
     node.logs("pg_stat_statments, which is not installed")
     node.stop(node.copy)
 
-    node.set(Settings=("shared_preload_libraries=/etc/passwd",))  # Only a start shows that this is no library.
+    node.set(Settings=("shared_preload_libraries=/etc/passwd",))  # Only a start shows that this is not a library.
     assert FAILED is node.start_copy().state
     assert ONLINE is node.start_copy().state
     node.logs("did not start with these settings")

@@ -1,4 +1,4 @@
-"""Real databases as resources: of the type PostgreSQL, and by a script with all the words that such a service needs."""
+"""Real PostgreSQL servers on a shared disk: as the type PostgreSQL, and as a script that uses the whole script API."""
 
 from __future__ import annotations
 
@@ -99,14 +99,14 @@ OWN_MEMORY = ("unshare", "--ipc", "--mount", "sh", "-c", 'mount -t tmpfs shm /de
 
 @pytest.fixture
 def driver(tmp_path: Path) -> Iterator[Driver]:
-    """With shared memory of its own: a server that is killed leaves its segments behind."""
+    """Provide a monitor with private shared memory, because a killed server leaves its segments behind."""
     made = Driver(tmp_path / "run", command=(*OWN_MEMORY, *COMMAND)).start()
     yield made
     made.finish()
 
 
 def free_port() -> int:
-    """A port that nobody has."""
+    """Return an unused port."""
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
         return free.getsockname()[1]
@@ -114,7 +114,7 @@ def free_port() -> int:
 
 @pytest.fixture(scope="module")
 def new_data() -> Iterator[Path]:
-    """A new database of the user postgres, who may not look into the folders of tests."""
+    """Provide a new database outside tmp_path, which the user postgres cannot enter."""
     made = Path(tempfile.mkdtemp(prefix="clussvc-pg-"))
     try:
         shutil.chown(made, "postgres", "postgres")
@@ -127,7 +127,7 @@ def new_data() -> Iterator[Path]:
 
 @pytest.fixture
 def folder(new_data: Path) -> Iterator[Path]:
-    """What a mounted disk would have on it."""
+    """Provide a directory that stands in for a mounted disk with a database."""
     made = Path(tempfile.mkdtemp(prefix="clussvc-pg-"))
     try:
         shutil.chown(made, "postgres", "postgres")
@@ -137,8 +137,8 @@ def folder(new_data: Path) -> Iterator[Path]:
         shutil.rmtree(made)
 
 
-def test_a_database_lives_as_a_resource(driver: Driver, tmp_path: Path, folder: Path) -> None:
-    """It runs as its own user at the address below it, takes a setting over while it serves, and ends in order."""
+def test_a_script_can_run_a_database(driver: Driver, tmp_path: Path, folder: Path) -> None:
+    """The server runs as its own user at its dependency's address, reloads a setting online, and stops cleanly."""
     path = tmp_path / "database.py"
     path.write_text(SCRIPT)
     port = free_port()
@@ -175,7 +175,7 @@ TYPE = TypeCatalogue().find("PostgreSQL")
 
 
 def database(folder: Path, **changes: object) -> ResourceSpec:
-    """A resource of the type on ``folder/data``, whose disk is mounted at ``folder``, at the address 127.0.0.1."""
+    """Return a resource on ``folder/data``, with a disk mounted at ``folder`` and the address 127.0.0.1."""
     wanted = {"DataFolder": "data", "Port": free_port(), "pending_timeout_ms": 60_000, **changes}
     made = spec("db", "PostgreSQL", is_alive_interval_ms=500, **wanted)
     disk = ProviderSpec(name="Disk", type="Physical Disk", private={"MountPoint": str(folder)})
@@ -183,25 +183,25 @@ def database(folder: Path, **changes: object) -> ResourceSpec:
 
 
 def ask(folder: Path, port: object, question: str) -> str:
-    """What the server answers."""
+    """Run a query and return its output."""
     words = [f"{PROGRAMS}/psql", "-h", f"{folder}/data", "-p", str(port), "-XAtc", question]
     return subprocess.run(words, user="postgres", cwd="/", check=True, capture_output=True, text=True).stdout.strip()
 
 
 def stop(driver: Driver, wanted: ResourceSpec, epoch: int = 1) -> None:
-    """Take it offline; it has not failed before, and does not now."""
+    """Take the resource offline, and check that it has not failed."""
     driver.send(TakeOffline(resource=wanted.resource, epoch=epoch))
     report = driver.wait_state(wanted, ResourceState.OFFLINE, ResourceState.FAILED)
     assert (ResourceState.OFFLINE, "") == (report.state, report.detail), log_text(driver)
 
 
 def log_text(driver: Driver) -> str:
-    """All that the resource has logged so far."""
+    """Return everything that the resource has logged so far."""
     return "\n".join(each.text for each in driver.seen if isinstance(each, ResourceLogged))
 
 
-def test_a_killed_server_comes_back_with_all_that_was_committed(driver: Driver, folder: Path) -> None:
-    """A new database is made once; it fails at once when killed, and neither an old lock nor its number matter."""
+def test_a_killed_server_restarts_with_all_commits(driver: Driver, folder: Path) -> None:
+    """The database is created once. A kill fails it at once, and a stale lock file with a reused pid is harmless."""
     shutil.rmtree(folder / "data")
     wanted = database(folder, Initialize=1)
     assert () == call_ready(TYPE, wanted.private).problems
@@ -228,7 +228,7 @@ def test_a_killed_server_comes_back_with_all_that_was_committed(driver: Driver, 
 
 
 @pytest.mark.parametrize("mode", ["fast", "smart", "immediate"])
-def test_it_stops_as_it_is_told(driver: Driver, folder: Path, mode: str) -> None:
+def test_stop_modes(driver: Driver, folder: Path, mode: str) -> None:
     """A client that stays is disconnected; only the immediate stop leaves something to recover."""
     wanted = database(folder, StopMode=mode)
     assert ResourceState.ONLINE is driver.online(wanted).state, log_text(driver)
@@ -279,8 +279,9 @@ BAD = [
 
 
 @pytest.mark.parametrize(("spoil", "words"), BAD, ids=[words for _, words in BAD])
-def test_data_that_cannot_be_used(driver: Driver, folder: Path, spoil: Callable[[Path], object], words: str) -> None:
-    """It fails at once, with the cause and the way out, and starts nothing."""
+def test_an_unusable_data_directory_fails_with_the_cause_and_remedy(
+    driver: Driver, folder: Path, spoil: Callable[[Path], object], words: str
+) -> None:
     spoil(folder)
     try:
         report = driver.online(database(folder))
@@ -292,8 +293,7 @@ def test_data_that_cannot_be_used(driver: Driver, folder: Path, spoil: Callable[
             subprocess.run(words_, user="postgres", cwd="/", check=True, stdout=subprocess.DEVNULL)
 
 
-def test_a_folder_in_which_no_socket_can_be(driver: Driver, folder: Path) -> None:
-    """That is known only when the disk has said where it is mounted."""
+def test_a_mount_point_that_cannot_hold_a_socket_is_refused(driver: Driver, folder: Path) -> None:
     (folder / "a,b").mkdir()
     (folder / "data").rename(folder / "a,b" / "data")
 
@@ -302,7 +302,7 @@ def test_a_folder_in_which_no_socket_can_be(driver: Driver, folder: Path) -> Non
     assert ResourceState.FAILED is report.state and "mount the disk elsewhere" in report.detail
 
 
-def test_something_else_is_never_initialised(driver: Driver, folder: Path) -> None:
+def test_a_directory_with_other_files_is_never_initialised(driver: Driver, folder: Path) -> None:
     shutil.rmtree(folder / "data")
     (folder / "data").mkdir()
     (folder / "data" / "letter").write_text("dear")
@@ -313,13 +313,13 @@ def test_something_else_is_never_initialised(driver: Driver, folder: Path) -> No
     assert ["letter"] == os.listdir(folder / "data")
 
 
-def test_a_full_disk(request: pytest.FixtureRequest, folder: Path) -> None:
-    """The way out is said; afterwards it starts as if nothing had been."""
+def test_a_full_disk_is_reported_with_the_remedy(request: pytest.FixtureRequest, folder: Path) -> None:
+    """The server starts normally once there is free space."""
     data, disk = folder / "data", folder / "disk"
     disk.mkdir()
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=80m,mode=0755", "tmpfs", disk], check=True)
     try:
-        driver = request.getfixturevalue("driver")  # It sees only what was mounted before its start.
+        driver = request.getfixturevalue("driver")  # The monitor sees only mounts from before its start.
         subprocess.run(["cp", "-a", data, disk], check=True)
         subprocess.run(["dd", "if=/dev/zero", f"of={disk}/filling", "bs=4k"], check=False, capture_output=True)
         wanted = database(disk)
@@ -334,15 +334,15 @@ def test_a_full_disk(request: pytest.FixtureRequest, folder: Path) -> None:
         subprocess.run(["umount", "--lazy", disk], check=True)
 
 
-def test_a_taken_port(driver: Driver, folder: Path) -> None:
+def test_a_port_in_use_is_reported(driver: Driver, folder: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         report = driver.online(database(folder, Port=taken.getsockname()[1]))
     assert ResourceState.FAILED is report.state
     assert "another program has its port" in report.detail
 
 
-def test_a_server_that_refuses_the_question_serves_on(driver: Driver, folder: Path) -> None:
-    """Wrong rules of access keep the cluster from asking, and clients from nothing."""
+def test_a_server_that_refuses_the_health_check_stays_online(driver: Driver, folder: Path) -> None:
+    """Access rules that lock out the cluster do not affect the clients."""
     (folder / "data" / "pg_hba.conf").write_text("local all all reject\nhost all all all trust\n")
 
     wanted = database(folder)
@@ -351,7 +351,7 @@ def test_a_server_that_refuses_the_question_serves_on(driver: Driver, folder: Pa
     assert "'local all postgres peer' first in its pg_hba.conf" in log_text(driver)
 
 
-def test_a_query_that_fails(driver: Driver, folder: Path) -> None:
+def test_a_failing_health_query_fails_the_resource(driver: Driver, folder: Path) -> None:
     wanted = database(folder, HealthQuery="select count(*) from orders")
     report = driver.online(wanted)
     assert ResourceState.FAILED is report.state
@@ -360,7 +360,7 @@ def test_a_query_that_fails(driver: Driver, folder: Path) -> None:
     wait_until(lambda: not (folder / "data" / "postmaster.pid").exists(), "it ends in order")
 
 
-def test_mistakes_are_found_before_they_restart_the_server(driver: Driver, folder: Path) -> None:
+def test_configuration_errors_are_found_before_a_restart(driver: Driver, folder: Path) -> None:
     wanted = database(folder)
     assert ResourceState.ONLINE is driver.online(wanted).state, log_text(driver)
 
@@ -388,8 +388,8 @@ def test_mistakes_are_found_before_they_restart_the_server(driver: Driver, folde
     stop(driver, wanted)
 
 
-def test_a_server_that_mends_itself_is_let_alone(driver: Driver, folder: Path) -> None:
-    """The end of one of its processes makes a server disconnect everybody and recover; that is no failure."""
+def test_crash_recovery_after_a_backend_crash_is_not_a_failure(driver: Driver, folder: Path) -> None:
+    """When one of its processes dies, the server disconnects all clients and recovers."""
     wanted = database(folder)
     assert ResourceState.ONLINE is driver.online(wanted).state, log_text(driver)
     port = wanted.private["Port"]
@@ -415,12 +415,12 @@ VALUES = [
 
 
 @pytest.mark.parametrize(("values", "words"), VALUES)
-def test_values(values: dict[str, str], words: str) -> None:
+def test_properties_are_validated(values: dict[str, str], words: str) -> None:
     said = "; ".join(call_check(TYPE, complete_private(TYPE.info, {"DataFolder": "data", **values})))
     assert words in said and bool(words) == bool(said), said
 
 
-def test_what_a_node_lacks() -> None:
+def test_ready_reports_missing_prerequisites() -> None:
     values = complete_private(TYPE.info, {"DataFolder": "data", "User": "nobody-here", "ProgramFolder": "/usr/no"})
     with socket.create_server(("", 0)) as taken:
         port = taken.getsockname()[1]
@@ -433,7 +433,7 @@ def test_what_a_node_lacks() -> None:
     ) == said
 
 
-def test_a_node_with_another_version_says_so() -> None:
+def test_ready_reports_a_missing_major_version() -> None:
     values = complete_private(TYPE.info, {"DataFolder": "data", "Version": "9.6"})
     (said,) = call_ready(TYPE, values).problems
     assert "install postgresql-9.6 here" in said

@@ -41,7 +41,7 @@ from tests.adapters.resources.types.postgresql.test_shared_disk import (  # noqa
 
 
 def second_node(node: Node) -> ResourceSpec:
-    """A copy in another directory, for a primary that is ready for replicas."""
+    """Return a replica in another directory, once the primary accepts replicas."""
     wait_until(lambda: node.connects("clussvc", node.home.password), "the role exists")
     private = {**node.copy.private, "Folder": str(node.home.directory.with_name("second"))}
     return replace(spec("second", "PostgreSQL Copy", group="second"), private=private, node_name="NODE2")

@@ -17,7 +17,7 @@ STATUS successful-ok
 }"""
 
 
-def test_queue_driver_and_job_outlive_a_kill(site):
+def test_queue_driver_and_job_survive_a_kill(site):
     spooler = site.online(site.resource("Print Spooler"))
     local, paper = ("-h", site.disk / "spool/cups.sock"), site.disk / "paper"
     site.run("lpadmin", *local, "-p", "hall", "-v", "socket://127.0.0.1:9100", "-m", "drv:///sample.drv/generic.ppd")
@@ -36,7 +36,7 @@ def test_queue_driver_and_job_outlive_a_kill(site):
 
 
 @needs(ipptool="cups-ipp-utils")
-def test_clients_can_use_tls_and_a_printer_that_is_off_does_not_hold_a_move(site):
+def test_clients_can_use_tls_and_a_printer_that_is_off_does_not_delay_a_move(site):
     spooler = site.online(site.resource("Print Spooler", JobCompletionTimeout=20))
     local = ("-h", site.disk / "spool/cups.sock")
     site.run("lpadmin", *local, "-p", "hall", "-E", "-v", "socket://127.0.0.1:9101")
@@ -59,14 +59,14 @@ def test_clients_can_use_tls_and_a_printer_that_is_off_does_not_hold_a_move(site
     assert [each for each in site.driver.seen[seen:] if "prepare_offline" in getattr(each, "text", "")]
 
 
-def test_two_on_a_node_and_no_administration_from_afar(site):
+def test_two_spoolers_share_a_node_and_refuse_remote_administration(site):
     site.online(site.resource("Print Spooler"))
     site.online(site.resource("Print Spooler", at=SECOND, DefaultSpoolDirectory="other"))
     assert "port 631 is taken" in site.fails(site.resource("Print Spooler", DefaultSpoolDirectory="third"))
     assert "Forbidden" in site.run("lpadmin", "-h", FIRST, "-p", "mine", "-v", "socket://127.0.0.1", check=False)
 
 
-def test_wrong_values(site):
+def test_invalid_properties_are_refused(site):
     assert "192.0.2.0/24" in refusal("Print Spooler", Clients=("everybody",))
     assert "line breaks" in refusal("Print Spooler", DefaultSpoolDirectory="a\nUser root")
     assert "cannot be made" in site.fails(site.resource("Print Spooler", DefaultSpoolDirectory="no/where"))

@@ -1,4 +1,4 @@
-"""Generic Script on a real monitor: success, failure, hang and stall; what a script sees and says."""
+"""Generic Script on a real monitor: success, failure and hangs, properties and logging."""
 
 from __future__ import annotations
 
@@ -38,14 +38,14 @@ def is_alive(resource):
 
 
 def script(folder: Path, text: str) -> str:
-    """A script file with these functions and the two that must exist."""
+    """Write a script with these functions and the two required ones."""
     path = folder / "script.py"
     path.write_text(ALIVE + text)
     return str(path)
 
 
-def test_template_lives_and_dies(driver: Driver, tmp_path: Path) -> None:
-    """The script that teaches works; when its state vanishes the polls notice."""
+def test_template_script_starts_fails_and_stops(driver: Driver, tmp_path: Path) -> None:
+    """The health checks detect that the state file is gone."""
     state = tmp_path / "state"
     res = spec("t", "Generic Script", ScriptFilepath=str(SCRIPTS / "template.py"), StateFile=str(state), DelayMs=300)
     assert ResourceState.ONLINE is driver.online(res).state
@@ -63,7 +63,7 @@ def test_template_lives_and_dies(driver: Driver, tmp_path: Path) -> None:
     assert not state.exists()
 
 
-def test_failing_online_tells_why(driver: Driver) -> None:
+def test_failing_online_reports_the_reason(driver: Driver) -> None:
     """The text of the exception and the line of the script reach the administrator."""
     res = spec("t", "Generic Script", ScriptFilepath=str(SCRIPTS / "template.py"), FailOn="online")
 
@@ -75,7 +75,7 @@ def test_failing_online_tells_why(driver: Driver) -> None:
 
 
 def test_failing_offline_ends_in_terminate(driver: Driver, tmp_path: Path) -> None:
-    """The resource is offline all the same, and the report says what happened."""
+    """The resource goes offline anyway, and the report explains what happened."""
     state = tmp_path / "state"
     res = spec(
         "t", "Generic Script", ScriptFilepath=str(SCRIPTS / "template.py"), FailOn="offline", StateFile=str(state)
@@ -101,7 +101,7 @@ def test_failing_offline_ends_in_terminate(driver: Driver, tmp_path: Path) -> No
     ],
 )
 def test_bad_scripts_fail_with_the_reason(driver: Driver, tmp_path: Path, text: str, words: str) -> None:
-    """Each kind of bad script is a failure of the resource, told in words; the monitor lives on."""
+    """Each kind of bad script fails the resource with a message, and the monitor survives."""
     failed = driver.online(spec("s", "Generic Script", ScriptFilepath=script(tmp_path, text)))
 
     assert ResourceState.FAILED is failed.state
@@ -115,7 +115,7 @@ def test_bad_scripts_fail_with_the_reason(driver: Driver, tmp_path: Path, text: 
         (MAGIC_NUMBER + bytes(12) + b"compiled", "it is a compiled one; name its source"),
     ],
 )
-def test_what_is_no_text_is_named(driver: Driver, tmp_path: Path, content: bytes, way_out: str) -> None:
+def test_a_script_that_is_not_text_is_reported(driver: Driver, tmp_path: Path, content: bytes, way_out: str) -> None:
     path = tmp_path / "script.py"
     path.write_bytes(content)
 
@@ -123,7 +123,7 @@ def test_what_is_no_text_is_named(driver: Driver, tmp_path: Path, content: bytes
 
 
 def test_properties_are_added_and_set(driver: Driver, tmp_path: Path) -> None:
-    """What a script does to its properties is told to the cluster, and attribute access sees it."""
+    """A script's property changes are reported to the cluster, and are visible through attribute access."""
     text = """
 def online(resource):
     resource.add_property("Count", 1)
@@ -142,7 +142,7 @@ def online(resource):
 
 
 def test_a_script_that_was_edited_is_read_again(driver: Driver, tmp_path: Path) -> None:
-    """Also when it is as long as before and has the same date."""
+    """The edit is detected even if the size and modification time are unchanged."""
     for word in ("old", "new"):
         path = script(tmp_path, f"def online(resource):\n    resource.log_warning('{word}')\n")
         os.utime(path, (0, 0))
@@ -151,7 +151,7 @@ def test_a_script_that_was_edited_is_read_again(driver: Driver, tmp_path: Path) 
     assert ["old", "new"] == [each.text for each in driver.seen if isinstance(each, ResourceLogged)]
 
 
-def test_hang_in_online_disturbs_nobody(driver: Driver, tmp_path: Path) -> None:
+def test_a_hang_in_online_does_not_affect_other_resources(driver: Driver, tmp_path: Path) -> None:
     """A hung script fails after its pending timeout, is in hang mode, and another resource comes online meanwhile."""
     go = tmp_path / "go"
     hang = f"""
@@ -196,8 +196,8 @@ def online(resource):
     wait_until(lambda: not alive(child), "the child is dead")
 
 
-def test_processes_started_without_help_belong_to_the_resource(driver: Driver, tmp_path: Path) -> None:
-    """A script leaves processes of its own making; Terminate kills those of its resource, and of no other."""
+def test_processes_started_with_subprocess_belong_to_the_resource(driver: Driver, tmp_path: Path) -> None:
+    """Terminate kills the processes that the script of this resource started, and those of no other resource."""
     text = """
 import subprocess
 def online(resource):
@@ -220,7 +220,7 @@ def online(resource):
 
 
 def test_progress_restarts_the_timeout(driver: Driver) -> None:
-    """Online takes longer than the pending timeout, but is never silent for so long."""
+    """Online takes longer than the pending timeout, but reports progress more often than that."""
     res = spec(
         "t", "Generic Script", ScriptFilepath=str(SCRIPTS / "template.py"), DelayMs=4000, pending_timeout_ms=2500
     )
@@ -228,7 +228,7 @@ def test_progress_restarts_the_timeout(driver: Driver) -> None:
 
 
 def test_hung_poll_is_a_failure(driver: Driver) -> None:
-    """is_alive that does not return is told as event 1232."""
+    """A health check that does not return is reported as event 1232."""
     res = spec(
         "t",
         "Generic Script",
@@ -260,7 +260,7 @@ def _epoch_and_state(report: ResourceReported) -> tuple[int, ResourceState]:
 
 
 def test_unknown_resource_and_type(driver: Driver) -> None:
-    """Commands for what is not open are refused; a type that is not installed is named."""
+    """Commands for a resource that is not open are refused, and a type that is not installed is named."""
     res = spec("x", "Flux Capacitor")
     driver.send(BringOnline(resource=res.resource, epoch=1))
     assert "not open" in driver.wait(CommandRefused).why
@@ -268,7 +268,7 @@ def test_unknown_resource_and_type(driver: Driver) -> None:
 
 
 def test_closed_resource_is_terminated_and_forgotten(driver: Driver, tmp_path: Path) -> None:
-    """CloseResource ends what runs; afterwards the resource is unknown."""
+    """CloseResource kills the resource's processes, and the resource is unknown afterwards."""
     line = f"sh -c 'echo $$ > {tmp_path}/pid; exec sleep 1000'"
     app = spec("app", "Generic Application", CommandLine=line)
     driver.online(app)
@@ -283,7 +283,7 @@ def test_closed_resource_is_terminated_and_forgotten(driver: Driver, tmp_path: P
 
 
 def test_web_server_serves_and_its_death_is_noticed(driver: Driver, tmp_path: Path) -> None:
-    """The script serves files and says who it is; killing the server is noticed by event."""
+    """The script serves files and /whoami, and a kill of the server is detected without polling."""
     (tmp_path / "hello.txt").write_text("hello")
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
@@ -310,7 +310,6 @@ def test_web_server_serves_and_its_death_is_noticed(driver: Driver, tmp_path: Pa
 
 
 def test_web_server_names_the_port_that_is_taken(driver: Driver) -> None:
-    """Somebody else listens there."""
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
         taken.listen()
@@ -338,8 +337,8 @@ def _fetch(port: int, path: str) -> str:
         connection.close()
 
 
-def test_odd_words_do_not_break_the_monitor(driver: Driver, tmp_path: Path) -> None:
-    """Text that is no text, properties that are too long or of a strange kind, and a flood of log lines."""
+def test_invalid_text_and_values_do_not_break_the_monitor(driver: Driver, tmp_path: Path) -> None:
+    """Covers invalid Unicode, properties that are too long or of a wrong type, and a flood of log lines."""
     text = r"""
 def online(resource):
     resource.log_error("lone \udc80 " + "x" * 100_000)
@@ -376,11 +375,11 @@ def looks_alive(resource):
 def is_alive(resource):
     return os.path.exists(RUNS)
 """
-"""Its service is no process of the monitor's: a container of somebody's, a mount, a unit of the system."""
+"""A script whose service is not a process of the monitor, like a container, a mount or a systemd unit."""
 
 
-def test_a_service_that_runs_on_is_not_offline(driver: Driver, tmp_path: Path) -> None:
-    """offline and terminate succeed, and is_alive still says yes; it counts as stopped only when that changes."""
+def test_a_service_that_keeps_running_is_not_offline(driver: Driver, tmp_path: Path) -> None:
+    """offline and terminate succeed, but the resource counts as stopped only when is_alive returns False."""
     runs, stays = tmp_path / "runs", tmp_path / "runs.stays"
     path = tmp_path / "lasting.py"
     path.write_text(LASTING.format(runs=str(runs)))
@@ -396,7 +395,7 @@ def test_a_service_that_runs_on_is_not_offline(driver: Driver, tmp_path: Path) -
 
 
 def test_a_service_that_runs_already_is_stopped_first(driver: Driver, tmp_path: Path) -> None:
-    """Somebody has started it by hand; or it is taken over, if the administrator says so."""
+    """A service that was started manually is stopped first, or adopted with AdoptRunning=1."""
     runs = tmp_path / "runs"
     path = tmp_path / "lasting.py"
     path.write_text(LASTING.format(runs=str(runs)))
@@ -409,8 +408,7 @@ def test_a_service_that_runs_already_is_stopped_first(driver: Driver, tmp_path: 
         driver.wait_state(res, ResourceState.OFFLINE)
 
 
-def test_a_script_that_cannot_tell_is_not_believed(driver: Driver, tmp_path: Path) -> None:
-    """It says yes whatever happens, and goes online and offline all the same."""
+def test_a_script_that_always_reports_alive_can_go_online_and_offline(driver: Driver, tmp_path: Path) -> None:
     path = tmp_path / "script.py"
     path.write_text("import os\ndef is_alive(resource):\n    return os.path.exists('/')\nlooks_alive = is_alive\n")
     res = spec("s", "Generic Script", ScriptFilepath=str(path))

@@ -1,4 +1,4 @@
-"""Typical mistakes in scripts are named instead of approved."""
+"""Lint for Generic Scripts: typical mistakes are reported."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ def online(resource): return Online(resource) or check(resource) or open(resourc
         assert [] == [each for each in found if "has no method" not in each], path
 
 
-def test_an_answer_that_is_true_by_accident_fails_with_a_hint(driver, tmp_path):
+def test_a_result_that_is_true_by_accident_fails_with_a_hint(driver, tmp_path):
     answers = {
         "resource.run(['false'])": "resource.run(...).status == 0",
         "resource.run(['false']).status": "the exit status 1",
@@ -116,7 +116,7 @@ def test_an_answer_that_is_true_by_accident_fails_with_a_hint(driver, tmp_path):
         ("import os\ndef online(resource): state.touch(); os.system('sleep 1000 &')", "although nothing runs"),
     ],
 )
-def test_the_trial_run_fails_for_what_a_cluster_would_overlook(tmp_path, monkeypatch, text, words):
+def test_the_resource_test_finds_what_a_cluster_would_overlook(tmp_path, monkeypatch, text, words):
     monkeypatch.setattr(resource_tester, "POLLS_S", 0.1)
     monkeypatch.setattr(resource_tester, "NOTICE_S", 1.5)
     outcome = tried(tmp_path, STATE + text)

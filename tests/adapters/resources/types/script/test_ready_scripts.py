@@ -1,4 +1,4 @@
-"""The scripts that come with the product, each with its real server."""
+"""The bundled resource scripts, each with its real server."""
 
 import shutil
 import sys
@@ -53,7 +53,7 @@ def test_nginx_behind_haproxy(site):
     assert "503" in site.failure(web)
     site.kill(web)
 
-    # A backend that is down, or that hangs, is no failure of nginx.
+    # A backend that is down or hangs does not fail nginx.
     for problem in ("502", "does not answer"):
         proxy = site.online(script(site, "nginx", settings, at=SECOND, Port=81))
         assert any(problem in getattr(each, "text", "") for each in site.driver.seen if is_of(each, proxy))
@@ -137,7 +137,7 @@ def test_mosquitto(site):
 
 
 @needs(rsync="rsync")
-def test_a_folder_that_copies_itself(site):
+def test_synced_folder_is_copied_to_the_other_nodes(site):
     def on(node):
         values = {"Folder": f"{site.disk}/{node}/f", "Nodes": "A, B, GONE", "Target": f"{site.disk}/{{node}}/f"}
         (site.disk / node / "f").mkdir(parents=True)
@@ -158,7 +158,7 @@ def test_a_folder_that_copies_itself(site):
 
 
 @needs(curl="curl")
-def test_sessions_are_found_again(site):
+def test_sessions_survive_a_kill(site):
     directory = site.online(script(site, "session_directory"))
     token = (site.disk / "sessions/token").read_text()
 

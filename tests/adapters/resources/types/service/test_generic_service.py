@@ -1,4 +1,4 @@
-"""Generic Service with a real init script: its daemon belongs to the resource though the script has ended."""
+"""Generic Service with a real init script, whose daemon belongs to the resource after the script has exited."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def test_start_and_stop(driver: Driver, service: ResourceSpec, tmp_path: Path) -
 
 
 def test_death_and_terminate(driver: Driver, service: ResourceSpec, tmp_path: Path) -> None:
-    """A dead daemon is noticed by asking for the status; terminate kills it without the script."""
+    """A dead daemon is detected by ``status``, and terminate kills a daemon without the script."""
     driver.online(service)
     pid = read_pid(tmp_path / "pid")
     driver.send(TerminateResource(resource=service.resource, epoch=1))
@@ -71,7 +71,7 @@ def test_death_and_terminate(driver: Driver, service: ResourceSpec, tmp_path: Pa
 
 
 def test_missing_service_is_named(driver: Driver, tmp_path: Path) -> None:
-    """Neither systemd nor an init script: the error says what to do."""
+    """Without systemd and without an init script, the error gives the remedy."""
     failed = driver.online(spec("svc", "Generic Service", ServiceName="nothing", InitScriptFolder=str(tmp_path)))
     assert f"no init script {tmp_path}/nothing" in failed.detail
 
@@ -84,7 +84,7 @@ case "$1" in
     status) test -e runs || exit 3 ;;
 esac
 """
-"""A service whose processes belong to nobody here, as of a daemon that was started in another user's name."""
+"""A service whose processes do not belong to the resource, like a daemon that was started as another user."""
 
 
 @pytest.fixture
@@ -96,10 +96,10 @@ def elsewhere(tmp_path: Path) -> ResourceSpec:
     return spec("elsewhere", "Generic Service", ServiceName="elsewhere", InitScriptFolder=str(tmp_path))
 
 
-def test_what_cannot_be_killed_is_stopped_by_its_script(
+def test_a_service_that_cannot_be_killed_is_stopped_by_its_script(
     driver: Driver, elsewhere: ResourceSpec, tmp_path: Path
 ) -> None:
-    """Terminate asks afterwards, and so does the next monitor after a dead one."""
+    """Terminate checks the status after the kill, and so does the successor of a dead monitor."""
     assert ResourceState.ONLINE is driver.online(elsewhere).state
     driver.send(TerminateResource(resource=elsewhere.resource, epoch=1))
     assert "" == driver.wait_state(elsewhere, ResourceState.OFFLINE).detail
@@ -116,7 +116,7 @@ def test_what_cannot_be_killed_is_stopped_by_its_script(
 
 
 def test_a_service_that_runs_already_is_stopped_first(driver: Driver, elsewhere: ResourceSpec, tmp_path: Path) -> None:
-    """It may have been started without what it depends on here."""
+    """The service may have been started without its dependencies."""
     (tmp_path / "runs").touch()
     assert ResourceState.ONLINE is driver.online(elsewhere).state
     assert ["stop", "start"] == (tmp_path / "calls").read_text().split()

@@ -42,7 +42,7 @@ FIRST, SECOND = "10.77.0.51", "10.77.0.52"
 
 
 def address(value: str = FIRST) -> ProviderSpec:
-    """What a resource is told of the address below it."""
+    """Return an IP Address dependency."""
     return ProviderSpec(name=f"IP {value}", type="IP Address", private={"Address": value})
 
 
@@ -51,37 +51,37 @@ SERVER = ProviderSpec(name="FS", type="File Server", private={})
 
 @dataclass
 class Site:
-    """A monitor among its addresses, and a disk with a folder that everybody may write."""
+    """A monitor in a namespace with addresses, and a disk with a world-writable directory."""
 
     namespace: str
     disk: Path
     driver: Driver
 
     def server(self, where: str = FIRST) -> ResourceSpec:
-        """A File Server at an address."""
+        """Return a File Server at an address."""
         made = spec(f"fs-{where}", "File Server", StateFolder=str(self.disk / f".samba-{where}"))
         return replace(made, providers=(address(where),))
 
     def share(self, name: str, where: str = FIRST, *, alone: bool = False, **values: PropertyValue) -> ResourceSpec:
-        """A File Share on the disk, above a File Server unless it is alone."""
+        """Return a File Share on the disk, which depends on a File Server unless it is ``alone``."""
         made = spec(name, "File Share", **{"ShareName": name, "Path": "data", **values})  # type: ignore[arg-type]
         disk = ProviderSpec(name="D", type="Physical Disk", private={"MountPoint": str(self.disk)})
         return replace(made, providers=(*(() if alone else (SERVER,)), disk, address(where)))
 
     def add_user(self, name: str, where: str = FIRST) -> None:
-        """Give an account of the system a password: its name."""
+        """Give a system account a Samba password that equals its name."""
         settings = self.disk / f".samba-{where}" / "smb.conf"
         words = ["smbpasswd", "-c", str(settings), "-s", "-a", name]
         subprocess.run(words, input=f"{name}\n{name}\n", text=True, check=True, capture_output=True, timeout=20)
 
     def client(self, share: str, command: str, where: str = FIRST, user: str = "games") -> str:
-        """What smbclient prints."""
+        """Return the output of smbclient."""
         words = ["smbclient", f"//{where}/{share}", "-U", f"{user}%{user}", "-c", command]
         done = subprocess.run(self._inside(*words), text=True, capture_output=True, timeout=20, check=False)
         return done.stdout + done.stderr
 
     def listed(self, where: str = FIRST, user: str = "games") -> dict[str, str]:
-        """The shares that the server shows, with their remarks."""
+        """Return the shares that the server lists, with their remarks."""
         words = ["smbclient", "-g", "-L", f"//{where}", "-U", f"{user}%{user}"]
         done = subprocess.run(self._inside(*words), text=True, capture_output=True, timeout=20, check=True)
         rows = (line.split("|", 2) for line in done.stdout.splitlines() if line.startswith("Disk|"))
@@ -93,7 +93,7 @@ class Site:
 
 @pytest.fixture
 def site() -> Iterator[Site]:
-    """Put up, and taken down; clients are other users, who may not look into the folders of tests."""
+    """Provide a site outside tmp_path, which clients that run as other users cannot enter."""
     name = f"clu-smb-{os.getpid()}"
     folder = Path(tempfile.mkdtemp(prefix="smb-"))
     subprocess.run(["ip", "netns", "add", name], check=True)
@@ -117,20 +117,20 @@ def site() -> Iterator[Site]:
 
 
 def online(site: Site, *resources: ResourceSpec) -> None:
-    """Bring them online, one after the other."""
+    """Bring the resources online in this order."""
     for each in resources:
         report = site.driver.online(each)
         assert ResourceState.ONLINE is report.state, report
 
 
 def offline(site: Site, resource: ResourceSpec) -> None:
-    """Take it offline in order."""
+    """Take the resource offline cleanly."""
     site.driver.send(TakeOffline(resource=resource.resource, epoch=1))
     assert "" == site.driver.wait_state(resource, ResourceState.OFFLINE, ResourceState.FAILED).detail
 
 
-def test_shares_come_and_go_while_others_serve(site: Site) -> None:
-    """A file stays open in one share while another one comes, changes and goes; then nothing is left."""
+def test_shares_are_added_and_removed_without_disturbing_others(site: Site) -> None:
+    """A file stays open in one share while another share is added, changed and removed. Nothing is left afterwards."""
     server, docs = site.server(), site.share("docs")
     online(site, server, docs)
     site.add_user("games")
@@ -163,8 +163,7 @@ def test_shares_come_and_go_while_others_serve(site: Site) -> None:
     assert not list((site.driver.folder / "state").iterdir())
 
 
-def test_a_share_alone_and_a_second_one(site: Site) -> None:
-    """One share needs no File Server. A second one at the same address does, and says so; elsewhere it does not."""
+def test_only_a_second_share_at_one_address_needs_a_file_server(site: Site) -> None:
     docs = site.share("docs", alone=True)
     online(site, docs, site.share("other", SECOND, alone=True, StateFolder="second"))
     refused = site.driver.online(site.share("more", alone=True))
@@ -186,8 +185,7 @@ def test_a_share_alone_and_a_second_one(site: Site) -> None:
     assert "blocks available" in site.client("docs", "ls"), "the password has followed"
 
 
-def test_a_share_at_an_address_of_ipv6(site: Site) -> None:
-    """It is served there, too."""
+def test_a_share_is_served_at_an_ipv6_address(site: Site) -> None:
     where = "fd77::51"
     subprocess.run(["ip", "-n", site.namespace, "address", "add", f"{where}/64", "dev", "lo", "nodad"], check=True)
     share = site.share("docs", where, alone=True, StateFolder=f".samba-{where}")
@@ -197,8 +195,7 @@ def test_a_share_at_an_address_of_ipv6(site: Site) -> None:
     assert "blocks available" in site.client("docs", "ls", where)
 
 
-def test_who_may_do_what(site: Site) -> None:
-    """Access lists, and a share that is not shown."""
+def test_access_lists_and_hidden_shares(site: Site) -> None:
     access = ("games", "grant", "R", "@daemon", "grant", "C", "nobody", "deny", "F")
     online(site, site.server(), site.share("docs", Security=access), site.share("secret$"))
     for user in ("games", "daemon", "nobody", "mail"):
@@ -213,8 +210,7 @@ def test_who_may_do_what(site: Site) -> None:
     assert ["docs"] == list(site.listed())
 
 
-def test_subfolders_become_shares(site: Site) -> None:
-    """A folder that is made later is shared by itself, and one that is removed is not any more."""
+def test_subdirectory_shares_are_added_and_removed_automatically(site: Site) -> None:
     for name in ("anna", "lost+found", ".hidden", "50%"):
         (site.disk / "data" / name).mkdir()
     online(site, site.server(), site.share("homes-of-all", ShareSubDirs=1, HideSubDirShares=1))
@@ -231,7 +227,7 @@ def test_subfolders_become_shares(site: Site) -> None:
 
 
 @pytest.mark.parametrize("homes_first", [False, True])
-def test_no_name_of_a_subfolder_harms_the_server(site: Site, homes_first: bool) -> None:
+def test_no_subdirectory_name_harms_the_server(site: Site, homes_first: bool) -> None:
     """A configured share keeps its name in either order, and neither a link nor a name for [global] becomes a share."""
     for name in ("Data", "anna", "globals", "Glo bal"):
         (site.disk / "homes" / name).mkdir(parents=True)
@@ -256,8 +252,8 @@ def test_no_name_of_a_subfolder_harms_the_server(site: Site, homes_first: bool) 
     assert "" == rejected("File Share", upon=(server,), ShareName="anna", **running)
 
 
-def test_a_new_subfolder_never_takes_the_name_of_an_existing_share(site: Site) -> None:
-    """Neither while it runs, nor after a restart of the server with the shares starting in another order."""
+def test_a_new_subdirectory_never_takes_the_name_of_an_existing_share(site: Site) -> None:
+    """The name is kept while the server runs, and after a restart with the shares starting in another order."""
     for path in ("homes/anna/real", "projects"):
         (site.disk / path).mkdir(parents=True)
     (site.disk / "data" / "real").touch()
@@ -283,8 +279,7 @@ def test_a_new_subfolder_never_takes_the_name_of_an_existing_share(site: Site) -
     wait_until(lambda: "Data" in site.listed(), "the name is free when the folder that had it is gone")
 
 
-def test_every_subfolder_that_is_not_shared_is_named(site: Site) -> None:
-    """In whole sentences, however many there are."""
+def test_every_subdirectory_that_is_not_shared_is_reported(site: Site) -> None:
     names = [f"{number}%" for number in range(70)]
     for name in (*names, "a  b"):
         (site.disk / "data" / name).mkdir()
@@ -302,8 +297,8 @@ def test_every_subfolder_that_is_not_shared_is_named(site: Site) -> None:
     assert any(r"'a\x20\x20b' is not shared" in each for each in problems)
 
 
-def test_a_user_who_renames_the_folder_of_a_share_does_not_fail_it(site: Site) -> None:
-    """No other node would have the folder either. The share works again as soon as the folder is back."""
+def test_renaming_the_directory_of_a_share_does_not_fail_it(site: Site) -> None:
+    """No other node would have the directory either. The share works again as soon as the directory is back."""
     (site.disk / "data" / "plans").mkdir()
     plans = site.share("plans", Path="data/plans", ShareSubDirs=1)
     server = replace(SERVER, private={"StateFolder": f".samba-{FIRST}"})
@@ -319,7 +314,7 @@ def test_a_user_who_renames_the_folder_of_a_share_does_not_fail_it(site: Site) -
 
 
 def test_a_dfs_root_leads_to_another_server(site: Site) -> None:
-    """Two servers on one node; the client asks the root and reads what is on the other."""
+    """With two servers on one node, the client opens the root and reads a file on the other server."""
     (site.disk / "data" / "there").write_text("x")
     (site.disk / "root").mkdir()
     (site.disk / "root" / "link").symlink_to(rf"msdfs:{SECOND}\target")
@@ -331,8 +326,7 @@ def test_a_dfs_root_leads_to_another_server(site: Site) -> None:
     assert "there" in site.client("dfs", "cd link; ls")
 
 
-def test_text_stays_text(site: Site) -> None:
-    """What means something to Samba is shown as it was typed."""
+def test_special_characters_in_a_remark_are_shown_literally(site: Site) -> None:
     remark = '%u of 100% "x" ; # é %%U \\'
     online(site, site.server(), site.share("docs", Remark=remark), site.share("next"))
     site.add_user("games")
@@ -342,8 +336,7 @@ def test_text_stays_text(site: Site) -> None:
     assert remark == listed["docs"].replace("\N{WORD JOINER}", "").replace("\\\\", "\\")
 
 
-def test_what_cannot_be_served_is_refused(site: Site) -> None:
-    """Each with its cause, and nothing is left of it."""
+def test_a_share_that_cannot_be_served_fails_with_the_cause(site: Site) -> None:
     online(site, site.server(), site.share("docs"))
     for resource, why in (
         (site.share("lost", Path="nowhere"), f"there is no folder {site.disk}/nowhere"),
@@ -360,8 +353,7 @@ def test_what_cannot_be_served_is_refused(site: Site) -> None:
     assert ["docs"] == list(site.listed())
 
 
-def test_a_killed_monitor_leaves_nothing(site: Site) -> None:
-    """The next one ends the server before anything else, and starts it anew."""
+def test_the_next_monitor_stops_the_server_of_a_killed_one(site: Site) -> None:
     server, docs = site.server(), site.share("docs")
     online(site, server, docs)
     main = int((site.driver.folder.parent / f"smb-{FIRST}" / "smbd.pid").read_text())
@@ -376,8 +368,7 @@ def test_a_killed_monitor_leaves_nothing(site: Site) -> None:
     online(site, server, docs)
 
 
-def test_a_server_that_hangs_has_failed(site: Site) -> None:
-    """Its process is there, and answers nobody; and one that is gone is a failure at once."""
+def test_a_hung_server_fails(site: Site) -> None:
     server = replace(site.server(), is_alive_interval_ms=500)
     online(site, server)
     main = int((site.driver.folder.parent / f"smb-{FIRST}" / "smbd.pid").read_text())
@@ -389,8 +380,8 @@ def test_a_server_that_hangs_has_failed(site: Site) -> None:
     not os.path.exists("/dev/loop-control") or shutil.which("mkfs.ext4") is None,
     reason="needs loop devices and the package e2fsprogs",
 )
-def test_it_is_served_soon_after_its_disk_is_mounted(site: Site) -> None:
-    """Again and again, with the same accounts, and nothing keeps the disk. How long it takes is printed (``-s``)."""
+def test_a_share_is_served_after_each_mount_of_its_disk(site: Site) -> None:
+    """Accounts persist, and nothing keeps the disk busy. The time until the first read is printed (``-s``)."""
     image, point = site.disk / "image", site.disk / "mounted"
     with image.open("wb") as file:
         file.truncate(64 << 20)
@@ -434,20 +425,18 @@ WRONG = {
 
 
 @pytest.mark.parametrize("values", WRONG.values(), ids=WRONG.keys())
-def test_wrong_properties_are_refused_when_typed(values: dict[str, PropertyValue]) -> None:
-    """One sentence names the property."""
+def test_invalid_properties_are_refused(values: dict[str, PropertyValue]) -> None:
     problems = call_check(FileShare, complete_private(FileShare.info, {"ShareName": "docs", "Path": "/srv", **values}))
     assert 1 == len(problems) and next(iter(values)) in problems[0], problems
 
 
-def test_another_node_says_whether_it_could() -> None:
-    """The users of the access list belong to what it needs."""
+def test_ready_reports_unknown_users_of_the_access_list() -> None:
     values = {"ShareName": "docs", "Path": "/srv", "Security": ("no-such-user", "grant", "R")}
     assert any("no-such-user" in problem for problem in call_ready(FileShare, values).problems)
 
 
-def test_all_shares_of_a_dead_monitor_may_forget_their_server_at_once(tmp_path: Path) -> None:
-    """Its folder is gone afterwards, and none of them keeps the next server from starting."""
+def test_concurrent_cleanups_remove_the_server_directory(tmp_path: Path) -> None:
+    """All shares of a dead monitor clean up at once, and none of them keeps the next server from starting."""
     folder = tmp_path / "smb-192.0.2.10"
     with ThreadPoolExecutor(4) as pool:
         for _ in range(300):

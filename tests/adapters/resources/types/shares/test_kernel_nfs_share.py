@@ -30,7 +30,7 @@ for line in sys.stdin:
 os.close(file)
 subprocess.run(["umount", "/mnt"], check=True)
 """
-"""Linux answers with EIO to who writes under a lock that was lost."""
+"""A client that writes under a lock. Linux returns EIO if the lock was lost."""
 
 
 def must(node, line):
@@ -41,7 +41,7 @@ def must(node, line):
 
 @pytest.fixture
 def machines(tmp_path):
-    """Two machines with a monitor each, and a disk."""
+    """Provide two nodes with a monitor each, and a disk."""
     subprocess.run(["mkfs.ext4", "-q", "-F", tmp_path / "disk", "32M"], check=True)
     with Lab(folder=tmp_path, nodes=2) as lab, ExitStack() as stack:
         drivers = {}
@@ -71,7 +71,7 @@ def share_of(type_name, **values):
     ids=["kernel", "ganesha"],
 )
 def test_a_client_keeps_its_open_file_and_its_lock(machines, share, path):
-    """Through a planned move and a termination; each time the server lets go of the disk."""
+    """Both survive a planned move and a termination, and the server releases the disk each time."""
     lab, drivers = machines
 
     def come(node):
@@ -102,7 +102,7 @@ def test_a_client_keeps_its_open_file_and_its_lock(machines, share, path):
     assert must(lab[1], "cat /srv/fs/data/file").split() == ["first", "unharmed", "NODE2", "NODE1"]
 
 
-def test_rights_that_the_kernel_does_not_know_are_refused():
+def test_rights_that_the_kernel_does_not_support_are_refused():
     assert "cannot deny 192.0.2.7/32" in KernelNFSShare.check({"Access": ("192.0.2.7", "deny", "F")})[0]
     assert "CLIENT,grant,RIGHT" in KernelNFSShare.check({"Access": ("192.0.2.7",)})[0]
     assert not KernelNFSShare.check({"Access": ("Everyone", "grant", "R")})

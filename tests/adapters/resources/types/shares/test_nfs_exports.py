@@ -28,7 +28,7 @@ def opaque(data):
 
 
 def compound(site, count, operations):
-    """The status of these operations, and the reply after it."""
+    """Send a COMPOUND request, and return its status and the rest of the reply."""
     call = struct.pack(">7I", 1, 0, 2, 100003, 4, 1, 1) + opaque(bytes(20)) + bytes(16)
     call += struct.pack(">I", count) + operations
     reply = bytes.fromhex(site.run(sys.executable, "-c", CLIENT, (struct.pack(">I", 1 << 31 | len(call)) + call).hex()))
@@ -80,7 +80,7 @@ def test_handles_stay_with_their_share(site):
 
 
 @real
-def test_a_removed_folder_does_not_take_the_other_shares_away(site):
+def test_a_removed_directory_does_not_fail_the_other_shares(site):
     nfs = site.online(share(site, FurtherShares=("pub=pub",), looks_alive_interval_ms=100))
     (site.disk / "pub").rename(site.disk / "renamed")
     site.driver.wait(ResourceLogged, lambda each: "are gone, and exported when back" in each.text)
@@ -98,19 +98,19 @@ def test_networks_of_every_size_are_exported(site):
     nfs = change(site, nfs, Access=("192.0.2.1", "grant", "C", "0.0.0.0/0", "deny", "F"))
     wait_until(lambda: read(site, "data") != "data", "this client is denied")
     site.kill(nfs)
-    site.online(nfs)  # The health check is not.
+    site.online(nfs)  # The health check is not denied.
     change(site, nfs, Access=("::/0", "deny", "F", "0.0.0.0/0", "grant", "R"))
     wait_until(lambda: read(site, "data") == "data", "every IPv4 client reads")
 
 
 @real
-def test_it_is_not_online_unless_every_share_is_exported(site):
+def test_the_resource_is_not_online_unless_every_share_is_exported(site):
     why = site.fails(share(site, FurtherShares=("kernel=/proc/sys",)))
     assert "does not export /kernel" in why and "/proc/sys" in why and "DBUS" not in why
 
 
 @real
-def test_it_listens_only_at_the_address_of_its_group(site):
+def test_the_server_listens_only_at_the_address_of_its_group(site):
     site.online(share(site))
     site.online(share(site, at=SECOND, Path="pub", StateFolder="second"))
     assert (read(site, "data"), read(site, "data", SECOND)) == ("data", "pub")
@@ -122,7 +122,7 @@ def test_at_an_ipv6_address(site):
     site.run("ip", "address", "replace", "fd77::51/64", "dev", "eth0", "nodad")
     access = ("fd77::9", "grant", "C", "fd77::100/120", "grant", "R", "fd78::/64", "grant", "R", "::/0", "deny", "F")
     nfs = share(site, at="fd77::51", Access=access)
-    (site.disk / "data").chmod(0o700)  # The health check needs no rights in the folder.
+    (site.disk / "data").chmod(0o700)  # The health check needs no rights in the directory.
     site.online(nfs)
 
 

@@ -37,25 +37,25 @@ FIRST, SECOND = "10.77.0.51", "10.77.0.52"
 
 @dataclass
 class Site:
-    """A monitor among its addresses, and a disk."""
+    """A monitor in a namespace with addresses, and a disk."""
 
     namespace: str
     disk: Path
     driver: Driver
 
     def share(self, where: str = FIRST, **values: PropertyValue) -> ResourceSpec:
-        """A share of the folder that is called like its address."""
+        """Return a share of the directory that is named after its address."""
         given = {"ShareName": "data", "Path": where, "StateFolder": f".nfs-{where}", "GracePeriod": 3, **values}
         made = spec(f"nfs-{where}", "NFS Share", **given)  # type: ignore[arg-type]
         disk = ProviderSpec(name="D", type="Physical Disk", private={"MountPoint": str(self.disk)})
         return replace(made, providers=(disk, ProviderSpec(name="IP", type="IP Address", private={"Address": where})))
 
     def read(self, path: str, where: str = FIRST) -> str:
-        """What a client reads, or why not."""
+        """Return the file as a client reads it, or the client's error."""
         return self._client("nfs-cat", f"nfs://{where}/{path}?version=4")
 
     def write(self, path: str, where: str = FIRST) -> str:
-        """Have a client make a file with the name of this machine; empty: it did."""
+        """Create a file from a client. Return the client's error, or "" on success."""
         done = self._client("nfs-cp", "/etc/hostname", f"nfs://{where}/{path}?version=4")
         return "" if done.startswith("copied") else done
 
@@ -67,7 +67,6 @@ class Site:
 
 @pytest.fixture
 def site() -> Iterator[Site]:
-    """Put up, and taken down."""
     name = f"clu-nfs-{os.getpid()}"
     folder = Path(tempfile.mkdtemp(prefix="nfs-"))
     subprocess.run(["ip", "netns", "add", name], check=True)
@@ -92,20 +91,19 @@ def site() -> Iterator[Site]:
 
 
 def online(site: Site, resource: ResourceSpec) -> None:
-    """Bring it online."""
     report = site.driver.online(resource)
     assert ResourceState.ONLINE is report.state, report
 
 
 def offline(site: Site, resource: ResourceSpec) -> None:
-    """Take it offline in order."""
+    """Take the resource offline cleanly."""
     site.driver.send(TakeOffline(resource=resource.resource, epoch=1))
     assert "" == site.driver.wait_state(resource, ResourceState.OFFLINE, ResourceState.FAILED).detail
 
 
 @needs_servers
 def test_two_groups_on_one_node(site: Site) -> None:
-    """Each has its own server at its own address; a second one there is refused."""
+    """Each group has its own server at its own address, and a second server at one address is refused."""
     online(site, site.share())
     online(site, site.share(SECOND))
     assert (FIRST, SECOND) == (site.read("data/file"), site.read("data/file", SECOND))
@@ -120,8 +118,8 @@ def test_two_groups_on_one_node(site: Site) -> None:
 
 
 @needs_servers
-def test_rights_and_further_shares_change_while_it_serves(site: Site) -> None:
-    """A client that may only read is told so; afterwards it may write, and sees another folder."""
+def test_rights_and_further_shares_change_while_online(site: Site) -> None:
+    """A read-only client cannot write. After the change it can, and sees a further directory."""
     share = site.share(Access=("10.77.0.0/24", "grant", "R"))
     online(site, share)
     assert FIRST == site.read("data/file")
@@ -136,7 +134,7 @@ def test_rights_and_further_shares_change_while_it_serves(site: Site) -> None:
 
 @needs_servers
 def test_a_client_with_locks_has_its_grace_period(site: Site) -> None:
-    """Who may have had a lock when the server was killed is waited for; when nobody had one, nobody waits."""
+    """After a kill the server waits for clients that may have held locks. It does not wait if there were none."""
     share = site.share()
     online(site, share)
     assert "" == site.write("data/new")
@@ -145,14 +143,13 @@ def test_a_client_with_locks_has_its_grace_period(site: Site) -> None:
     os.kill(process, signal.SIGKILL)
     site.driver.wait_state(share, ResourceState.FAILED)
     online(site, share)
-    # This client does not wait by itself, as that of the kernel does.
+    # Unlike the kernel's client, this one does not retry.
     assert "NFS4ERR_GRACE" in site.write("data/newer")
     wait_until(lambda: "" == site.write("data/newer"), "the grace period is over")
 
 
 @needs_servers
-def test_what_cannot_be_served_is_refused(site: Site) -> None:
-    """With its cause."""
+def test_a_missing_directory_fails_with_the_cause(site: Site) -> None:
     failed = site.driver.online(site.share(Path="nowhere"))
     assert ResourceState.FAILED is failed.state
     assert f"there is no folder {site.disk}/nowhere" in failed.detail
@@ -170,8 +167,7 @@ WRONG = {
 
 
 @pytest.mark.parametrize(("values", "said"), WRONG.values(), ids=WRONG.keys())
-def test_wrong_properties_are_refused_when_typed(values: dict[str, PropertyValue], said: str) -> None:
-    """One sentence says what."""
+def test_invalid_properties_are_refused(values: dict[str, PropertyValue], said: str) -> None:
     given = complete_private(NFSShare.info, {"ShareName": "data", "Path": "/srv", **values})
     problems = call_check(NFSShare, given)
     assert 1 == len(problems) and said in problems[0], problems

@@ -46,7 +46,7 @@ class Bank:
 
 @needs(curl="curl")
 @pytest.mark.skipif(not (PROGRAMS / "initdb").exists(), reason="needs the package postgresql")
-def test_both_commit_or_none_whenever_the_coordinator_dies(site):
+def test_both_databases_commit_or_neither_whenever_the_coordinator_dies(site):
     bank = Bank(site)
     databases = ("a=postgresql://postgres@127.0.0.1/a", "b=postgresql://keeper@127.0.0.1/b")
     coordinator = site.online(site.resource(TYPE, Databases=databases, Token=TOKEN, TransactionTimeout=600))
@@ -59,7 +59,7 @@ def test_both_commit_or_none_whenever_the_coordinator_dies(site):
     assert bank.ask("POST", f"{half}/commit?in=a,b")["state"] == "aborted"
     wait_until(lambda: bank.booked() == [["plain"], ["plain"]], "both have committed")
 
-    # It dies between the two commits: b does not let it finish.
+    # The coordinator dies between the two commits, because b refuses its part.
     bank.sql("a", "alter role keeper nosuperuser")
     answer = bank.ask("POST", f"{bank.prepare('doubt', 'ab')}/commit?in=a,b")
     assert answer["state"] == "committed" and "permission denied" in answer["pending"]["b"]
@@ -102,7 +102,7 @@ def test_no_part_of_a_committed_transaction_is_rolled_back(site):
     assert bank.ask("POST", f"{bank.prepare('alone', 'a')}/commit?in=a")["state"] == "committed"
 
 
-def test_wrong_values_are_named_and_not_shown():
+def test_invalid_secrets_are_reported_without_their_values():
     said = refusal(TYPE, Databases=("postgresql://me:hidden@db/a",), Token="tiny")
     assert "NAME=postgresql://" in said and "Token must" in said
     assert "hidden" not in said and "tiny" not in said

@@ -1,4 +1,4 @@
-"""Virtual Machine with the real QEMU in two monitors. The test is their log, and stops a migration at each step."""
+"""Virtual Machine with the real QEMU in two monitors. The test plays the replicated log, and interrupts migrations."""
 
 import contextlib
 import os
@@ -49,7 +49,7 @@ def qemus(monitor):
 
 
 class Move:
-    """The guest runs in ``old``, and ``new`` waits for it."""
+    """A migration in which the guest runs in ``old``, and ``new`` waits to receive it."""
 
     def __init__(self, old, new, folder, **values):
         self.old, self.new, self.guest = old, new, Guest(folder)
@@ -65,7 +65,7 @@ class Move:
         monitor.send(OpenResource(spec=replace(self.vm, journey=journey)))
 
     def warns(self, report):
-        """Of this guest: a poll of the one before may have met its end."""
+        """Return whether the report is a warning about this guest. A late poll of the previous guest may also warn."""
         logged = isinstance(report, ResourceLogged) and report.resource == self.vm.resource
         return logged and report.level is not LogLevel.INFORMATION
 
@@ -86,7 +86,7 @@ class Move:
         assert not qemus(self.old)
 
     def assign(self, journey=COMES):
-        """The life of the guest when it runs on the new owner."""
+        """Bring the guest online on the new owner, and return its history of boots and shutdowns."""
         report = self.new.online(replace(self.vm, journey=journey), epoch=2)
         assert report.state is ResourceState.ONLINE, report.detail
         assert len(qemus(self.new)) == 1
@@ -116,7 +116,7 @@ def move(two, tmp_path, request):
             end_all(each)
 
 
-def test_it_goes_on_where_it_stopped_and_not_before_it_is_owned(move):
+def test_a_migrated_guest_resumes_only_when_the_new_node_owns_it(move):
     move.send()
     move.store(move.old)
     move.released()
@@ -129,7 +129,7 @@ def test_it_goes_on_where_it_stopped_and_not_before_it_is_owned(move):
 
 
 @pytest.mark.parametrize("why", ["the move is off", "deleted", "its lease has ended"])
-def test_what_waits_in_vain_is_ended(move, why):
+def test_an_unused_receiver_is_killed(move, why):
     assert qemus(move.new)
     if why == "deleted":
         move.new.send(CloseResource(resource=move.vm.resource))
@@ -155,7 +155,7 @@ def test_the_receiver_dies_before_it_gets_anything(move):
 
 
 @pytest.mark.parametrize("move", [{"MigrationTimeout": 1}], indirect=True)
-def test_the_receiver_stands_still(move):
+def test_the_receiver_hangs(move):
     os.kill(qemus(move.new)[0], signal.SIGSTOP)
     move.send()
     assert "MigrationTimeout" in move.old.next(move.warns).text
@@ -194,14 +194,14 @@ def test_a_running_guest_never_gets_another_disk(move, change):
 
 
 def logged(monitor, text):
-    """Wait for that line of the log; the resource must not fail before."""
+    """Wait for that log line. The resource must not fail before."""
     said = monitor.next(
         lambda each: text in getattr(each, "text", "") or getattr(each, "state", None) is ResourceState.FAILED
     )
     assert isinstance(said, ResourceLogged), said
 
 
-def test_a_paused_guest_is_left_alone_and_shut_down_in_order(move):
+def test_a_paused_guest_is_left_alone_and_shut_down_cleanly(move):
     move.ask(move.old, "stop")
     logged(move.old, "QEMU reports 'paused'")
     move.ask(move.old, "cont")
@@ -212,7 +212,7 @@ def test_a_paused_guest_is_left_alone_and_shut_down_in_order(move):
     assert move.guest.life() == ["booted", "shut down"]
 
 
-def test_a_closed_probe_is_tolerated_and_then_ends_in_an_orderly_shutdown(two, tmp_path):
+def test_a_failing_probe_is_tolerated_and_then_causes_a_clean_shutdown(two, tmp_path):
     monitor, guest = two[0], Guest(tmp_path)
     given = {"Disks": (str(guest.disk),), "MemoryMB": 16, "Accelerator": "tcg", "Options": guest.options}
     try:
@@ -259,20 +259,20 @@ def test_a_reboot_is_noticed(tmp_path):
             qemu.kill()
 
 
-def test_memory_is_not_used_unless_the_log_says_that_it_was_the_last(move):
+def test_migrated_memory_is_used_only_if_the_transfer_was_recorded(move):
     move.send()
     move.released()
     assert move.assign() == ["booted", "booted"]
 
 
-def test_memory_is_not_used_after_another_owner(move):
+def test_migrated_memory_is_not_used_after_another_owner(move):
     move.send()
     move.store(move.old)
     move.released()
     assert move.assign(journey=None) == ["booted", "booted"]
 
 
-def test_what_cannot_run_says_why(site):
+def test_a_guest_that_cannot_start_reports_the_reason(site):
     disk = (str(Guest(site.disk).disk),)
     (site.disk / "cloud.img").write_bytes(b"QFI\xfb\0\0\0\3".ljust(1 << 20, b"\0"))
     (site.disk / "vmware.img").write_bytes(b"KDMV".ljust(1 << 20, b"\0"))
