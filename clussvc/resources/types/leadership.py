@@ -45,6 +45,7 @@ class Leadership(ResourceType):
         ),
         looks_alive_interval_ms=250,
         leads="Of",
+        version=2,
     )
 
     def __init__(self, resource: Resource) -> None:

@@ -44,7 +44,7 @@ class GenericApplication(ResourceType):
                 doc="1: the program sees the Network Name on which the resource depends as its host name.",
             ),
         ),
-        version=2,
+        version=3,
     )
 
     def __init__(self, resource: Resource) -> None:

@@ -76,6 +76,7 @@ class ScheduledTask(ResourceType):
                 doc="The start time and outcome of the last run. Set automatically.",
             ),
         ),
+        version=2,
     )
 
     def __init__(self, resource: Resource) -> None:

@@ -89,6 +89,7 @@ class Container(ServerType):
             PropertyInfo(name="Options", kind="S", default="", doc="Further options of podman create."),
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
+        version=2,
     )
     programs: ClassVar[Mapping[str, str]] = {"podman": "podman"}
 

@@ -49,6 +49,7 @@ class MessageTrigger(ServerType):
             PropertyInfo(name="VirtualHost", kind="S", default="/", doc="The virtual host of the queue."),
         ),
         required_dependencies=("Message Queuing",),
+        version=2,
     )
 
     @classmethod

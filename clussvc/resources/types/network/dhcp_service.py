@@ -55,6 +55,7 @@ class DHCPService(ServerType):
             PropertyInfo(name="Settings", kind="S", default="", doc="Further members of Kea's Dhcp4 object, as JSON."),
         ),
         required_dependencies=("IP Address",),
+        version=2,
     )
     programs: ClassVar[Mapping[str, str]] = {"kea-dhcp4": "kea-dhcp4-server", "chattr": "e2fsprogs"}
 

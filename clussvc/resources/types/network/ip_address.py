@@ -40,6 +40,7 @@ class IPAddress(AddressType):
         ),
         resource_class="Network",
         claims=CLAIMS,
+        version=2,
     )
 
     def __init__(self, resource: Resource) -> None:

@@ -48,6 +48,7 @@ class IPv6Address(AddressType):
         ),
         resource_class="Network",
         claims=CLAIMS,
+        version=2,
     )
 
     @classmethod

@@ -174,6 +174,7 @@ class NetworkLoadBalancing(ResourceType):
         claims=(
             ExclusiveClaim(kind="address", properties=("ClusterIPAddress", "VirtualIPAddresses"), everywhere=True),
         ),
+        version=2,
     )
 
     def __init__(self, resource: Resource) -> None:

@@ -111,7 +111,7 @@ class NetworkName(ResourceType):
         required_dependencies=(ADDRESS_TYPE,),
         resource_class="Network",
         claims=(ExclusiveClaim(kind="name", properties=("Name", "Aliases")),),
-        version=2,
+        version=3,
     )
 
     def __init__(self, resource: Resource) -> None:

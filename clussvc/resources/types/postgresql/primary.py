@@ -78,7 +78,7 @@ class PostgreSQLPrimary(ResourceType):
         looks_alive_interval_ms=1_000,
         is_alive_interval_ms=10_000,
         leads="Of",
-        version=2,
+        version=3,
     )
 
     def __init__(self, resource: Resource) -> None:

@@ -38,6 +38,7 @@ class PostgreSQLReader(ResourceType):
             PropertyInfo(name="User", kind="S", default="postgres", doc="The User of the replica."),
         ),
         looks_alive_interval_ms=1_000,
+        version=2,
     )
 
     def online(self) -> None:

@@ -98,7 +98,7 @@ class PostgreSQL(ResourceType):
             ),
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
-        version=2,
+        version=3,
     )
 
     def __init__(self, resource: Resource) -> None:

@@ -63,6 +63,7 @@ class PrintSpooler(ServerType):
         ),
         required_dependencies=("IP Address",),
         claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
+        version=2,
     )
     programs: ClassVar[Mapping[str, str]] = {"cupsd": "cups", "lpstat": "cups-client"}
 

@@ -169,6 +169,7 @@ class GenericScript(ResourceType):
             ),
         ),
         extensible=True,
+        version=2,
     )
     knows_its_service: ClassVar[bool] = False
     runs_foreign_code: ClassVar[bool] = True

@@ -62,6 +62,7 @@ class GenericService(ResourceType):
                 doc="0: a service that is already running is stopped first. 1: it is adopted.",
             ),
         ),
+        version=2,
     )
 
     def __init__(self, resource: Resource) -> None:

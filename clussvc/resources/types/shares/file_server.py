@@ -43,6 +43,7 @@ class FileServer(ResourceType):
         name="File Server",
         description="The SMB server (Samba) of one virtual name and address, for the File Shares that depend on it.",
         private=(STATE_FOLDER,),
+        version=2,
     )
 
     def __init__(self, resource: Resource) -> None:

@@ -103,6 +103,7 @@ class FileShare(ResourceType):
             ),
             STATE_FOLDER,
         ),
+        version=2,
     )
 
     def __init__(self, resource: Resource) -> None:

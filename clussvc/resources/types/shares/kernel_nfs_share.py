@@ -78,6 +78,7 @@ class KernelNFSShare(ResourceType):
                 name="Threads", kind="D", default=8, minimum=1, maximum=1024, doc="The number of server threads."
             ),
         ),
+        version=2,
     )
 
     @classmethod

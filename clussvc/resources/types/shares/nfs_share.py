@@ -96,6 +96,7 @@ class NFSShare(ResourceType):
             ),
             STATE_FOLDER,
         ),
+        version=2,
     )
 
     def __init__(self, resource: Resource) -> None:

@@ -64,6 +64,7 @@ class DistributedTransactionCoordinator(ServerType):
         ),
         required_dependencies=("IP Address",),
         claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
+        version=2,
     )
     programs: ClassVar[Mapping[str, str]] = {"psql": "postgresql-client"}
     """psql is required only for the client library that is installed with it."""
