@@ -94,7 +94,7 @@ def live(agent: str) -> tuple[str, str]:
     if not troubles:
         took = {step.name: step.took_ms for step in outcome.steps}
         return WORKS, f"start {took['online']} ms, stop {took['offline']} ms"
-    if any(words in troubles[0] for words in ("5 (something is not installed)", "Unable to load kernel")):
+    if any(words in troubles[0] for words in ("5 (not installed)", "Unable to load kernel")):
         return MISSING, troubles[0]
     return (FAILS if by_hand(agent, values) else BROKEN), troubles[0]
 

@@ -75,7 +75,7 @@ def move(cluster: Cluster, number: int) -> tuple[float, float]:
         answers.seek(0)
         times = [float(each) for each in re.findall(r"\[([\d.]+)\] 64 bytes", answers.read())]
     assert times[-1] > moved_s, "the client has not found the guest again"
-    pause_ms = re.findall(r"stood still for (\d+) ms", old.log.read_text())[number // 3]
+    pause_ms = re.findall(r"with a downtime of (\d+) ms", old.log.read_text())[number // 3]
     return max(later - first for first, later in itertools.pairwise(times)), int(pause_ms) / 1000
 
 
@@ -90,7 +90,7 @@ def main() -> None:
         for what, values in {"client": gaps, "QEMU": pauses, "beyond": [gap - pause for gap, pause in found]}.items():
             print(f"| {what} | {min(values):.3f} | {statistics.median(values):.3f} | {max(values):.3f} |")
         cluster.command("group", "VM", "/offline", "/wait:60")
-        assert not any("loses its power" in node.log.read_text() for node in lab.nodes)
+        assert not any("is powered off" in node.log.read_text() for node in lab.nodes)
 
 
 if __name__ == "__main__":

@@ -6,6 +6,7 @@ import contextlib
 import fcntl
 import json
 import os
+import pwd
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
@@ -19,21 +20,47 @@ def write_atomically(path: Path, content: bytes, *, mode: int) -> None:
 
     Raises ClusterError(``write-failed``), caused by the OSError.
     """
-    new = path.with_name(f".{path.name}.new")
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
+        replace_file(path, content, mode=mode, durable=True)
+    except OSError as error:
+        raise ClusterError("write-failed", f"cannot write {path}: {error.strerror}") from error
+
+
+def replace_file(
+    path: Path,
+    content: bytes,
+    *,
+    mode: int = 0o666,
+    durable: bool = False,
+    temporary: Path | None = None,
+    owner: str = "",
+    modified_s: int | None = None,
+) -> None:
+    """Replace a file in an existing directory atomically, by renaming a temporary file. Raises OSError.
+
+    ``durable`` also syncs the file and its directory. Concurrent writers need different ``temporary`` paths. The
+    ``owner`` is set before anything is written, and the modification time before the rename.
+    """
+    new = temporary or path.with_name(f".{path.name}.new")
+    try:
         new.unlink(missing_ok=True)  # A leftover file might be readable by others.
-        handle = os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
-        with os.fdopen(handle, "wb") as stream:
+        with os.fdopen(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb") as stream:
+            if owner:
+                os.fchown(stream.fileno(), pwd.getpwnam(owner).pw_uid, -1)
             stream.write(content)
             stream.flush()
-            os.fsync(stream.fileno())
+            if modified_s is not None:
+                os.utime(stream.fileno(), (modified_s, modified_s))
+            if durable:
+                os.fsync(stream.fileno())
         os.replace(new, path)
-        sync_directory(path.parent)
-    except OSError as error:
+    except OSError:
         with contextlib.suppress(OSError):
             new.unlink()
-        raise ClusterError("write-failed", f"cannot write {path}: {error.strerror}") from error
+        raise
+    if durable:
+        sync_directory(path.parent)
 
 
 @contextlib.contextmanager

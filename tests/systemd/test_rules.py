@@ -65,7 +65,7 @@ def test_what_does_not_run_is_stopped(typed: str, unit: Callable[[str], SystemdU
         ("ghost", "service-not-found", "systemd knows no unit ghost.service on this node"),
         ("masked", "service-masked", "systemctl unmask masked.service"),
         ("sleeper@", "no-instance", "such as sleeper@NAME"),
-        ("fails", "service-failed", "fails.service is failed (failed): a process of it ended with an error"),
+        ("fails", "service-failed", "fails.service is failed (failed): one of its processes exited with an error"),
     ],
 )
 def test_what_cannot_be_started_says_why(typed: str, code: str, text: str, unit: Callable[[str], SystemdUnit]) -> None:
@@ -106,7 +106,7 @@ def test_silence_is_no_death(systemd: StandIn, warnings: list[str], unit: Callab
     made.start(LIMIT_MS)
     systemd.silent = 1_000
     assert made.check() and made.looks_alive()
-    assert 1 == len(warnings) and "systemd does not say how runs.service is" in warnings[0]
+    assert 1 == len(warnings) and "systemd did not report the state of runs.service" in warnings[0]
     for call in (made.runs, lambda: made.stop(LIMIT_MS), lambda: unit("runs").kill(LIMIT_MS)):
         assert CANNOT_ASK == refusal(call).code
 

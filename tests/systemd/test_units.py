@@ -62,7 +62,7 @@ def test_a_unit_belongs_to_the_cluster_while_it_is_online(machine: Machine, driv
 
     machine.run("systemctl", "kill", "--signal=SIGKILL", "steady")
     failed = driver.wait_state(steady, ResourceState.FAILED)
-    assert "steady.service is failed (failed): a process of it was ended by a signal" in failed.detail
+    assert "steady.service is failed (failed): one of its processes was killed by a signal" in failed.detail
     assert 0 == main_pid(machine, "steady")
 
     assert ResourceState.ONLINE is driver.online(steady).state
@@ -78,7 +78,7 @@ def test_units_that_cannot_be_started(machine: Machine, driver: Driver) -> None:
     for name, reason in {
         "ghost": "systemd knows no unit ghost.service on this node",
         "hidden": "hidden.service is masked on this node",
-        "broken": "a process of it ended with an error. Its journal: ",
+        "broken": "one of its processes exited with an error. Its journal: ",
         "getty@": "getty@.service is a template",
     }.items():
         resource = service(name)
@@ -152,7 +152,7 @@ def test_a_systemd_that_executes_itself_harms_no_healthy_service(machine: Machin
         machine.run("systemctl", "daemon-reexec")
     assert before == main_pid(machine, "steady")
     machine.run("systemctl", "kill", "--signal=SIGKILL", "steady")
-    assert "was ended by a signal" in driver.wait_state(steady, ResourceState.FAILED).detail
+    assert "was killed by a signal" in driver.wait_state(steady, ResourceState.FAILED).detail
 
 
 def test_nothing_waits_for_a_systemd_that_stands_still(machine: Machine, driver: Driver) -> None:
@@ -162,8 +162,8 @@ def test_nothing_waits_for_a_systemd_that_stands_still(machine: Machine, driver:
     (pid,) = machine.processes("steady")
     os.kill(machine.pid, signal.SIGSTOP)
     try:
-        told = driver.wait(ResourceLogged, lambda report: "the processes of the service are looked at" in report.text)
-        assert "systemd does not say how steady.service is" in told.text
+        told = driver.wait(ResourceLogged, lambda report: "the service's processes are checked instead" in report.text)
+        assert "systemd did not report the state of steady.service" in told.text
         assert [pid] == machine.processes("steady")
         driver.send(TerminateResource(resource=steady.resource, epoch=1))
         assert "" == driver.wait_state(steady, ResourceState.OFFLINE, ResourceState.FAILED).detail

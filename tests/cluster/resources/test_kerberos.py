@@ -74,7 +74,7 @@ def test_the_identity_follows_the_name(cluster, tmp_path):
     assert sh("kadmin.local cpw -randkey host/shop.lab.test")
     cluster.command("res", "KRB Name", "/prop", "RestartAction=0", on=second)
     cluster.command("res", "KRB Name", "/off", "/wait:60", on=second)
-    assert "the realm does not take the keys" in typed(second.socket, ["res", "KRB Name", "/on", "/wait:60"]).stdout
+    assert "the realm does not accept the keys" in typed(second.socket, ["res", "KRB Name", "/on", "/wait:60"]).stdout
     cluster.command("group", "KRB", "/off", "/wait:60", on=second)
     for words in (*(("res", name) for name in reversed(resources)), ("group", "KRB")):
         cluster.command(*words, "/delete", on=second)

@@ -89,7 +89,7 @@ def restart(database):
 
 def test_new_machines_get_the_old_data(database):
     answers(database, database.lab.nodes, "table old", "7")
-    shows(database, "The copy on NODE3 follows timeline")
+    shows(database, "The copy on NODE3 streams timeline")
 
 
 @pytest.mark.parametrize("fault", FAULTS)
@@ -112,7 +112,7 @@ def test_settings_reach_the_copies_before_the_leader(database):
     database.command("res", "SQL Copy", "/priv", "Settings=max_connections=120,work_mem=9MB")
     answers(database, database.lab.nodes, "show work_mem", "9MB")
     answers(database, copies, "show max_connections", "120")
-    shows(database, "waits for its restart to take max_connections")
+    shows(database, "a restart is pending to apply max_connections")
     database.settle()
     database.move(leader)
     answers(database, database.lab.nodes, "show max_connections", "120")
@@ -131,7 +131,7 @@ def test_a_copy_that_was_written_to_is_kept_and_loses_its_readers(database):
 
     database.ask(copy, "select pg_promote()")
     database.ask(copy, 'set synchronous_commit = local; update old set "?column?" = 8')
-    logs(copy, "was promoted without the cluster")
+    logs(copy, "was promoted outside the cluster")
     wait_until(lambda: client(database, READERS, "table old") == "7", "another copy serves the readers")
     database.command("group", "SQL Read", "/offline", "/wait:60")
 
@@ -173,7 +173,7 @@ def test_a_forgotten_slot_is_named(database):
 def test_asynchronous_commits_wait_for_nobody(database):
     database.command("res", "SQL Leader", "/priv", "Asynchronous=1")
     restart(database)
-    shows(database, "commits wait for no copy")
+    shows(database, "commits wait for no replica")
     answers(database, [database.leader], "select string_agg(sync_state, ' ') from pg_stat_replication", "async async")
     database.command("res", "SQL Leader", "/priv", "Asynchronous=0")
     database.settle()
@@ -290,14 +290,14 @@ def test_a_replica_follows_across_a_skipped_timeline(database):
     groups(database, "/offline", copy_group(database, behind), copy_group(database, forced))
     restart(database)
     groups(database, "/offline", "SQL")
-    copied = behind.log.read_text().count("the data are copied")
+    copied = behind.log.read_text().count("taking a base backup")
 
     database.command("res", "SQL Leader", f"/forceleader:{forced.name}", "/yes")
     groups(database, "/online", "SQL Copies", "SQL")
     database.settle()
 
     assert forced is database.leader
-    assert copied == behind.log.read_text().count("the data are copied")
+    assert copied == behind.log.read_text().count("taking a base backup")
     assert not behind.run("grep", "-rq", "skipped this timeline", f"{DATA}/pg_wal", "--include=*.history").returncode
     assert "t" == database.ask(leader, "select pg_is_in_recovery()")
 

@@ -25,7 +25,7 @@ from clussvc.resources.types.base import Copies, Resource, ResourceType
 from clussvc.resources.types.postgresql.replication import promotion
 from clussvc.resources.types.postgresql.replication.sync import SyncStandbyManager, create_slot_sql
 from clussvc.resources.types.postgresql.server import data_directory as data
-from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SERVER_FULL, Session
+from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SERVER_FULL, Session, driver_problems
 from clussvc.resources.types.postgresql.server.health import STALL_TIMEOUT_S, WriteProbe, free_connections
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import Origin, origin_of, record_origin
@@ -87,6 +87,10 @@ class PostgreSQLPrimary(ResourceType):
         self._probe: WriteProbe | None = None
         self._record: dict[str, Any] = {}
         self._pidfd = -1
+
+    def open(self) -> None:
+        """Load the client library before a failover needs it."""
+        driver_problems()
 
     def online(self) -> None:
         """Promote the local replica, in an order that loses no acknowledged commit."""

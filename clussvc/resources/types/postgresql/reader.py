@@ -11,7 +11,7 @@ from typing import ClassVar, Final
 from clussvc.model.errors import ClusterError
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import ResourceType
-from clussvc.resources.types.postgresql.server.connection import SERVER_FULL
+from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, driver_problems
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.waiting import wait_for
 
@@ -40,6 +40,10 @@ class PostgreSQLReader(ResourceType):
         looks_alive_interval_ms=1_000,
         version=2,
     )
+
+    def open(self) -> None:
+        """Load the client library before a failover needs it."""
+        driver_problems()
 
     def online(self) -> None:
         """Do nothing. ``is_alive`` is called next."""

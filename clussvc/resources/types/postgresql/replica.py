@@ -39,7 +39,13 @@ from clussvc.resources.types.postgresql.replication.sync import node_of, priorit
 from clussvc.resources.types.postgresql.replication.upstream import ReplayProgress, Upstream
 from clussvc.resources.types.postgresql.server import data_directory as data
 from clussvc.resources.types.postgresql.server.conf_files import listed
-from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SERVER_FULL, Session, literal
+from clussvc.resources.types.postgresql.server.connection import (
+    NO_LIMIT_MS,
+    SERVER_FULL,
+    Session,
+    driver_problems,
+    literal,
+)
 from clussvc.resources.types.postgresql.server.layout import DUMMY_STANDBY, ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import Origin, discard_code, settle_origin, unlogged_tables
 from clussvc.resources.types.postgresql.server.probe import find_server
@@ -162,16 +168,17 @@ class PostgreSQLReplica(ResourceType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Check that the programs are installed, the user exists, and the port is free."""
+        """Check that the programs and libpq are installed, the user exists, and the port is free."""
         layout = ReplicaLayout.of(values)
         programs = data.find_programs(str(values["ProgramFolder"]), data.version_of(layout.data))
         runs = layout.data.exists() and data.processes_in(layout.data)  # Another instance of the same group.
         needed = ("postgres", "psql", "pg_basebackup", "pg_rewind")
-        return missing(
+        problems = missing(
             programs=[str(programs / name) for name in needed],
             users=[str(values["User"])],
             ports=[] if runs else [layout.port],
         )
+        return (*problems, *driver_problems())
 
     def find_running(self) -> str | Activity:
         """Report a server that runs on this node's data directory."""
@@ -181,6 +188,8 @@ class PostgreSQLReplica(ResourceType):
 
     def online(self) -> None:
         """Get data if there are none, start the server as a standby, and wait until it answers."""
+        if problems := driver_problems():
+            raise ClusterError("not-ready", problems[0])
         self._layout = layout = ReplicaLayout.of(
             {name: self.resource.properties[name] for name in self.resource.properties}
         )

@@ -19,13 +19,13 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-import os
 import re
 import threading
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.files import replace_file
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.service import systemctl
 from clussvc.resources.types.service.systemctl import Systemctl, UnitStatus
@@ -118,10 +118,7 @@ def _write(path: Path, text: str) -> None:
     path.parent.mkdir(mode=0o755, exist_ok=True)
     for old in path.parent.glob(f"{STEM}-*"):
         old.unlink(missing_ok=True)
-    scratch = path.with_suffix(".new")
-    scratch.write_text(text)
-    os.utime(scratch, (DATE_S, DATE_S))
-    scratch.replace(path)
+    replace_file(path, text.encode(), temporary=path.with_suffix(".new"), modified_s=DATE_S)
 
 
 def _drop_in_directory(unit_id: str) -> Path:

@@ -31,6 +31,7 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote, unquote
 
+from clussvc.linux.files import replace_file
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.resources.sdk.paths import addresses, link_from_disk, node_run_directory, on_disk
@@ -251,9 +252,7 @@ class SmbServer:
         before = self._holders()
         holders = smb_names.choose(state, online, before)
         if holders != before:
-            new = self.directory / "holders.new"
-            new.write_text(json.dumps(holders))
-            new.replace(self.directory / "holders")
+            replace_file(self.directory / "holders", json.dumps(holders).encode())
         return holders != before
 
     def _write_smb_conf(self) -> None:
@@ -264,9 +263,7 @@ class SmbServer:
         for name, text in (each for sections in files for each in sections[1:]):
             if holders.get(name.casefold()) in (None, _setting(text, "path")):
                 chosen.setdefault(name.casefold(), text)
-        new = self.directory / "smb.conf.new"
-        new.write_text("".join([(self.directory / "global").read_text(), *chosen.values()]))
-        new.replace(self.settings)
+        replace_file(self.settings, "".join([(self.directory / "global").read_text(), *chosen.values()]).encode())
 
 
 def server_at(resource: Resource) -> SmbServer:

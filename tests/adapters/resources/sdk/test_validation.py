@@ -55,7 +55,7 @@ def test_check_and_ready_of_the_template_script() -> None:
     assert () == call_check(SCRIPT, values)
     assert ("DelayMs is longer than a day",) == call_check(SCRIPT, {**values, "DelayMs": 90_000_000})
     assert () == call_ready(SCRIPT, values).problems
-    assert ("there is no folder /nosuch",) == call_ready(SCRIPT, {**values, "StateFile": "/nosuch/state"}).problems
+    assert ("there is no directory /nosuch",) == call_ready(SCRIPT, {**values, "StateFile": "/nosuch/state"}).problems
 
 
 def test_a_helper_of_a_script_is_not_mistaken_for_check_or_ready(tmp_path) -> None:
@@ -141,5 +141,5 @@ def test_missing_checks_users_groups_files_and_ports() -> None:
     assert (
         "there is no file /etc/nosuch on this node",
         "there is no user nosuch on this node",
-        "there is no group of users nosuch on this node",
+        "there is no user group nosuch on this node",
     ) == missing(users=["nosuch"], groups=["nosuch"], files=["/etc/nosuch"])

@@ -26,7 +26,7 @@ TYPES = [
     ("cupsd", "Print Spooler", {"Settings": ("MaxJobs 5",)}, {"Settings": ("MaxJob 5",)}, "Unknown directive MaxJob"),
     ("rabbitmqctl", "Message Queuing", {"Settings": ("heartbeat = 5",)}, {"Settings": ("hartbeat = 5",)}, "hartbeat"),
     ("rabbitmqctl", "Message Queuing", {}, {"Settings": ("heartbeat = soon",)}, "heartbeat"),
-    ("testparm", "File Share", {"ShareName": "a", "Path": "/srv"}, {"Path": "b", "disk": "/srv/a  b"}, "two blanks"),
+    ("testparm", "File Share", {"ShareName": "a", "Path": "/srv"}, {"Path": "b", "disk": "/srv/a  b"}, "two spaces"),
     (
         f"qemu-system-{platform.machine()}",
         "Virtual Machine",

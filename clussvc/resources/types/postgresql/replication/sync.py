@@ -37,7 +37,6 @@ from clussvc.resources.types.postgresql.replication.wal_floor import WalFloor
 from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, Row, Session, literal
 from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout, slot_of
 from clussvc.resources.types.postgresql.server.origin import unlogged_tables
-from clussvc.resources.types.postgresql.server.scram import scram_verifier
 
 POLL_INTERVAL_S: Final = 0.2
 FAST_POLL_INTERVAL_S: Final = 0.03
@@ -272,7 +271,8 @@ class SyncStandbyManager:
                 )
             self.query(QUIET)
             try:
-                self.query(replication_role_sql(password))
+                assert self._session is not None
+                self.query(replication_role_sql(self._session.scram_verifier(ROLE, password)))
             finally:
                 self.query("reset log_statement; reset log_min_duration_statement; reset log_min_error_statement")
             self._password = password, self.query(ROLE_STATE)
@@ -395,13 +395,13 @@ def create_slot_sql(node: str) -> str:
     return f"select pg_create_physical_replication_slot({slot}) where not exists ({there})"
 
 
-def replication_role_sql(password: str) -> str:
+def replication_role_sql(verifier: str) -> str:
     """Return the SQL that creates or resets the replication role, with the privileges that pg_rewind needs."""
     grants = "".join(f" grant execute on function pg_catalog.{each} to {ROLE};" for each in REWIND_FUNCTIONS)
     return (
         f"do $$ begin if not exists (select from pg_roles where rolname = '{ROLE}') then"
         f" create role {ROLE};{grants} end if; end $$;"
-        f" alter role {ROLE} login replication password {literal(scram_verifier(password))}"
+        f" alter role {ROLE} login replication password {literal(verifier)}"
     )
 
 

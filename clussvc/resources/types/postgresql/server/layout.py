@@ -33,6 +33,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc.linux.files import replace_file
 from clussvc.linux.process.tree import started_at
 from clussvc.linux.storage.file_systems import sync_mount_point
 from clussvc.model.errors import ClusterError
@@ -91,19 +92,9 @@ class ReplicaLayout:
 
     def write(self, name: str, text: str, *, durable: bool = False) -> None:
         """Atomically write a small file that only the server's user can read. ``durable`` also syncs it to disk."""
-        # The replica and the primary resource both write here.
+        # The replica and the primary resource both write here. A file left to root would fail every base backup.
         new = self.directory / f"{name}.{os.getpid()}-{threading.get_ident()}"
-        new.unlink(missing_ok=True)
-        with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
-            # At once: a file that a crash leaves owned by root would fail every base backup.
-            shutil.chown(new, self.user)
-            file.write(text)
-            file.flush()
-            if durable:
-                os.fsync(file.fileno())
-        os.replace(new, self.directory / name)
-        if durable:
-            sync_mount_point(str((self.directory / name).parent))
+        replace_file(self.directory / name, text.encode(), mode=0o600, durable=durable, temporary=new, owner=self.user)
 
     def prepare(self, password: str, clients: Sequence[str], *, readable: bool) -> None:
         """Create the directory, the password file for libpq, and the file with the client rules."""

@@ -57,14 +57,14 @@ def test_failures_report_their_cause(site, image):
     values = {"CommandLine": WEB, "Volumes": (".:/data",), "HealthCommand": "/busybox cat /data/index.html"}
     ill = site.online(site.resource("Container", Image=image, is_alive_interval_ms=500, **values))
     (site.disk / "index.html").unlink()
-    assert "its HealthCommand ends with 1: cat: can't open" in site.failure(ill)
+    assert "HealthCommand exited with status 1: cat: can't open" in site.failure(ill)
     site.kill(ill)
     assert left(site) == []
 
 
 def test_invalid_properties_are_refused():
     assert "leave --restart to the cluster" in refusal("Container", Image="a", Options="--restart=always")
-    assert "FOLDER:/INSIDE" in refusal("Container", Image="a", Volumes=("data",))
+    assert "DIRECTORY:/TARGET" in refusal("Container", Image="a", Volumes=("data",))
     assert "NAME=VALUE" in refusal("Container", Image="a", Environment=("A",))
 
 

@@ -77,10 +77,10 @@ def nowhere(machine: Machine) -> dict[str, object]:
         (empty, "has no file system that is known here"),
         (damaged, "e2fsck has found damage"),
         (too_small, "e2fsck has found damage"),
-        (mounted_already, "in use on this node already: it is mounted at"),
-        (folder_in_use, "is not empty; the mount would hide what is there (precious)"),
-        (of_another_kind, "holds ext4, and not xfs"),
-        (nowhere, "does not reach the disk"),
+        (mounted_already, "already in use on this node: it is mounted at"),
+        (folder_in_use, "is not empty; the mount would hide its contents (precious)"),
+        (of_another_kind, "holds ext4, but its property FileSystem is xfs"),
+        (nowhere, "cannot access the disk"),
     ],
 )
 def test_an_unusable_disk_is_refused_with_the_cause_and_released(machine: Machine, bad: object, said: str) -> None:
@@ -135,7 +135,7 @@ def test_damage_is_repaired_or_ignored_according_to_the_properties(machine: Mach
 
     failed = machine.driver.online(resource, epoch=2)
     assert "e2fsck has found damage" in failed.detail
-    assert "its own log is" in failed.detail and "ConditionalMount=0 mounts it as it is" in failed.detail
+    assert "its log is" in failed.detail and "ConditionalMount=0 mounts it as it is" in failed.detail
 
     assert ResourceState.ONLINE is machine.driver.online(machine.spec(disk, ConditionalMount=0), epoch=3).state
     machine.offline(resource, epoch=3)
@@ -161,7 +161,7 @@ def test_a_disk_without_a_reservation_needs_a_stored_signature(machine: Machine)
     try:
         resource = machine.spec(device)
         failed = machine.driver.online(resource)
-        assert f"the cluster does not take {device} for a disk of this resource" in failed.detail
+        assert f"the cluster did not accept {device} as the disk of this resource" in failed.detail
         noted = next(each for each in machine.driver.seen if isinstance(each, PropertyChanged))
         machine.terminate(resource)
         assert not machine.mounted()

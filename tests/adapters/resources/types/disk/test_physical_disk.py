@@ -130,7 +130,7 @@ def test_a_mount_that_vanishes_is_a_failure(machine: Machine) -> None:
     machine.run("umount", str(machine.point))
 
     assert ResourceState.FAILED is machine.driver.wait_state(resource, ResourceState.FAILED).state
-    assert any("was unmounted by somebody else" in str(each) for each in machine.driver.seen)
+    assert any("was unmounted outside the cluster" in str(each) for each in machine.driver.seen)
 
 
 def test_a_file_system_that_turns_read_only_is_a_failure(machine: Machine) -> None:
@@ -140,7 +140,7 @@ def test_a_file_system_that_turns_read_only_is_a_failure(machine: Machine) -> No
     machine.run("mount", "-o", "remount,ro", str(machine.point))
 
     assert ResourceState.FAILED is machine.driver.wait_state(resource, ResourceState.FAILED).state
-    assert any("the kernel writes no more" in str(each) for each in machine.driver.seen)
+    assert any("read-only, because" in str(each) for each in machine.driver.seen)
 
 
 def test_the_disk_is_identified_by_its_signature(machine: Machine) -> None:
@@ -155,7 +155,7 @@ def test_the_disk_is_identified_by_its_signature(machine: Machine) -> None:
     failed = machine.driver.online(machine.spec(disk, Signature=noted), epoch=2)
 
     assert ResourceState.FAILED is failed.state
-    assert f"and not {noted}" in failed.detail
+    assert f"instead of {noted}" in failed.detail
     uuid = failed.detail.split("Signature=")[1].strip()
     assert ResourceState.ONLINE is machine.driver.online(machine.spec(disk, Signature=uuid), epoch=3).state
     machine.terminate(resource, epoch=3)
@@ -183,7 +183,7 @@ def test_a_nested_mount_needs_a_dependency(machine: Machine) -> None:
     machine.driver.online(outer)
 
     refused = machine.driver.online(inner)
-    assert f"lies on the disk that is mounted at {machine.point}" in refused.detail
+    assert f"is on the disk that is mounted at {machine.point}" in refused.detail
 
     provider = ProviderSpec(name="outer", type="Physical Disk", private=outer.private)
     assert ResourceState.ONLINE is machine.driver.online(replace(inner, providers=(provider,)), epoch=2).state

@@ -225,7 +225,7 @@ def test_a_node_with_files_in_the_mount_point_is_not_ready(tmp_path: Path) -> No
 
     (tmp_path / "point" / ".keep").touch()
 
-    assert "is not empty; the mount would hide what is there (.keep)" in PhysicalDisk.ready(values)[0]
+    assert "is not empty; the mount would hide its contents (.keep)" in PhysicalDisk.ready(values)[0]
 
 
 @pytest.mark.skipif(not os.path.exists("/usr/lib/ocf/resource.d/heartbeat/Filesystem"), reason="needs resource-agents")

@@ -39,7 +39,7 @@ def test_messages_survive_a_kill_and_trigger_a_program(site):
     other = site.online(site.resource("Message Queuing", at=SECOND, Password="x", **full))
     assert "(Free disk space alarm" in site.driver.wait(ResourceLogged, lambda each: "is full" in each.text).text
     site.driver.send(OpenResource(spec=replace(other, private={**other.private, "FailIfFull": 1})))
-    assert "it is full and takes no messages (Free disk space alarm" in site.failure(other)
+    assert "the broker is full and accepts no messages (Free disk space alarm" in site.failure(other)
     site.kill(other)
 
     done = site.disk / "done"
@@ -56,7 +56,7 @@ def test_messages_survive_a_kill_and_trigger_a_program(site):
     wait_until(lambda: "two" in done.read_text(), "the last message is handled")
     assert done.read_text() == "one nobody\ntwo nobody\n"
     failed = site.run(sys.executable, "-c", CLIENT + FAILED)
-    assert failed == "bad exit status 3\nslow it has not ended within its TimeLimit of 3 s"
+    assert failed == "bad exit status 3\nslow it exceeded its TimeLimit of 3 s"
 
     site.run(site.disk / "queues/rabbitmqctl", "delete_queue", "orders")
     assert "the queue orders was deleted" in site.failure(trigger)

@@ -43,7 +43,7 @@ def test_an_error_of_kea_is_reported(site):
 @pytest.mark.parametrize(
     ("values", "said"),
     [
-        ({"Scopes": ("10.77.0.0/24 10.78.0.1-10.78.0.9",)}, "no range within"),
+        ({"Scopes": ("10.77.0.0/24 10.78.0.1-10.78.0.9",)}, "not a range within"),
         ({"Scopes": ("10.77.0.120-10.77.0.129",)}, "write a scope such as"),
         ({"Scopes": (SCOPE, "10.77.0.0/16")}, "overlaps"),
         ({"Reservations": ("02:00:00:00:00:01=10.1.1.1",)}, "within a scope"),

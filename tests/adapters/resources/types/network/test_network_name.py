@@ -83,9 +83,7 @@ def test_the_name_aliases_and_services_are_published(driver: Driver, server: Nam
         (ADDRESS, "PTR"): ["fs1.corp.test."],
     }
     # This server has no reverse zone for the IPv6 address, which causes only a warning.
-    assert f"the name of the address {SIX} was not changed: the DNS server 127.0.0.1 is not responsible" in log_text(
-        driver
-    )
+    assert f"the PTR record of {SIX} was not changed: the DNS server 127.0.0.1 is not authoritative" in log_text(driver)
     assert expected == {asked: server.ask(*asked) for asked in expected}
 
     offline(driver, name, StateChangeReason.MOVE)
@@ -114,7 +112,7 @@ def test_a_name_that_is_in_use_is_refused(driver: Driver, server: NameServer, re
     failed = driver.online(named(where(server), "taken", Aliases=("free",), RequireDNS=required))
 
     assert ResourceState.FAILED is failed.state
-    assert "somebody else has the name taken.corp.test (A 10.77.0.99)" in failed.detail
+    assert "the name taken.corp.test is already in use (A 10.77.0.99)" in failed.detail
     assert ["10.77.0.99"] == server.ask("taken.corp.test")
     assert [] == server.ask("free.corp.test", "CNAME")
 
@@ -136,7 +134,7 @@ def test_a_taken_alias_is_a_warning_until_it_is_free(driver: Driver, server: Nam
     assert ResourceState.ONLINE is driver.online(named(where(server), Aliases=("free", "taken"), RequireDNS=1)).state
 
     (warning,) = [each for each in driver.seen if isinstance(each, WarningChanged)]
-    assert "somebody else has the name taken.corp.test (A 10.77.0.99)" in warning.text
+    assert "the name taken.corp.test is already in use (A 10.77.0.99)" in warning.text
     assert ["10.77.0.99"] == server.ask("taken.corp.test")
     assert ["fs1.corp.test."] == server.ask("free.corp.test", "CNAME")
     change_by_hand(server, "taken", "A")
@@ -164,7 +162,7 @@ def test_servers_that_are_set_while_it_is_online_are_used_at_once(driver: Driver
     driver.send(OpenResource(spec=named(where(server), key="cluster:AAAA", RequireDNS=1)))
     assert "another secret" in driver.wait(ReloadFailed).text
     driver.send(OpenResource(spec=named(where(server), "taken")))
-    assert "somebody else has the name taken" in driver.wait(ReloadFailed).text
+    assert "the name taken.corp.test is already in use" in driver.wait(ReloadFailed).text
 
 
 @needs_server
@@ -280,7 +278,7 @@ def test_ownership_of_a_name(server: NameServer) -> None:
         server.ask("new.corp.test", "CNAME"),
     )
     publisher(server, name="hand", addresses=("10.77.0.200",)).publish()
-    with pytest.raises(ClusterError, match="somebody else has the name fs1"):
+    with pytest.raises(ClusterError, match=r"the name fs1\.corp\.test is already in use"):
         publisher(server).publish()
     publisher(server).withdraw()
     assert ["10.77.0.10"] == server.ask("fs1.corp.test")
@@ -294,8 +292,8 @@ def test_ownership_of_a_name(server: NameServer) -> None:
         ({"key": f"guest:{SECRET}"}, "refuses the change"),
         ({"key": f"nobody:{SECRET}"}, "does not know the key"),
         ({"key": "cluster:AAAA"}, "another secret"),
-        ({"suffix": "other.test"}, "is not responsible for fs1.other.test"),
-        ({"suffix": ".".join(["x" * 60] * 5)}, "cannot stand in the DNS"),
+        ({"suffix": "other.test"}, "is not authoritative for fs1.other.test"),
+        ({"suffix": ".".join(["x" * 60] * 5)}, "is not a valid DNS name"),
     ],
 )
 def test_a_refused_update_is_reported(server: NameServer, changes: dict[str, str], words: str) -> None:

@@ -112,7 +112,7 @@ def test_a_service_that_vanishes_is_noticed(driver: Driver, tmp_path) -> None:
     state.unlink()
 
     detail = driver.wait_state(resource, ResourceState.FAILED).detail
-    assert "monitor of the agent ocf:heartbeat:Dummy answers 7 (not running): No process state file found" in detail
+    assert "monitor of the agent ocf:heartbeat:Dummy returned 7 (not running): No process state file found" in detail
     driver.send(TerminateResource(resource=resource.resource, epoch=1))
     driver.wait_state(resource, ResourceState.OFFLINE)
     assert ResourceState.ONLINE is driver.online(resource, epoch=2).state
@@ -152,14 +152,14 @@ def test_ipaddr2_adds_and_removes_an_address(tmp_path) -> None:
 @pytest.mark.parametrize(
     ("values", "words"),
     [
-        ({"Agent": "Dummy", "colour": "red"}, "colour is no parameter of the agent ocf:heartbeat:Dummy, which has"),
+        ({"Agent": "Dummy", "colour": "red"}, "colour is not a parameter of the agent ocf:heartbeat:Dummy, which has"),
         ({"Agent": "IPaddr2"}, "ip is required"),
-        ({"Agent": "Delay", "startdelay": "soon"}, "wants a number"),
-        ({"Agent": "IPaddr2", "ip": "192.0.2.1", "lvs_support": "perhaps"}, "wants true or false"),
+        ({"Agent": "Delay", "startdelay": "soon"}, "requires a number"),
+        ({"Agent": "IPaddr2", "ip": "192.0.2.1", "lvs_support": "perhaps"}, "requires true or false"),
         ({"Agent": "../../../bin/true"}, "name an agent as ocf:heartbeat:IPaddr2"),
         ({"Agent": "galera", "wsrep_cluster_address": "gcomm://a"}, "asking Pacemaker"),
         ({"Agent": "pgsql", "rep_mode": "sync"}, "take the type PostgreSQL Copy"),
-        ({"Agent": "Dummy", "state": "/proc/nosuch/state"}, "does not take these values"),
+        ({"Agent": "Dummy", "state": "/proc/nosuch/state"}, "rejects these values"),
     ],
 )  # fmt: skip
 def test_values_are_validated_by_the_agent(values, words: str) -> None:
@@ -178,13 +178,13 @@ def test_a_node_without_the_agent_is_not_ready() -> None:
 @pytest.mark.parametrize(
     ("pieces", "words"),
     [
-        ({"start": "echo ocf-exit-reason:no licence >&2; exit 5"}, "5 (something is not installed): no licence"),
-        ({"start": "printf 'K\\366ln\\n'; exit 1"}, "1 (an error): K�ln"),
-        ({"start": "kill -9 $$"}, "ended by signal 9"),
+        ({"start": "echo ocf-exit-reason:no licence >&2; exit 5"}, "5 (not installed): no licence"),
+        ({"start": "printf 'K\\366ln\\n'; exit 1"}, "1 (generic error): K�ln"),
+        ({"start": "kill -9 $$"}, "killed by signal 9"),
         ({"start": "exit 0"}, "7 (not running)"),
-        ({"start": "head -c 1000000000 /dev/zero; echo; echo enough; exit 1"}, "1 (an error): enough"),
-        ({"start": "crm_simulate -L >/dev/null 2>&1; exit 1"}, "it has asked Pacemaker, which does not run here: crm"),
-        ({"start": "exit 200"}, "200 (no answer that OCF knows)"),
+        ({"start": "head -c 1000000000 /dev/zero; echo; echo enough; exit 1"}, "1 (generic error): enough"),
+        ({"start": "crm_simulate -L >/dev/null 2>&1; exit 1"}, "it sent a query that only Pacemaker can answer: crm"),
+        ({"start": "exit 200"}, "200 (not an OCF status)"),
     ],
 )  # fmt: skip
 def test_a_failed_start_reports_the_reason(driven: Driver, agent, pieces, words: str) -> None:
@@ -242,7 +242,7 @@ def test_a_successful_stop_is_not_trusted_while_the_service_runs(driven: Driver,
     resource = spec("a", "OCF Agent", **agent(stop=f'[ -e {lets_go} ] && rm -f "$OCF_RESKEY_state"; exit 0'))
     assert ResourceState.ONLINE is driven.online(resource).state
 
-    assert "answers 0 (running)" in take_offline(driven, resource)
+    assert "returned 0 (running)" in take_offline(driven, resource)
 
     lets_go.touch()
     driven.send(TerminateResource(resource=resource.resource, epoch=1))
@@ -259,7 +259,7 @@ def test_a_successful_stop_is_trusted_after_a_kill(driven: Driver, agent, tmp_pa
 
     os.kill(read_pid(Path(own)), 9)
 
-    assert "1 (an error)" in driven.wait_state(resource, ResourceState.FAILED).detail
+    assert "1 (generic error)" in driven.wait_state(resource, ResourceState.FAILED).detail
     driven.send(TerminateResource(resource=resource.resource, epoch=1))
     assert "" == driven.wait_state(resource, ResourceState.OFFLINE, ResourceState.FAILED).detail
     assert ResourceState.ONLINE is driven.online(resource, epoch=2).state
@@ -272,8 +272,8 @@ def test_a_successful_stop_is_trusted_after_a_kill(driven: Driver, agent, tmp_pa
         (metadata().encode("utf-16"), {}, "cannot be used"),
         (metadata(parameters='<parameter name="a;rm b"/>').encode(), {}, "name a parameter 'a;rm b'"),
         (b'<!DOCTYPE x [<!ENTITY a "b">]><resource-agent/>', {}, "define entities"),
-        (b"", {"meta": "head -c 1000000000 /dev/zero"}, "prints metadata without end"),
-        (b"", {"meta": "exit 3"}, "3 (an action that it does not know)"),
+        (b"", {"meta": "head -c 1000000000 /dev/zero"}, "prints endless metadata"),
+        (b"", {"meta": "exit 3"}, "3 (unimplemented action)"),
         (b"", {"meta": "sleep 1000"}, "did not end within"),
     ],
 )
@@ -299,7 +299,7 @@ def test_validation_leaves_no_process(agent, tmp_path) -> None:
     """A background process of validate-all is killed when the action ends."""
     values = agent(validate=f"setsid sleep 1000 & echo $! >{tmp_path}/pid; exit 6")
 
-    assert "6 (wrongly configured)" in "".join(call_check(TYPE, values))
+    assert "6 (not configured)" in "".join(call_check(TYPE, values))
     assert not alive(read_pid(tmp_path / "pid"))
 
 
@@ -317,7 +317,7 @@ def test_deeper_monitor_checks_count_once_they_have_succeeded(driven: Driver, ag
     driven.send(OpenResource(spec=resource))
     assert ResourceState.ONLINE is driven.online(resource, epoch=2).state
     well.unlink()
-    assert "1 (an error)" in driven.wait_state(resource, ResourceState.FAILED).detail
+    assert "1 (generic error)" in driven.wait_state(resource, ResourceState.FAILED).detail
 
 
 def test_reloadable_parameters_need_no_restart(driven: Driver, agent, tmp_path) -> None:

@@ -268,7 +268,7 @@ def _second_server(folder: Path) -> None:
 
 BAD = [
     (lambda folder: shutil.rmtree(folder / "data"), "is its disk mounted?"),
-    (lambda folder: (folder / "data" / "PG_VERSION").unlink(), "name the folder that has PG_VERSION"),
+    (lambda folder: (folder / "data" / "PG_VERSION").unlink(), "name the directory that has PG_VERSION"),
     (_other_version, "install postgresql-9.6 here"),
     (lambda folder: (folder / "data" / "postgresql.conf").unlink(), "/etc/postgresql"),
     (lambda folder: os.chown(folder / "data", 1, 1), "chown -R postgres"),
@@ -405,9 +405,9 @@ def test_crash_recovery_after_a_backend_crash_is_not_a_failure(driver: Driver, f
 
 VALUES = [
     ({"DataFolder": "/srv/sql/data"}, ""),
-    ({"DataFolder": "../data"}, "give a folder of its own"),
-    ({"DataFolder": "/"}, "give a folder of its own"),
-    ({"DataFolder": "/" + "x" * 100}, "no socket can be in it"),
+    ({"DataFolder": "../data"}, "give a dedicated directory"),
+    ({"DataFolder": "/"}, "give a dedicated directory"),
+    ({"DataFolder": "/" + "x" * 100}, "cannot hold a socket"),
     ({"StopMode": "slow"}, "fast, smart, immediate"),
     ({"User": "root"}, "ordinary user"),
     ({"ProgramFolder": "bin"}, "absolute path"),

@@ -69,4 +69,4 @@ def test_two_spoolers_share_a_node_and_refuse_remote_administration(site):
 def test_invalid_properties_are_refused(site):
     assert "192.0.2.0/24" in refusal("Print Spooler", Clients=("everybody",))
     assert "line breaks" in refusal("Print Spooler", DefaultSpoolDirectory="a\nUser root")
-    assert "cannot be made" in site.fails(site.resource("Print Spooler", DefaultSpoolDirectory="no/where"))
+    assert "cannot be created" in site.fails(site.resource("Print Spooler", DefaultSpoolDirectory="no/where"))

@@ -70,7 +70,7 @@ def test_failing_online_reports_the_reason(driver: Driver) -> None:
     failed = driver.online(res)
 
     assert ResourceState.FAILED is failed.state
-    assert "online fails because FailOn says so" in failed.detail
+    assert "online fails because FailOn names it" in failed.detail
     assert "template.py, line" in failed.detail
 
 
@@ -112,7 +112,7 @@ def test_bad_scripts_fail_with_the_reason(driver: Driver, tmp_path: Path, text: 
     ("content", "way_out"),
     [
         ("# Köln\nX = 1\n".encode("utf-16"), "save it as UTF-8"),
-        (MAGIC_NUMBER + bytes(12) + b"compiled", "it is a compiled one; name its source"),
+        (MAGIC_NUMBER + bytes(12) + b"compiled", "it is compiled; give the path of its source"),
     ],
 )
 def test_a_script_that_is_not_text_is_reported(driver: Driver, tmp_path: Path, content: bytes, way_out: str) -> None:

@@ -146,7 +146,7 @@ def test_synced_folder_is_copied_to_the_other_nodes(site):
     (on_a, a), (on_b, b) = on("A"), on("B")
     for name in (".synced", "page", "old"):
         (a / name).write_text("1")
-    assert "has not got the folder" in site.fails(on_b)
+    assert "has never received the directory" in site.fails(on_b)
     site.online(on_a)
     wait_until((b / ".synced").exists, "the first round is over")
     (a / "page").write_text("2")

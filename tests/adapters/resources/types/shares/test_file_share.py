@@ -169,7 +169,8 @@ def test_only_a_second_share_at_one_address_needs_a_file_server(site: Site) -> N
     refused = site.driver.online(site.share("more", alone=True))
     assert ResourceState.FAILED is refused.state
     assert (
-        f"another resource runs the server at {FIRST}: let all shares there depend on one File Server" in refused.detail
+        f"another resource runs the server at {FIRST}: make all shares there depend on one File Server"
+        in refused.detail
     )
 
     subprocess.run(
@@ -216,7 +217,7 @@ def test_subdirectory_shares_are_added_and_removed_automatically(site: Site) -> 
     online(site, site.server(), site.share("homes-of-all", ShareSubDirs=1, HideSubDirShares=1))
     site.add_user("games")
     told = [each.text for each in site.driver.seen if isinstance(each, ResourceLogged)]
-    assert ["the folder '50%' is not shared: the name of a share cannot have '%' in it"] == told
+    assert ["the directory '50%' is not shared: the name of a share cannot have '%' in it"] == told
 
     assert "blocks available" in site.client("anna$", "ls")
     assert "BAD_NETWORK_NAME" in site.client("otto$", "ls")
@@ -248,7 +249,7 @@ def test_no_subdirectory_name_harms_the_server(site: Site, homes_first: bool) ->
 
     running = {"disk": site.disk, "online": True, "Path": "data"}
     server = replace(SERVER, private={"StateFolder": f".samba-{FIRST}"})
-    assert "has a share 'ALL' already" in rejected("File Share", upon=(server,), ShareName="ALL", **running)
+    assert "already has a share 'ALL'" in rejected("File Share", upon=(server,), ShareName="ALL", **running)
     assert "" == rejected("File Share", upon=(server,), ShareName="anna", **running)
 
 
@@ -288,11 +289,11 @@ def test_every_subdirectory_that_is_not_shared_is_reported(site: Site) -> None:
     def logged() -> list[str]:
         return [each.text for each in site.driver.seen if isinstance(each, ResourceLogged)]
 
-    if not any("more folders" in each for each in logged()):
-        site.driver.wait(ResourceLogged, lambda each: "more folders" in each.text)
+    if not any("more directories" in each for each in logged()):
+        site.driver.wait(ResourceLogged, lambda each: "more directories" in each.text)
     problems = {problem for text in logged() for problem in text.split("; ")}
     assert {
-        f"the folder '{name}' is not shared: the name of a share cannot have '%' in it" for name in names
+        f"the directory '{name}' is not shared: the name of a share cannot have '%' in it" for name in names
     } < problems
     assert any(r"'a\x20\x20b' is not shared" in each for each in problems)
 
@@ -339,8 +340,8 @@ def test_special_characters_in_a_remark_are_shown_literally(site: Site) -> None:
 def test_a_share_that_cannot_be_served_fails_with_the_cause(site: Site) -> None:
     online(site, site.server(), site.share("docs"))
     for resource, why in (
-        (site.share("lost", Path="nowhere"), f"there is no folder {site.disk}/nowhere"),
-        (replace(site.share("twice"), private={"ShareName": "DOCS", "Path": "data"}), "has a share 'DOCS' already"),
+        (site.share("lost", Path="nowhere"), f"there is no directory {site.disk}/nowhere"),
+        (replace(site.share("twice"), private={"ShareName": "DOCS", "Path": "data"}), "already has the name 'DOCS'"),
         (site.share("who", Security=("no-such-user", "grant", "F")), "there is no user no-such-user on this node"),
         (site.share("elsewhere", SECOND), "its File Server does not run on this node"),
         (replace(site.share("bare", alone=True), providers=()), "depends on no Physical Disk"),

@@ -83,7 +83,7 @@ def test_handles_stay_with_their_share(site):
 def test_a_removed_directory_does_not_fail_the_other_shares(site):
     nfs = site.online(share(site, FurtherShares=("pub=pub",), looks_alive_interval_ms=100))
     (site.disk / "pub").rename(site.disk / "renamed")
-    site.driver.wait(ResourceLogged, lambda each: "are gone, and exported when back" in each.text)
+    site.driver.wait(ResourceLogged, lambda each: "are gone, and will be exported" in each.text)
     site.kill(nfs)
     site.online(nfs)
     assert read(site, "data") == "data"

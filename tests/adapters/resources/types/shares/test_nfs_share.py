@@ -152,7 +152,7 @@ def test_a_client_with_locks_has_its_grace_period(site: Site) -> None:
 def test_a_missing_directory_fails_with_the_cause(site: Site) -> None:
     failed = site.driver.online(site.share(Path="nowhere"))
     assert ResourceState.FAILED is failed.state
-    assert f"there is no folder {site.disk}/nowhere" in failed.detail
+    assert f"there is no directory {site.disk}/nowhere" in failed.detail
 
 
 WRONG = {

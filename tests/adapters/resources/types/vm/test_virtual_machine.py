@@ -188,7 +188,7 @@ def test_a_running_guest_never_gets_another_disk(move, change):
         move.vm = replace(move.vm, private={**move.vm.private, "Disks": before["Disks"]})
     move.send()
     said = move.old.next(lambda each: move.warns(each) or isinstance(each, PropertyChanged))
-    assert "cannot be moved while it runs" in getattr(said, "text", "it was sent")
+    assert "live migration is not possible" in getattr(said, "text", "it was sent")
     move.released()
     assert move.assign() == COLD
 
