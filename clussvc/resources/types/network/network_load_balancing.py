@@ -31,8 +31,7 @@ from clussvc.model.resources.resource_type import DWORD_MAX, ExclusiveClaim, Pro
 from clussvc.nlb.config.parameters import CLUSTER_DEFAULTS
 from clussvc.nlb.config.properties import TYPE_NAME, NlbProperties, read_properties
 from clussvc.nlb.host.control_socket import HostConnection
-from clussvc.nlb.nic import interface
-from clussvc.nlb.nic import sysctl
+from clussvc.nlb.nic import interface, sysctl
 from clussvc.nlb.protocol.heartbeat import MTU_MIN
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Process, Resource, ResourceType

@@ -57,8 +57,8 @@ _CONNECTION_PARAMETERS: Final = {
     "gssencmode": "disable",
 }
 _TOO_MANY_CONNECTIONS: Final = "53300"
-_SERVER_ERROR: Final = re.compile(r": +([0-9A-Z]{5}): (.*)")
-"""The SQLSTATE and the message in a verbose error of libpq."""
+_SERVER_ERROR: Final = re.compile(r":  ([0-9A-Z]{5}): (.*)")
+"""The SQLSTATE and the message in a verbose error of libpq. Two spaces follow the severity."""
 _PQERRORS_VERBOSE: Final = 2
 _POLL_MAX_S: Final = 3_600.0
 """Longer waits are split, because the timeout of poll(2) is a 32-bit number of milliseconds."""

@@ -33,9 +33,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.linux.files import replace_file
+from clussvc.linux.files import replace_file, sync_directory
 from clussvc.linux.process.tree import started_at
-from clussvc.linux.storage.file_systems import sync_mount_point
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.base import STILL_RUNNING
 from clussvc.resources.types.postgresql.server import data_directory
@@ -161,7 +160,7 @@ class ReplicaLayout:
     def clear_standby_mark(self) -> None:
         """Remove the standby mark, before the cluster itself promotes, rewinds or replaces the data."""
         (self.directory / "follows").unlink(missing_ok=True)
-        sync_mount_point(str(self.directory))
+        sync_directory(self.directory)
 
     def refuse_if_promoted(self) -> None:
         """Raise ClusterError(``data-unusable``) if the standby was promoted outside the cluster."""

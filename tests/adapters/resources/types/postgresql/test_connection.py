@@ -58,15 +58,14 @@ def test_a_failed_query_leaves_the_session_usable(server):
 
 
 def test_refused_connections_are_told_apart_by_their_code(server):
-    def code(directory, user):
-        with pytest.raises(ClusterError) as raised, contextlib.ExitStack() as sessions:
-            for _ in range(11):
-                sessions.enter_context(Session(directory, PORT, user))
-        return raised.value.code
+    def refusal(directory, user):
+        with contextlib.ExitStack() as sessions, pytest.raises(ClusterError) as raised:
+            [sessions.enter_context(Session(directory, PORT, user)) for _ in range(11)]
+        return raised.value.code, raised.value.message
 
-    assert code(server / "none", "postgres") == "no-answer"
-    assert code(server, "stranger") == "query-failed"
-    assert code(server, "postgres") == SERVER_FULL
+    assert refusal(server / "none", "postgres")[0] == "no-answer"
+    assert refusal(server, "stranger") == ("query-failed", 'role "stranger" does not exist')
+    assert refusal(server, "postgres") == (SERVER_FULL, "sorry, too many clients already")
 
 
 @contextlib.contextmanager
