@@ -218,9 +218,7 @@ class NetworkLoadBalancing(ResourceType):
             "vips": [str(vip) for vip in instance.cluster.all_vips],
         }
         self.resource.remember(self._undo_record)
-        sysctl.acquire_settings(
-            directory, self.resource.id, sysctl.settings_for(link, links(), instance.cluster)
-        )
+        sysctl.acquire_settings(directory, self.resource.id, sysctl.settings_for(link, links(), instance.cluster))
         self._process = self.resource.start_process(
             [sys.executable, "-m", HOST_PROCESS, "--resource", self.resource.id, "--interface", link.name]
         )
