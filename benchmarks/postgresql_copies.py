@@ -88,7 +88,7 @@ def cost(profile: str, pairs: int) -> None:
                 signal_all(monitors, signal.SIGSTOP if turn % 2 else signal.SIGCONT)
         assert not busy.returncode
         lines = next(lab.folder.glob("pgbench_log.*")).read_text().splitlines()
-        assert "no commit waits" not in lab[1].log.read_text(), "a copy fell out of step"
+        assert "commits no longer wait" not in lab[1].log.read_text(), "a copy fell out of step"
     done = Counter(int(line.split()[4]) - first_s for line in lines)
     ours, alone = ([done[2 * pair + odd] for pair in range(pairs)] for odd in (0, 1))
     costs = [100 * (theirs - mine) / statistics.mean(alone) for mine, theirs in zip(ours, alone, strict=True)]

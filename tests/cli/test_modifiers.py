@@ -171,7 +171,7 @@ def test_dest_limits_a_command_to_one_host(run):
 def test_ending_maintenance_mode_that_is_not_on_is_reported(run):
     run("cluster group WEB /hold")
 
-    assert "has no hold of its own" in run("cluster /hold:off")[1]
+    assert "is not in maintenance mode itself" in run("cluster /hold:off")[1]
     assert "The hold is over" in run("cluster group WEB /hold:off")[1]
 
 

@@ -160,7 +160,7 @@ def test_negative_colocation_becomes_anti_affinity():
     ("said", "words"),
     [
         (cib('<primitive id="f" class="stonith" type="fence_apc"/>'), "cluster fence NAME /create"),
-        (cib(agent("g", kind="galera")), "asking Pacemaker"),
+        (cib(agent("g", kind="galera")), "Pacemaker's node attributes"),
         (cib(f'<master id="m">{agent("p", kind="pgsql")}</master>'), "postgresql-copies"),
         (cib(f'<master id="m">{agent("p")}{values(master_max=2)}</master>'), "exactly one copy"),
         (cib(f'<clone id="m">{agent("p")}{values(globally_unique="true")}</clone>'), "all are alike"),

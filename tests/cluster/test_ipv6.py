@@ -123,7 +123,7 @@ def test_ping_targets(cluster: Cluster) -> None:
     first.heal(SIX)
     everything_works(cluster)
     refused = first.cluster("net", HEART, "/priv", "PingTargets=10.77.0.1")
-    assert "no node has one of these on this network" in refused.stderr
+    assert "no node has such an address on this network" in refused.stderr
     cluster.command("net", HEART, "/priv:PingTargets", "/usedefault")
 
 

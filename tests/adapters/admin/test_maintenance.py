@@ -79,5 +79,5 @@ def test_after_a_key_rotation_the_old_authority_cannot_issue_administrators(plac
     place.access.execute(RotateKeys(number=1))
     assert remote(noted).call("Cluster", "version")
     for each in (unknown, remote(promoted)):
-        with pytest.raises(CommandRefused, match=r"was revoked|may not do this"):
+        with pytest.raises(CommandRefused, match=r"was revoked|is not permitted to do this"):
             each.call("Cluster", "version")

@@ -212,7 +212,7 @@ def test_another_user_is_refused_on_the_socket() -> None:
             said = as_nobody(path)
 
     assert said.startswith("CommandRefused"), said
-    assert "may not do this" in said
+    assert "is not permitted to do this" in said
 
 
 def test_a_second_server_does_not_take_over_a_live_socket(place: AdminFixture) -> None:

@@ -76,7 +76,7 @@ def test_a_new_file_is_made_and_is_the_clusters_from_then_on(file: NodeConfig, t
     check_identity(device, quorum, CLUSTER_ID)
     for other, cluster, words in (
         (quorum, "another", "of cluster 'PAYROLL'"),
-        (replace(quorum, disk="0" * 16), CLUSTER_ID, "prepared for it, and that it does not use"),
+        (replace(quorum, disk="0" * 16), CLUSTER_ID, "prepared for it and is not in use"),
         (replace(quorum, reservations=True), CLUSTER_ID, "connect it in the same way"),
     ):
         with pytest.raises(ClusterError) as caught:

@@ -300,9 +300,9 @@ def other_cluster(block: Superblock) -> Superblock:
 @pytest.mark.parametrize(
     ("change", "words"),
     [
-        (other_preparation, ["prepared for it, and that it does not use"]),
-        (older_generation, ["its quorum number 4, and it has number 5 now"]),
-        (newer_generation, ["its quorum number 6, and this node knows of no later one than", "Start any other node"]),
+        (other_preparation, ["prepared for it and is not in use"]),
+        (older_generation, ["its quorum generation 4; the current generation is 5"]),
+        (newer_generation, ["its quorum generation 6; this node only knows generation", "Start any other node"]),
         (other_cluster, ["of cluster 'OTHER'", "clussvc run /forcequorum:", "cluster node /forcecleanup"]),
         (erased, ["no quorum disk was prepared there", "clussvc run /forcequorum:"]),
     ],
@@ -319,13 +319,13 @@ def test_another_disk_is_not_taken_for_the_clusters(
     with pytest.raises(ClusterError) as caught:
         check_identity(disk.open(1), quorum, OURS)
     assert caught.value.code == "device-unsuitable"
-    expected = [*words, "same disk under that name", "'quorum_device' in this node's file"]
+    expected = [*words, "same disk under that name", "'quorum_device' in this node's configuration file"]
     assert all(word in caught.value.message for word in expected), caught.value.message
 
 
 def test_a_disk_that_has_become_smaller_is_another_one(disk: MemoryDisk, quorum: Quorum) -> None:
     del disk.content[-SECTOR_BYTES:]
-    with pytest.raises(ClusterError, match="was made smaller") as caught:
+    with pytest.raises(ClusterError, match="was shrunk") as caught:
         check_identity(disk.open(1), quorum, OURS)
     assert caught.value.code == "device-unsuitable"
 

@@ -130,7 +130,10 @@ def test_a_new_service_that_two_people_edit(cluster, page):
         sees(page, f"NODE1 {state}")
         expect(page.locator("dialog")).to_have_count(0)
         picture(page, step)
-    for step, said in (("Hold for an hour", "is held until"), ("End the hold", "is held no more")):
+    for step, said in (
+        ("Hold for an hour", "is in maintenance mode until"),
+        ("End the hold", "is no longer in maintenance mode"),
+    ):
         press(page, step)
         sees(page, said, "dialog")
         press(page, "Do it")

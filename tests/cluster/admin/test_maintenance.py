@@ -14,7 +14,7 @@ def test_what_dies_during_a_hold_is_restarted_when_its_time_is_over(cluster):
     first = cluster.lab[1]
     known = len(first.log.read_text())
     cluster.command("group", GROUP, "/hold:1h")
-    assert "is held until" in cluster.command("explain")
+    assert "is in maintenance mode until" in cluster.command("explain")
     os.kill(cluster.process(first, WORKER), signal.SIGKILL)
     eventually(lambda: "counts for nothing" in first.log.read_text()[known:], "the end is noticed")
     assert cluster.process(first, WORKER) is None

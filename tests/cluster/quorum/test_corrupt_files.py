@@ -89,7 +89,7 @@ def evict_and_join_anew(cluster: Cluster, node: Node) -> None:
 
 def says_how_to_join_anew(said: str, node: Node) -> bool:
     """Whether each step of the way out is named."""
-    steps = ("evict the node from the cluster", "/evict", "cluster node /forcecleanup", "join anew")
+    steps = ("evict the node from the cluster", "/evict", "cluster node /forcecleanup", "add it again")
     return str(node.data) in said and all(step in said for step in steps)
 
 
@@ -212,7 +212,7 @@ def test_a_copy_of_another_nodes_log_is_refused(cluster: Cluster) -> None:
         shutil.copyfile(cluster.lab[2].data / "log" / JOURNAL_NAME, own)
         said = refusal(node)
         assert "belongs to node" in said
-        assert "own data folder" in said and "cluster node /forcecleanup" in said
+        assert "own data directory" in said and "cluster node /forcecleanup" in said
         own.write_bytes(kept)
         node.start_service()
         cluster.wait_all_up()

@@ -30,7 +30,7 @@ def test_a_forced_node_gets_the_group_once():
     happen(world, "NODE1 dies")
     world.settle()
     assert None is world.config.groups["MAIN"].owned
-    assert "no copy of it is online" in refusal(world, ForcePrimary(resource="LEAD", node=1))
+    assert "no replica is online" in refusal(world, ForcePrimary(resource="LEAD", node=1))
 
     world.do(ForcePrimary(resource="LEAD", node=2))
     world.settle()
@@ -50,8 +50,8 @@ def test_forcing_the_waiting_owner_starts_the_group_again():
 
 def test_level_1_applies_these_updates_as_it_always_did():
     world = world_of({"NODE1": -1}, level=1, state="Failed")
-    assert "Nobody has led" in refusal(world, ForcePrimary(resource="LEAD", node=1))
-    assert "in step with itself" in refusal(world, SetSyncSet(resource="LEAD", node=1, epoch=1, term=0, nodes=()))
+    assert "has never had a primary" in refusal(world, ForcePrimary(resource="LEAD", node=1))
+    assert "must contain the primary" in refusal(world, SetSyncSet(resource="LEAD", node=1, epoch=1, term=0, nodes=()))
 
 
 def test_a_move_to_a_node_that_is_not_a_candidate_is_refused():

@@ -67,9 +67,19 @@ def diagnosis(known: HeartbeatTable, abilities: HealthProbe, now_ms: int) -> str
             ("hears no heartbeat", "UDP port"),
         ),
         ({"heard": (PeerReport(node=N1, boot=0, seq=0, silent_ms=900),)}, HEALTHY, 100, ()),
-        ({"ailment": HealthFault.UNWRITABLE}, HEALTHY, 100, ("NODE2 cannot act: its data folder cannot be written",)),
-        ({"ailment": HealthFault.DEAF}, CLOSED, 100, ("nothing of the log reaches it", "TCP port 3343")),
-        ({"ailment": HealthFault.DEAF}, CLOSED, 60_000, ("nothing of the log reaches it", "has let go of everything")),
+        ({"ailment": HealthFault.UNWRITABLE}, HEALTHY, 100, ("NODE2 cannot act: its data directory is not writable",)),
+        (
+            {"ailment": HealthFault.DEAF},
+            CLOSED,
+            100,
+            ("it receives no messages of the replicated log", "TCP port 3343"),
+        ),
+        (
+            {"ailment": HealthFault.DEAF},
+            CLOSED,
+            60_000,
+            ("it receives no messages of the replicated log", "has let go of everything"),
+        ),
     ],
 )
 def test_a_trouble_names_the_node_and_what_is_closed(
@@ -132,7 +142,7 @@ def test_a_trouble_is_news_once() -> None:
         # It says itself that the log reaches it, both ways.
         ({"fit": True}, CLOSED, 5, None),
         ({"fit": True}, HEALTHY, 6, "does not keep up"),
-        ({"ailment": HealthFault.UNWRITABLE}, HEALTHY, 5, "its data folder cannot be written"),
+        ({"ailment": HealthFault.UNWRITABLE}, HEALTHY, 5, "its data directory is not writable"),
     ],
 )
 def test_who_cannot_act_is_given_nothing(

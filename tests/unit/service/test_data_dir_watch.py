@@ -39,6 +39,6 @@ def test_syncing_a_deleted_journal_fails(tmp_path: Path) -> None:
     file.sync()
     path.unlink()
     file.write(b"another one")
-    with pytest.raises(OSError, match="deleted while it was in use"):
+    with pytest.raises(OSError, match="deleted while in use"):
         file.sync()
     file.close()

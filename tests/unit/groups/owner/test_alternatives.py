@@ -68,5 +68,5 @@ def test_dependency_expressions_round_trip():
     "text", ["A", "[A] or", "[A] [B]", "([A]", "[", "(" * 5000, "([A] or [B]) and " * 99 + "[C]"], ids=len
 )
 def test_invalid_dependency_expression_is_refused(text):
-    with pytest.raises(ClusterError, match="write them like"):
+    with pytest.raises(ClusterError, match="Write it like"):
         parse_expression(text)

@@ -19,7 +19,7 @@ HELD = replace(CLUSTER, holds={"cluster": END_MS})
 @pytest.mark.parametrize("key", ["cluster", "node/1", f"group/{SQL}"])
 def test_group_waits_for_its_dead_owner_until_maintenance_expires(key):
     held = made(CLUSTER, SetMaintenanceMode(key=key, until_ms=END_MS))
-    assert any("is held until" in each for each in tolerates_node_failure(held, now_ms=NOW_MS).because)
+    assert any("is in maintenance mode until" in each for each in tolerates_node_failure(held, now_ms=NOW_MS).because)
     dead = made(held, ConfirmNodeDown(node=N1))
     assert dead.groups[SQL].owned is None
     assert (dead.group_named("WEB").owned is None) == (key != f"group/{SQL}")

@@ -39,7 +39,7 @@ def duration_ms(asked_off_ms=0, off_ms=lambda now_ms: 0, restart_ms=None):
 
 @pytest.mark.parametrize("asked_off_ms", [0, YEARS_MS, -20 * MINUTE_MS])
 def test_clock_of_the_requesting_node_does_not_matter(asked_off_ms):
-    assert duration_ms(asked_off_ms) == (10 * MINUTE_MS, ["its time is over"])
+    assert duration_ms(asked_off_ms) == (10 * MINUTE_MS, ["the maintenance period expired"])
 
 
 @pytest.mark.parametrize("jump_ms", [YEARS_MS, -YEARS_MS])

@@ -118,7 +118,7 @@ def test_resume_places_a_blocked_group() -> None:
 def test_pause_moves_nothing() -> None:
     answer = ask(NodePaused(node=N1))
 
-    assert answer.steps == ("Node NODE1 is paused: it keeps its groups and takes no others.",)
+    assert answer.steps == ("Node NODE1 is paused: it keeps its groups and accepts no new ones.",)
     assert answer.changes == ()
     assert answer.unchanged == 2
 
