@@ -10,5 +10,7 @@ import sys
 
 from clussvc.nlb.host.main import main
 
+__all__ = ["main"]
+
 if __name__ == "__main__":
     sys.exit(main())

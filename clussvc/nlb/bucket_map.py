@@ -24,7 +24,7 @@ buckets, up to 1.45).
 from __future__ import annotations
 
 import heapq
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from functools import lru_cache
 
 from clussvc.model.ids import HostId
@@ -135,22 +135,6 @@ def own_bits(owners: BucketMap, host: HostId) -> int:
     return int("".join(["1" if owner == host else "0" for owner in reversed(owners)]), 2)
 
 
-def from_bits(bits: Mapping[HostId, int], buckets: int) -> BucketMap:
-    """The map that follows from what each host says it owns. Where two claim a bucket, the lower host has it."""
-    owners = [NOBODY] * buckets
-    for host in sorted(bits, reverse=True):
-        claimed = bits[host]
-        for bucket in range(buckets):
-            if claimed >> bucket & 1:
-                owners[bucket] = host
-    return tuple(owners)
-
-
-def moved_count(before: BucketMap, after: BucketMap) -> int:
-    """Return the number of buckets whose owner changed."""
-    return sum(1 for old, new in zip(before, after, strict=True) if old != new)
-
-
 def bucket_counts(owners: BucketMap) -> Mapping[HostId, int]:
     """Return the number of buckets of each owner. Hosts without buckets are left out."""
     found: dict[HostId, int] = {}
@@ -166,8 +150,3 @@ def single_owner(priorities: Mapping[HostId, int]) -> int:
     The lowest handling priority wins. A tie, which is a misconfiguration, goes to the lower host id.
     """
     return min(priorities, key=lambda host: (priorities[host], host), default=NOBODY)
-
-
-def default_host(hosts: Iterable[HostId]) -> int:
-    """Who takes what no rule covers: the lowest host that lives."""
-    return min(hosts, default=NOBODY)

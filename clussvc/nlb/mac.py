@@ -18,8 +18,6 @@ from __future__ import annotations
 from enum import Enum, unique
 from ipaddress import IPv4Address, IPv6Address
 
-from clussvc.model.ids import HostId
-
 Address = IPv4Address | IPv6Address
 
 MAC_BYTES = 6
@@ -54,11 +52,6 @@ def cluster_mac(mode: OperationMode, address: Address) -> bytes:
             return b"\x03\xbf" + octets
         case OperationMode.IGMP:
             return b"\x01\x00\x5e\x7f" + octets[2:]
-
-
-def masked_source_mac(host: HostId, address: Address) -> bytes:
-    """The source of a host's frames in unicast mode, if it is masked."""
-    return bytes((0x02, host)) + address_octets(address)
 
 
 def igmp_group(address: Address) -> IPv4Address:

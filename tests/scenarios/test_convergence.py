@@ -32,13 +32,14 @@ from clussvc.nlb.protocol.messages import (
     ParametersChanged,
     QuorumChanged,
     ResourcesOnline,
-    RuleControl,
+    RuleState,
 )
 from tests.unit.nlb.protocol.wire import Wire
 
 FOLDER = Path(__file__).parent / "convergence"
 NAMES = sorted(path.stem for path in FOLDER.glob("*.yaml"))
 FILE_KEYS = {"why", "given", "event", "plan", "then"}
+RULE_STATES = {"enable": RuleState.ENABLED, "disable": RuleState.DISABLED, "drain": RuleState.DRAINING}
 DUPLICATE = 100
 """Added to a host id to form the key of a second machine with the same id."""
 
@@ -83,7 +84,7 @@ class Story:
             case ["host", number, ("enable" | "disable" | "drain") as what, port]:
                 scope = parse_scope(port)
                 assert scope is not None
-                wire.control_rules(int(number), RuleControl(what), scope)
+                wire.set_rules(int(number), RULE_STATES[what], scope)
             case ["host", number, "weighs", weight, "on", port]:
                 scope = parse_scope(port)
                 assert scope is not None

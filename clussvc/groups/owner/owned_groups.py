@@ -444,11 +444,6 @@ class OwnedGroups:
         return min(self._next_ms.values(), default=None)
 
     @property
-    def stirred(self) -> bool:
-        """Whether a step would look at anything now."""
-        return bool(self._dirty)
-
-    @property
     def empty(self) -> bool:
         """Whether this node owns no group, or has released all of them."""
         return all(sequencer.released for sequencer in self._sequencers.values())

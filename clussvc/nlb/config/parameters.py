@@ -282,24 +282,6 @@ def validate_hosts(cluster: ClusterParameters, hosts: Sequence[HostParameters]) 
     return tuple(problems)
 
 
-def host_of(hosts: Sequence[HostParameters], node: str, number: int) -> HostParameters | str:
-    """The parameters of a node: those given for it, or, if there are none, defaults with the node's number as host id.
-
-    A sentence if a node without parameters cannot have that host id.
-    """
-    for host in hosts:
-        if host.node.casefold() == node.casefold():
-            return host
-    taken = next((host for host in hosts if host.host == number), None)
-    if not 1 <= number <= HOSTS_MAX or taken is not None:
-        why = f"belongs to host {taken.node!r}" if taken else f"is not in 1..{HOSTS_MAX}"
-        return (
-            f"Node {node!r} has no host parameters, and its number {number} {why}. Add a text such as"
-            f" '{node} priority=N' to HostParameters."
-        )
-    return HostParameters(node=node, host=HostId(number))
-
-
 # --- text -----------------------------------------------------------------------------------------------------------
 
 CLUSTER_DEFAULTS: Mapping[str, PropertyValue] = {
@@ -419,33 +401,6 @@ def read_parameters(values: Mapping[str, PropertyValue]) -> tuple[NlbParameters 
     if not wrong_hosts and not wrong_rules and primary is not None:
         problems += validate_hosts(cluster, hosts)
     return (None if problems else NlbParameters(cluster=cluster, hosts=hosts)), tuple(problems)
-
-
-def write_parameters(balancing: NlbParameters) -> dict[str, PropertyValue]:
-    """The properties that mean these parameters, all of them; :func:`read_parameters` gives the same again."""
-    cluster = balancing.cluster
-    team = cluster.team
-    return {
-        "ClusterIPAddress": str(cluster.address.address),
-        "ClusterNetworkMask": str(cluster.address.prefix),
-        "VirtualIPAddresses": tuple(vip.text() for vip in cluster.vips),
-        "ClusterName": cluster.name,
-        "OperationMode": cluster.mode.value,
-        "ClusterNetworkAddress": mac_text(cluster.mac) if cluster.mac else "",
-        "MaskSourceMAC": int(cluster.mask_source_mac),
-        "IGMPVersion": cluster.igmp_version,
-        "BucketCount": cluster.bucket_count,
-        "PortRules": tuple(rule.text() for rule in cluster.rules),
-        "HostParameters": tuple(host.text() for host in balancing.hosts),
-        "AliveMsgPeriod": cluster.period_ms,
-        "AliveMsgTolerance": cluster.tolerance,
-        "FilterICMP": int(cluster.filter_icmp),
-        "TCPConnectionTimeout": cluster.tcp_timeout_s,
-        "IPSecConnectionTimeout": cluster.ipsec_timeout_s,
-        "TeamID": team.id if team else "",
-        "Master": int(team.master) if team else 0,
-        "ReverseHash": int(team.reverse_hash) if team else 0,
-    }
 
 
 def parse_host(text: str) -> HostParameters | str:

@@ -28,6 +28,7 @@ from ipaddress import IPv4Address, IPv6Address
 from typing import TYPE_CHECKING, Final
 
 from clussvc.linux.net import rtnetlink
+from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.errors import ClusterError
 from clussvc.native import NLB_REASONS, NlbFlows, NlbProgram, NlbTable
 from clussvc.nlb.config.port_rule import Affinity, FilteringMode, PortRule
@@ -308,7 +309,7 @@ class XdpFilter:
             if boot_time_ms is None:
                 self._program.keep_until(2**64 - 1)
                 return
-            left_ms = max(0, boot_time_ms - time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000)
+            left_ms = max(0, boot_time_ms - boottime_ms())
             self._program.keep_until(NlbProgram.ticks() + int(left_ms / self._tick_ms))
 
     def attach(self, interface: str, *, native: bool = False) -> None:

@@ -1,7 +1,7 @@
-"""One host of a load-balanced cluster on one adapter: convergence machine, segment, filter and card, put together.
+"""One NLB host on one interface: connects the convergence machine to the heartbeat socket, filter and interface.
 
-The machine decides, this class carries out. ``learn`` takes facts of the service; what of them the machine must know
-becomes events, what the adapter must have is brought about. See :mod:`clussvc.balancer.main` for the loop.
+The machine makes the decisions, and :class:`NlbHost` carries them out. It turns the service's facts, received frames
+and timers into events for the machine. The event loop is in :mod:`clussvc.nlb.host.main`.
 """
 
 from __future__ import annotations
@@ -9,138 +9,68 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import selectors
-import time
-from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import asdict, replace
-from ipaddress import IPv4Address
+from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Final, assert_never
 
-from clussvc.linux.net import rtnetlink
-from clussvc.linux.net.mtu import require_mtu
 from clussvc.linux.net.rtnetlink import Link
+from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.errors import ClusterError
-from clussvc.model.ids import HostId, ResourceId
-from clussvc.model.monitor_messages import PropertyValue
-from clussvc.nlb.bucket_map import NOBODY, bucket_counts
-from clussvc.nlb.config.parameters import HostParameters, HostState
-from clussvc.nlb.config.port_rule import PortRule
-from clussvc.nlb.config.properties import FilterMode, NlbProperties, properties_digest, read_properties
-from clussvc.nlb.control import HostWish, RuleWish, Wishes
-from clussvc.nlb.filter.binding import ESP, FLOWS_DEFAULT, GRE, TCP, UDP, NativeFilter, XdpFilter
-from clussvc.nlb.filter.netlink import programs_above
-from clussvc.nlb.host.attach import DETACH_MS_MAX, attach
+from clussvc.model.ids import ResourceId
+from clussvc.nlb.config.parameters import HostState
+from clussvc.nlb.config.properties import FilterMode
+from clussvc.nlb.control import HostWish, RuleWish
+from clussvc.nlb.host import queries
 from clussvc.nlb.host.boot_number import next_boot_number
+from clussvc.nlb.host.cluster_interface import ClusterInterface
+from clussvc.nlb.host.facts import read_config
+from clussvc.nlb.host.heartbeat_channel import HeartbeatChannel
+from clussvc.nlb.host.host_filter import HostFilter
 from clussvc.nlb.host.outbox import ClaimOutbox, read_claim
 from clussvc.nlb.host.probes import ProbeRunner
-from clussvc.nlb.host.team import TeamMember, write_table
-from clussvc.nlb.mac import Address, OperationMode, address_octets, heartbeat_mac, igmp_group
-from clussvc.nlb.nic import interface as card
-from clussvc.nlb.nic.arp_responder import ArpResponder
-from clussvc.nlb.nic.heartbeat_socket import HeartbeatSocket
-from clussvc.nlb.nic.sysctl import acquire_settings, settings_for
-from clussvc.nlb.packets.filter_table import (
-    ADDRESSES_MAX,
-    DEFAULT_RULE,
-    SEED_BYTES,
-    FilterTable,
-    FlowTimes,
-    Reason,
-    RuleBuckets,
-)
+from clussvc.nlb.host.team import AffinityTeam, write_table
+from clussvc.nlb.host.timers import NEVER_MS
+from clussvc.nlb.nic.interface import remove_addresses
+from clussvc.nlb.packets.filter_table import SEED_BYTES, FilterTable
 from clussvc.nlb.packets.synthetic_frames import parse_query
 from clussvc.nlb.probe_health import HealthChange
 from clussvc.nlb.protocol.convergence import Convergence
-from clussvc.nlb.protocol.heartbeat import (
-    MTU_MIN,
-    NO_ADDRESS,
-    FrameRefusal,
-    HostName,
-    MembershipHeartbeat,
-    TeamWord,
-    decode_any,
-    encode,
-    encode_compact,
-    encode_maps,
-    encode_name,
-    frame,
-)
 from clussvc.nlb.protocol.messages import (
     ClientTrafficSeen,
-    ConnectionsReported,
     Control,
-    HeartbeatReceived,
-    HeartbeatRefused,
     HostsConfigured,
     HostsOnline,
     HostStatus,
-    HostView,
     LinkChanged,
     LogEvent,
-    MapsReceived,
-    NameReceived,
     NlbAction,
     NlbEvent,
     NlbTick,
     NodesUp,
     OwnershipTable,
     ParametersChanged,
-    PeerView,
     ProbesAnswered,
     ResourcesOnline,
     RuleState,
     SendClaim,
     SendHeartbeat,
     SendMaps,
-    SlotTable,
     TeamChanged,
     UseTable,
 )
 
-IDENTITY_INTERVAL_MS: Final = 10_000
-"""Between two extended heartbeats with the name of the host, as in the original."""
 COUNT_INTERVAL_MS: Final = 1_000
-"""How often connections are counted, so that the others know which buckets are idle here."""
-NEVER_MS: Final = 1 << 62
-FLOWS_SHOWN_MAX: Final = 1_000
-"""Connections that one answer shows."""
+"""How often connections are counted, so that the other hosts learn which buckets are idle here."""
 
-_PASSING: Final = {
+_RULE_STATES: Final = {
     RuleWish.ENABLED: RuleState.ENABLED,
     RuleWish.DISABLED: RuleState.DISABLED,
     RuleWish.DRAINING: RuleState.DRAINING,
 }
-_ACCEPTING: Final = frozenset(
-    {
-        Reason.BUCKET_OWNER,
-        Reason.SINGLE_HOST,
-        Reason.DEFAULT_HOST,
-        Reason.KNOWN_CONNECTION,
-        Reason.KNOWN_SESSION,
-        Reason.ICMP_EVERYWHERE,
-        Reason.FRAGMENT_FOLLOWS,
-        Reason.FRAGMENT_UNPLACED,
-    }
-)
-_PASSING_BY: Final = frozenset({Reason.NOT_IP, Reason.OTHER_ADDRESS, Reason.DEDICATED, Reason.NEIGHBOUR})
-_DROPPING: Final = frozenset(Reason) - _ACCEPTING - _PASSING_BY
-_EXPLAINED_BY_FILTER: Final = {"tcp": TCP, "udp": UDP, "gre": GRE}
-_PROTOCOLS: Final = {TCP: "TCP", UDP: "UDP", GRE: "GRE", ESP: "IPsec"}
-
-
-def now_ms() -> int:
-    """Milliseconds of the boot-time clock, which runs on while the machine is suspended."""
-    return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000
 
 
 class NlbHost:
-    """See the module. All methods are called by one thread."""
-
-    _last_heard: tuple[int, int, int] | None = None
-    """Host code, boot and sequence number of the last heartbeat, which may arrive again in the other form."""
-    _mtu_trouble = ""
-    _online: frozenset[str] = frozenset()
-    """The names of the resources that are online on this node."""
+    """A running host. All methods must be called from one thread."""
 
     def __init__(
         self,
@@ -148,125 +78,118 @@ class NlbHost:
         resource: ResourceId,
         facts: Mapping[str, Any],
         selector: selectors.BaseSelector,
-        folder: Path,
-        note: Callable[[int, str], None],
+        directory: Path,
+        log_event: Callable[[int, str], None],
     ) -> None:
-        """Begin with the first facts. Raises ClusterError; nothing is left then."""
-        instance, host = _read(facts)
-        self._note = note
+        """Start the host from its first facts. Raises ClusterError, after undoing the setup."""
+        self._config = config = read_config(facts)
+        self._log_event = log_event
         self._selector = selector
-        self._instance, self._host = instance, host
-        self._key = bytes.fromhex(str(facts["key"]))
-        self._digest = properties_digest(_private(facts))
-        self._resource = resource
-        self._link = card.find_link(interface, instance.address, instance.cluster.mode)
-        self._known_links = frozenset((each.index, each.name) for each in rtnetlink.links())
-        self._link_up = True
-        self._boot = next_boot_number(folder, resource)
-        self.outbox = ClaimOutbox(self._boot)
-        self._names: dict[HostId, str] = {}
-        self._identity_ms = 0
-        self._identity_seq = 0
-        self._held_ms = 0
-        self._count_ms = 0
-        self._listen_ms = NEVER_MS
-        self._clients_seen: int | None = None
-        """Frames for the virtual addresses at the last look; None: nobody looks."""
-        self._team_ms = NEVER_MS
-        self._aside_ms = NEVER_MS
-        """Until when the filter is off the adapter at most, for another host of this node to attach."""
-        self._failed = ""
-        self._going = False
-        self._drain_s = 0
-        self._seed = bytes.fromhex(str(facts["seed"]))[:SEED_BYTES]
-        self._folder = folder
-        self._partners: dict[ResourceId, TeamMember] = {}
-        self._team_complete = True
-        self._team_told: dict[str, Any] | None = None
-        self._probes = ProbeRunner(selector, self._served)
-        self._machine = Convergence(
-            cluster=instance.cluster, host=host, host_code=_host_code(self._link), boot=self._boot, quorum=True
+        self._interface = ClusterInterface(
+            interface, config.cluster, selector=selector, directory=directory, resource=resource
         )
+        link, boot = self._interface.link, next_boot_number(directory, resource)
+        self.outbox = ClaimOutbox(boot)
+        self._online: frozenset[str] = frozenset()
+        """The names of the resources that are online on this node."""
+        self._count_ms = 0
+        self._failure = ""
+        self._going_offline = False
+        self._drain_s = 0
+        self._team = AffinityTeam(directory, selector, self._team_member_changed)
+        self._team_complete = True
+        self._probes = ProbeRunner(selector, self._probe_changed)
+        self._machine = Convergence(
+            cluster=config.cluster, host=config.host, host_code=_host_code(link), boot=boot, quorum=True
+        )
+        seed = bytes.fromhex(str(facts["seed"]))[:SEED_BYTES]
+        native = config.properties.filter_mode is FilterMode.NATIVE
         with contextlib.ExitStack() as undo:
-            self._filter = XdpFilter()
-            undo.callback(self._filter.close)
-            self._filter.load(self._filter_table(None))
-            self._attach()
-            self._segment = HeartbeatSocket(self._link.name)
-            undo.callback(self._segment.close)
-            # Those that a process before this one has left are made anew, since one that is there keeps its scope.
-            card.remove_addresses(instance.cluster.all_vips)
-            self._open_card()
-            undo.callback(self._close_card)
+            self._filter = HostFilter(link, seed, native=native, directory=directory, resource=resource)
+            undo.callback(self._filter.xdp.close)
+            self._load_table(None)
+            self._filter.attach()
+            self._channel = HeartbeatChannel(link, config.cluster, boot)
+            undo.callback(self._channel.socket.close)
+            # Remove addresses that an earlier process has left behind, because an existing address keeps its scope.
+            remove_addresses(config.cluster.all_vips)
+            self._interface.open(config.cluster)
             undo.pop_all()
-        selector.register(self._segment, selectors.EVENT_READ, self._hear)
+        selector.register(self._channel.socket, selectors.EVENT_READ, self._receive)
         self.apply_facts(facts)
 
-    # --- facts ------------------------------------------------------------------------------------------------------
+    def close(self) -> None:
+        """Undo the setup in reverse order."""
+        self._team.close()
+        self._probes.close()
+        self._interface.close()
+        with contextlib.suppress(OSError):
+            remove_addresses(self._config.cluster.all_vips)
+        self._selector.unregister(self._channel.socket)
+        self._channel.socket.close()
+        self._filter.xdp.close()
+
+    # --- facts and commands -------------------------------------------------------------------------------------------
 
     def apply_facts(self, facts: Mapping[str, Any]) -> None:
-        """Take over what the service knows. Raises ClusterError when it cannot be used; what was stays then."""
-        self._key, self._other_key = (bytes.fromhex(str(facts.get(name, ""))) for name in ("key", "other_key"))
-        instance, host = _read(facts)
-        if instance.restart_settings != self._instance.restart_settings:
+        """Apply the service's facts. Raises ClusterError if the configuration is unusable, and keeps the old one."""
+        self._channel.use_keys(*(bytes.fromhex(str(facts.get(name, ""))) for name in ("key", "other_key")))
+        config = read_config(facts)
+        if config.properties.restart_settings != self._config.properties.restart_settings:
             raise ClusterError(
                 "takes-effect-later",
                 "ClusterIPAddress, OperationMode, ClusterNetworkAddress, FilterMode and the members of a team take"
                 " effect when the resource is next brought online",
             )
-        self._digest = properties_digest(_private(facts))
-        former, self._instance, self._host = self._instance, instance, host
+        previous, self._config = self._config, config
         served = self._probes.answering
-        self._probes.watch(instance.cluster.rules, instance.address, now_ms())
-        # The machine goes from the former rules to the new ones knowing of both what is served.
-        self._tell(ProbesAnswered(titles=served | self._probes.answering))
+        self._probes.watch(config.cluster.rules, config.properties.address, boottime_ms())
+        # While the machine switches rules, it must see both the old and the new rules as served.
+        self._handle(ProbesAnswered(titles=served | self._probes.answering))
         online_before, self._online = self._online, frozenset(map(str, facts["online"]))
-        # Likewise for a renamed resource: neither the former rules nor the new ones may miss it.
-        self._tell(ResourcesOnline(names=online_before | self._online))
-        if former != instance:
-            if _card_of(former) != _card_of(instance):
-                self._close_card()
-                gone = set(former.cluster.all_vips) - set(instance.cluster.all_vips)
-                card.remove_addresses(gone)
-                self._open_card()
-            self._do(self._machine.handle(ParametersChanged(cluster=instance.cluster, host=host), now_ms()))
-            # Addresses and times of the filter are not the machine's concern.
-            self._filter.load(self._filter_table(self._machine.table))
-        self._tell(ProbesAnswered(titles=self._probes.answering))
-        self._drain_s = int(_private(facts).get("DrainSeconds", 0))  # type: ignore[arg-type]  # the type's table says so
+        # Likewise, a renamed resource must count as online under both names.
+        self._handle(ResourcesOnline(names=online_before | self._online))
+        if previous.properties != config.properties:
+            self._interface.reconfigure(previous.cluster, config.cluster)
+            self._handle(ParametersChanged(cluster=config.cluster, host=config.host))
+            # The machine sends no new table if only the filter's addresses or timeouts have changed.
+            self._load_table(self._machine.table)
+        self._handle(ProbesAnswered(titles=self._probes.answering))
+        self._drain_s = int(config.private.get("DrainSeconds", 0))  # type: ignore[arg-type]  # declared as a number
         # A service of an earlier release does not relay claims. In a team, the master's map decides for all members.
-        follows_master = instance.cluster.team is not None and not instance.cluster.team.master
-        relayed = instance.hosts if facts.get("relays_claims") and not follows_master else ()
-        self._tell(HostsConfigured(hosts=frozenset(one.host for one in relayed)))
-        up = {str(name).casefold() for name in facts["up"]}
-        self._tell(NodesUp(hosts=frozenset(one.host for one in instance.hosts if one.node.casefold() in up)))
-        sharing = {str(name).casefold() for name in facts["sharing"]} if "sharing" in facts else None
-        self._tell(HostsOnline(hosts=self._started_among(sharing) if sharing is not None else None))
-        self._tell(ResourcesOnline(names=self._online))
-        self._meet_team(facts.get("team"))
-        self._obey(instance.desired_state_of(host.node))
+        follows_master = config.cluster.team is not None and not config.cluster.team.master
+        relayed = config.properties.hosts if facts.get("relays_claims") and not follows_master else ()
+        self._handle(HostsConfigured(hosts=frozenset(one.host for one in relayed)))
+        self._handle(NodesUp(hosts=config.hosts_on(facts["up"])))
+        serving = config.hosts_on(facts["sharing"], only_started=True) if "sharing" in facts else None
+        self._handle(HostsOnline(hosts=serving))
+        self._handle(ResourcesOnline(names=self._online))
+        self._team.update(facts.get("team"))
+        self._check_team()
+        self._apply_desired_state()
 
-    def _started_among(self, nodes: Collection[str]) -> frozenset[HostId]:
-        """The hosts on these nodes that nobody has stopped."""
-        started = (one for one in self._instance.hosts if one.node.casefold() in nodes)
-        return frozenset(
-            one.host for one in started if self._instance.desired_state_of(one.node).host is HostWish.STARTED
-        )
+    def drain(self) -> dict[str, Any]:
+        """Start the drain before the resource goes offline, overriding the desired state. Return its timeout."""
+        if self._drain_s:
+            self._going_offline = True
+            self._control(Control.DRAINSTOP)
+        return {"limit_s": self._drain_s}
 
-    def _obey(self, wishes: Wishes) -> None:
-        """Bring the machine to what administrators want of this host."""
-        if self._going:
+    def stop(self) -> None:
+        """Leave the cluster. The next ticks announce that to the other hosts."""
+        self._control(Control.STOP)
+
+    def _apply_desired_state(self) -> None:
+        if self._going_offline:
             return
-        self._do(
-            self._machine.set_rule_states(
-                {rule.code(): _PASSING[wishes.of(rule)] for rule in self._instance.cluster.rules}, now_ms()
-            )
-        )
-        if self._machine.desired_state is HostState.SUSPENDED and wishes.host is not HostWish.SUSPENDED:
+        desired = self._config.desired
+        states = {rule.code(): _RULE_STATES[desired.of(rule)] for rule in self._config.cluster.rules}
+        self._perform(self._machine.set_rule_states(states, boottime_ms()))
+        if self._machine.desired_state is HostState.SUSPENDED and desired.host is not HostWish.SUSPENDED:
             self._control(Control.RESUME)
-        match wishes.host:
+        match desired.host:
             case HostWish.STARTED:
-                # What one member of a team accepted alone would come back on the other to nobody.
+                # In an incomplete team, the replies to what this member accepts would be dropped on the other side.
                 self._control(Control.START if self._team_complete else Control.STOP)
             case HostWish.STOPPED:
                 self._control(Control.STOP)
@@ -275,600 +198,213 @@ class NlbHost:
             case HostWish.SUSPENDED:
                 self._control(Control.SUSPEND)
             case _:
-                assert_never(wishes.host)
+                assert_never(desired.host)
 
-    def _control(self, what: Control) -> None:
-        _, actions = self._machine.control(what, now_ms())
-        self._do(actions)
+    def _control(self, command: Control) -> None:
+        _, actions = self._machine.control(command, boottime_ms())
+        self._perform(actions)
 
-    # --- the team ---------------------------------------------------------------------------------------------------
+    # --- requests from other hosts ------------------------------------------------------------------------------------
 
-    def _meet_team(self, told: Mapping[str, Any] | None) -> None:
-        """Take over who belongs to the team of this adapter."""
-        mates = {ResourceId(str(each["resource"])): bool(each["master"]) for each in told["mates"]} if told else {}
-        for gone in [known for known in self._partners if known not in mates]:
-            self._partners.pop(gone).close()
-        for resource, master in mates.items():
-            if resource not in self._partners:
-                self._partners[resource] = TeamMember(
-                    resource, master=master, directory=self._folder, selector=self._selector, on_change=self._use_table
-                )
-            self._partners[resource].master = master
-        self._team_told = dict(told) if told else None
-        self._look_at_team()
-
-    def _look_at_team(self) -> None:
-        """Whether all of the team are able on this node; this host takes part only then."""
-        told, team, now = self._team_told, self._instance.cluster.team, now_ms()
-        complete = team is None
-        if told is not None and team is not None:
-            complete = (
-                told["masters"] == 1
-                and len(self._partners) == told["participants"] - 1
-                and all(partner.is_ready(now) for partner in self._partners.values())
-            )
-            word = TeamWord(
-                active=told["masters"] == 1,
-                master=team.master,
-                reverse=team.reverse_hash,
-                participants=min(told["participants"], 31),
-                xor_of_addresses=told["xor"],
-            )
-            self._tell(TeamChanged(team=word))
-        if complete is not self._team_complete:
-            self._team_complete = complete
-            self._note(0, "The team is complete on this node." if complete else f"{self._missing(now)}")
-            self._obey(self._instance.desired_state_of(self._host.node))
-
-    def _missing(self, now: int) -> str:
-        told = self._team_told
-        if told is not None and told["masters"] != 1:
-            return f"The team has {told['masters']} masters; set Master=1 on exactly one of its members."
-        able = sum(partner.is_ready(now) for partner in self._partners.values())
-        wanted = told["participants"] - 1 if told is not None else 1
-        return f"Of {wanted} other members of the team {able} are able on this node; it takes nothing until all are."
-
-    def team(self) -> dict[str, Any]:
-        """What the other members on this node ask."""
-        started = self._instance.desired_state_of(self._host.node).host is HostWish.STARTED
-        team = self._instance.cluster.team
-        master = team is not None and team.master
-        return {
-            "able": started and self._link_up and not self._failed,
-            "table": write_table(self._machine.table) if master else None,
-        }
-
-    def _master(self) -> TeamMember | None:
-        """The member by which this one decides; None: by itself."""
-        return next((partner for partner in self._partners.values() if partner.master), None)
-
-    def _use_table(self) -> None:
-        """Have the filter decide by what counts now."""
-        self._look_at_team()
-        self._filter.load(self._filter_table(self._machine.table))
-
-    def drain(self) -> dict[str, Any]:
-        """Take nothing new from now on, whatever is wished, since the resource goes offline; how long that may take."""
-        limit_s = self._drain_s
-        if limit_s:
-            self._going = True
-            self._control(Control.DRAINSTOP)
-        return {"limit_s": limit_s}
-
-    def stop(self) -> None:
-        """Leave: the others are told at the next ticks."""
-        self._control(Control.STOP)
-
-    # --- arbitration ------------------------------------------------------------------------------------------------
-
-    @property
-    def isolation(self) -> str:
-        """Why lost heartbeats keep this host from serving; empty if they do not."""
-        return self._machine.isolation
-
-    def judge(self, question: Mapping[str, Any]) -> str:
+    def judge(self, request: Mapping[str, Any]) -> str:
         """Return the verdict on another host's claim. The filter already obeys it. Raises ClusterError."""
-        claim = read_claim(question)
-        self._hear()
-        self._listen_ms = 0
-        self._listen_for_clients(now_ms())
-        verdict, actions = self._machine.answer_claim(claim, now_ms())
-        self._do(actions)
+        claim = read_claim(request)
+        self._receive()
+        self._filter.poll_ms = 0
+        self._poll_clients(boottime_ms())
+        verdict, actions = self._machine.answer_claim(claim, boottime_ms())
+        self._perform(actions)
         return verdict.value
 
-    def take_verdict(self, said: Mapping[str, Any]) -> None:
+    def handle_verdict(self, message: Mapping[str, Any]) -> None:
         """Act on the answer to a claim of this host. Raises ClusterError."""
-        answer = self.outbox.read_verdict(said)
+        answer = self.outbox.read_verdict(message)
         if answer is not None:
-            self._tell(answer)
+            self._handle(answer)
 
-    # --- what happens -----------------------------------------------------------------------------------------------
+    def team(self) -> dict[str, Any]:
+        """Return the reply to another team member's poll."""
+        started, team = self._config.desired.host is HostWish.STARTED, self._config.cluster.team
+        return {
+            "able": started and self._interface.up and not self._failure,
+            "table": write_table(self._machine.table) if team is not None and team.master else None,
+        }
+
+    def step_aside(self, below: int) -> bool:
+        """Detach the filter if the interface is stacked on the one with this index. Return whether it is."""
+        return self._filter.step_aside(below)
+
+    def step_back(self) -> None:
+        """Reattach the filter if the host has stepped aside."""
+        self._failure = self._filter.reattach() or self._failure
+
+    # --- events -------------------------------------------------------------------------------------------------------
 
     @property
     def deadline_ms(self) -> int | None:
-        """When :meth:`tick` is due; None: the host has left and said so."""
+        """The convergence machine's deadline. It is None once the host has left and announced that."""
         return self._machine.deadline_ms
 
     @property
     def next_ms(self) -> int:
-        """When anything is due, the keeping of addresses and counting included."""
-        deadline_ms = self._machine.deadline_ms
-        times = (self._held_ms, self._count_ms, self._identity_ms, self._team_ms, self._listen_ms, self._aside_ms)
-        asked = (NEVER_MS if each is None else each for each in (deadline_ms, self._probes.deadline_ms))
-        return min(*times, *asked)
+        """When :meth:`tick` is due for any of the host's timers."""
+        optional = (self._machine.deadline_ms, self._probes.deadline_ms)
+        return min(
+            self._interface.renew_ms,
+            self._count_ms,
+            self._channel.name_due_ms,
+            self._team.poll_ms,
+            self._filter.poll_ms,
+            self._filter.reattach_ms,
+            *(NEVER_MS if each is None else each for each in optional),
+        )
 
     def tick(self) -> None:
-        """Do what is due."""
-        now = now_ms()
+        """Run the timers that are due."""
+        now = boottime_ms()
         if self._machine.deadline_ms is not None and now >= self._machine.deadline_ms:
-            self._tell(NlbTick())
-        if self._partners or self._team_told is not None:
-            self._team_ms = min((partner.tick(now) for partner in self._partners.values()), default=now + 500)
-            self._look_at_team()
+            self._handle(NlbTick())
+        if self._team.tick(now):
+            self._check_team()
         probe_ms = self._probes.deadline_ms
         if probe_ms is not None and now >= probe_ms:
             self._probes.tick(now)
-        self._listen_for_clients(now)
-        if now >= self._held_ms:
-            self._hold_addresses(now)
+        self._poll_clients(now)
+        if now >= self._interface.renew_ms:
+            self._failure = self._interface.renew_addresses(self._config.cluster, now) or self._failure
         if now >= self._count_ms:
-            self._count(now)
-        if now >= self._identity_ms:
-            self._say_name(now)
-        if now >= self._aside_ms:
+            self._count_connections(now)
+        if now >= self._channel.name_due_ms:
+            self._channel.send_name(self._config.host, now)
+        if now >= self._filter.reattach_ms:
             self.step_back()
 
-    def _served(self, change: HealthChange) -> None:
-        """A rule with a probe is served from now on, or not."""
+    def check_link(self) -> None:
+        """Handle a change of the machine's network interfaces."""
+        error = self._interface.refresh(self._config.cluster, lambda up: self._handle(LinkChanged(up=up)))
+        if error:
+            self._log_event(0, error)
+
+    def _receive(self) -> None:
+        for event in self._channel.receive():
+            self._handle(event)
+
+    def _probe_changed(self, change: HealthChange) -> None:
         text = (
-            f"Port rule '{change.title}' is served again: its probe is answered."
+            f"Port rule '{change.title}' is served again: its probe succeeds."
             if change.answering
             else f"Port rule '{change.title}' takes no new clients here: its probe fails ({change.why})."
         )
-        self._note(0, text)
-        self._tell(ProbesAnswered(titles=self._probes.answering))
+        self._log_event(0, text)
+        self._handle(ProbesAnswered(titles=self._probes.answering))
 
-    def _tell(self, event: NlbEvent) -> None:
-        self._do(self._machine.handle(event, now_ms()))
+    def _team_member_changed(self) -> None:
+        self._check_team()
+        self._load_table(self._machine.table)
 
-    def _do(self, actions: Iterable[NlbAction]) -> None:
+    def _check_team(self) -> None:
+        """Start or stop this host when its team becomes complete or incomplete."""
+        team, now = self._config.cluster.team, boottime_ms()
+        complete = self._team.is_complete(team, now)
+        if (word := self._team.word(team)) is not None:
+            self._handle(TeamChanged(team=word))
+        if complete is not self._team_complete:
+            self._team_complete = complete
+            self._log_event(0, "The team is complete on this node." if complete else self._team.why_incomplete(now))
+            self._apply_desired_state()
+
+    def _count_connections(self, now: int) -> None:
+        started_ms, table = boottime_ms(), self._machine.table
+        if table is not None and table.active:
+            self._handle(self._filter.count_connections(self._config, table))
+        # If the flow table is slow to read, read it less often.
+        self._count_ms = now + max(COUNT_INTERVAL_MS, 20 * (boottime_ms() - started_ms))
+
+    def _poll_clients(self, now: int) -> None:
+        if not self._machine.needs_client_polling:
+            self._filter.stop_polling()
+        elif self._filter.poll_clients(now, self._config.cluster.period_ms):
+            self._handle(ClientTrafficSeen())
+
+    def _handle(self, event: NlbEvent) -> None:
+        self._perform(self._machine.handle(event, boottime_ms()))
+
+    def _perform(self, actions: Iterable[NlbAction]) -> None:
         for action in actions:
             match action:
                 case SendHeartbeat(heartbeat=heartbeat, valid_until_ms=valid_until_ms):
-                    # Those who hear it wait so long before they take this host's share.
-                    forms = (encode(heartbeat, self._key), encode_compact(heartbeat, self._key))
-                    sent = [self._segment_send(payload) for payload in forms]
-                    if any(sent):
-                        self._filter.keep_until(valid_until_ms)
+                    # Hosts that receive it wait at least this long before they take over this host's share.
+                    if self._channel.send_heartbeat(heartbeat):
+                        self._filter.xdp.keep_until(valid_until_ms)
                 case SendClaim(to=to):
-                    for one in self._instance.hosts:
+                    for one in self._config.properties.hosts:
                         if one.host == to:
                             self.outbox.put(one.node, action, self._machine.deadman_ms)
                 case SendMaps(part=part):
-                    for payload in encode_maps(part, self._key):
-                        self._segment_send(payload)
+                    self._channel.send_maps(part)
                 case UseTable(table=table):
-                    self._filter.load(self._filter_table(table))
+                    self._load_table(table)
                 case LogEvent(event_id=event_id, message=message):
-                    self._note(event_id, message)
+                    self._log_event(event_id, message)
                 case _:
                     assert_never(action)
 
-    def _segment_send(self, payload: bytes) -> bool:
-        """False: it was not sent. A link that is down is told by the kernel; the machine notices its own silence."""
-        cluster = self._instance.cluster
-        return self._segment.send(
-            frame(heartbeat_mac(cluster.mode, cluster.address.address), self._link.hardware, payload)
-        )
-
-    def _hear(self) -> None:
-        octets = address_octets(self._instance.address)
-        for payload, source in self._segment.receive():
-            said = decode_any(payload, self._key, octets)
-            if isinstance(said, FrameRefusal) and self._other_key:
-                said = decode_any(payload, self._other_key, octets)
-            if isinstance(said, FrameRefusal):
-                self._tell(HeartbeatRefused(reason=said))
-            elif isinstance(said, MembershipHeartbeat):
-                before, self._last_heard = self._last_heard, (said.host_code, said.boot, said.seq)
-                if before != self._last_heard:
-                    self._tell(HeartbeatReceived(heartbeat=said, source=source))
-            elif isinstance(said, HostName):
-                self._tell(NameReceived(name=said))
-            else:
-                self._tell(MapsReceived(part=said))
-
-    def check_link(self) -> None:
-        """Something about links has changed."""
-        links = rtnetlink.links()
-        link = next((each for each in links if each.index == self._link.index), None)
-        up = link is not None and link.works
-        if up != self._link_up:
-            self._link_up = up
-            self._tell(LinkChanged(up=up))
-        self._look_at_mtu()
-        names = frozenset((each.index, each.name) for each in links)
-        if names - self._known_links:
-            # A new card may be on the same segment, and must not answer for the cluster either.
-            self._hold_settings(links)
-        self._known_links = names
-
-    def _look_at_mtu(self) -> None:
-        self._mtu_trouble = ""
-        try:
-            with contextlib.suppress(OSError):
-                require_mtu(self._link.name, MTU_MIN, "load balancing")
-        except ClusterError as error:
-            self._mtu_trouble = error.message
-
-    def _hold_settings(self, links: list[Link]) -> None:
-        try:
-            acquire_settings(self._folder, self._resource, settings_for(self._link, links, self._instance.cluster))
-        except OSError as error:
-            self._note(0, f"Settings of the kernel for network interfaces cannot be changed: {error.strerror}.")
-
-    # --- the adapter ------------------------------------------------------------------------------------------------
-
-    def _open_card(self) -> None:
-        cluster = self._instance.cluster
-        mac, vips = cluster.link_address(), cluster.all_vips
-        with contextlib.ExitStack() as undo:
-            self._memberships = card.MacMemberships(self._link, mac, vips)
-            undo.callback(self._memberships.close)
-            self._neighbour_groups = card.SolicitedNodeMemberships(self._link, vips)
-            undo.callback(self._neighbour_groups.close)
-            self._group = None
-            if cluster.mode is OperationMode.IGMP:
-                self._group = card.IgmpMembership(self._link, igmp_group(cluster.address.address))
-                undo.callback(self._group.close)
-            card.renew_addresses(vips)
-            self._held_ms = now_ms() + int(card.EXTENSION_INTERVAL_S * 1000)
-            self._answerer = ArpResponder(self._link, vips, mac)
-            undo.pop_all()
-        self._selector.register(self._answerer, selectors.EVENT_READ, self._answerer.serve)
-        self._answerer.announce()
-
-    def _close_card(self) -> None:
-        self._selector.unregister(self._answerer)
-        self._answerer.close()
-        if self._group is not None:
-            self._group.close()
-        self._neighbour_groups.close()
-        self._memberships.close()
-
-    def _hold_addresses(self, now: int) -> None:
-        """Only a host that takes part has them; one that was frozen for longer than their lifetime lost them, and gets
-        them back when it takes part again."""
-        self._held_ms = now + int(card.EXTENSION_INTERVAL_S * 1000)
-        try:
-            card.renew_addresses(self._instance.cluster.all_vips)
-        except OSError as error:
-            self._failed = f"the virtual addresses cannot be held: {error.strerror}"
-
-    def close(self) -> None:
-        """Be no host any more."""
-        for partner in self._partners.values():
-            partner.close()
-        self._probes.close()
-        self._close_card()
-        with contextlib.suppress(OSError):
-            card.remove_addresses(self._instance.cluster.all_vips)
-        self._selector.unregister(self._segment)
-        self._segment.close()
-        self._filter.close()
-
-    # --- the filter -------------------------------------------------------------------------------------------------
-
-    def _attach(self) -> None:
-        native = self._instance.filter_mode is FilterMode.NATIVE
-        attach(self._filter, self._link, native=native, directory=self._folder, resource=self._resource)
-
-    def step_aside(self, below: int) -> bool:
-        """Take the filter off if the adapter lies upon that one; whether it did. See balancer_attach."""
-        if all(each.index != self._link.index for each in programs_above(below)):
-            return False
-        self._filter.detach()
-        self._aside_ms = now_ms() + DETACH_MS_MAX
-        return True
-
-    def step_back(self) -> None:
-        """Attach again, if the host has stepped aside."""
-        if self._aside_ms == NEVER_MS:
-            return
-        self._aside_ms = NEVER_MS
-        try:
-            self._attach()
-        except ClusterError as error:
-            self._failed = f"the packet filter is not on {self._link.name} any more: {error.message}"
+    def _load_table(self, table: OwnershipTable | None) -> None:
+        self._filter.xdp.load(self._filter_table(table))
 
     def _filter_table(self, table: OwnershipTable | None) -> FilterTable:
-        """What the machine wants, with what it does not know: addresses, times, the hash."""
-        cluster = self._instance.cluster
-        team = cluster.team
-        if team is not None and not team.master and table is not None and table.active:
-            master = self._master()
-            told = master.table(now_ms()) if master is not None else None
-            # Of connections that the master's side keeps this side knows nothing, so it marks none.
-            table = replace(told, slots=tuple(replace(slot, dirty=0) for slot in told.slots)) if told else None
-        active = table is not None and table.active
-        rules = table.rules if table is not None and active else ()
-        slots = table.slots if table is not None and active else ()
-        nobody = RuleBuckets(owners=(NOBODY,) * cluster.bucket_count)
-        # Until all hosts have agreed on new rules they decide by the former ones, whose addresses may be gone by now.
-        named = [rule.vip for rule in rules if rule.vip is not None and rule.vip not in cluster.all_vips]
-        vips = tuple(dict.fromkeys((*named, *cluster.all_vips)))[:ADDRESSES_MAX]
-        buckets = [_rule_buckets(slot) for slot in slots]
-        return FilterTable(
-            generation=table.number if table is not None else 0,
-            seed=self._seed,
-            buckets=len(buckets[0].owners) if buckets else cluster.bucket_count,
-            host=self._host.host,
-            running=active,
-            vips=vips,
-            dedicated=tuple(dip.address for dip in self._host.dips),
-            rules=rules,
-            rule_buckets=tuple(buckets[:-1]),
-            default=buckets[-1] if buckets else nobody,
-            cluster_mac=cluster.link_address(),
-            own_mac=self._link.hardware,
-            filter_icmp=cluster.filter_icmp,
-            reverse=team is not None and team.reverse_hash,
-            transit=team is not None,
-            times=FlowTimes(closing_ms=cluster.tcp_timeout_s * 1000, ipsec_ms=cluster.ipsec_timeout_s * 1000),
-        )
+        effective = self._team.effective_table(self._config.cluster.team, table, boottime_ms())
+        return self._filter.build_table(self._config, effective)
 
-    def _count(self, now: int) -> None:
-        """Tell the machine which buckets have connections here."""
-        begun_ms = now_ms()
-        table = self._machine.table
-        if table is not None and table.active:
-            team = self._instance.cluster.team
-            # The buckets of a member that is not the master are not those of its own machine.
-            occupied = self._filter.occupied() if team is None or team.master else {}
-            places = (*range(len(table.rules)), DEFAULT_RULE)
-            buckets = tuple(sum(1 << bucket for bucket in occupied.get(place, ())) for place in places)
-            self._tell(
-                ConnectionsReported(
-                    number=table.number,
-                    total=sum(map(int.bit_count, buckets)),
-                    buckets=buckets,
-                    packets=self._packets()[0],
-                )
-            )
-        # A table of connections that takes long to read is read less often.
-        self._count_ms = now + max(COUNT_INTERVAL_MS, 20 * (now_ms() - begun_ms))
+    # --- queries ------------------------------------------------------------------------------------------------------
 
-    def _listen_for_clients(self, now: int) -> None:
-        """Once in a period, while the machine may be in doubt whether it is deaf."""
-        if not self._machine.needs_client_polling:
-            self._listen_ms, self._clients_seen = NEVER_MS, None
-            return
-        if self._clients_seen is not None and now < self._listen_ms:
-            return
-        self._listen_ms = now + self._instance.cluster.period_ms
-        before, self._clients_seen = self._clients_seen, sum(self._packets())
-        if before is not None and self._clients_seen > before:
-            self._tell(ClientTrafficSeen())
-
-    def _packets(self) -> tuple[int, int]:
-        """Accepted and dropped so far."""
-        counters = self._filter.counters()
-        accepted = sum(count for reason, count in counters.items() if reason in _ACCEPTING)
-        dropped = sum(count for reason, count in counters.items() if reason in _DROPPING)
-        return accepted, dropped
-
-    def _say_name(self, now: int) -> None:
-        self._identity_ms = now + IDENTITY_INTERVAL_MS
-        self._identity_seq += 1
-        dips = [dip.address for dip in self._host.dips if isinstance(dip.address, IPv4Address)]
-        name = HostName(
-            host=self._host.host,
-            cluster=address_octets(self._instance.address),
-            dip=dips[0] if dips else NO_ADDRESS,
-            name=self._host.node,
-            boot=self._boot,
-            seq=self._identity_seq,
-        )
-        self._segment_send(encode_name(name, self._key))
-
-    # --- answers ----------------------------------------------------------------------------------------------------
+    @property
+    def isolation(self) -> str:
+        """Why lost heartbeats keep this host from serving, or an empty string."""
+        return self._machine.isolation
 
     def health(self) -> dict[str, Any]:
-        """Whether the host is ready, and what is wrong."""
-        trouble = self._failed or self._mtu_trouble
-        if not trouble and self._aside_ms == NEVER_MS and not self._filter.attached():
-            trouble = f"the packet filter is not on {self._link.name} any more"
-        view = self._machine.view(now_ms())
+        """Return whether the host is ready, and its problem if it has one."""
+        problem = self._failure or self._interface.mtu_problem or self._filter.problem()
+        view = self._machine.view(boottime_ms())
         waits = view.status is HostStatus.CONVERGING and not view.maps
         return {
-            "ready": not trouble and not waits,
-            "waits_for": trouble or view.because,
-            "trouble": trouble,
+            "ready": not problem and not waits,
+            "waits_for": problem or view.because,
+            "trouble": problem,
             "drained": self._machine.desired_state is HostState.STOPPED,
         }
 
     def status(self) -> dict[str, Any]:
-        """All that a query shows."""
-        view = self._machine.view(now_ms())
-        accepted, dropped = self._packets()
-        counters = {reason.value: count for reason, count in self._filter.counters().items() if count}
-        wall_ms = time.time_ns() // 1_000_000 - now_ms()
-        return {
-            "default_host": int(view.default_host),
-            "hosts": [self._own_line(view), *(_peer_line(view, peer) for peer in view.peers)],
-            "rules": [self._rule_line(view, at) for at in range(len(view.rules))],
-            "packets": {
-                "accepted": accepted,
-                "dropped": dropped,
-                "by_reason": counters,
-                "by_rule": {title: asdict(packets) for title, packets in self._filter.packets().items()},
-            },
-            "refused_frames": dict(view.counters),
-            "statistics": {"connections": len(self._filter.flows(FLOWS_SHOWN_MAX)), "descriptors": FLOWS_DEFAULT},
-            "history": [
-                {"at_ms": wall_ms + line.at_ms, "state": line.state, "because": line.because} for line in view.history
-            ],
+        """Return the reply to the query ``status``."""
+        view = self._machine.view(boottime_ms())
+        return queries.status(view, self._config, self._filter, self._probes) | {
             "findings": [
                 *(finding.message for finding in view.findings),
                 *view.stall_reports,
                 *((self.isolation,) if self.isolation else ()),
-                *(self._unserved(rule) for rule in self._instance.cluster.rules if self._probes.failure(rule.title)),
-                *(() if self._team_complete else (self._missing(now_ms()),)),
+                *queries.probe_findings(self._config, self._probes),
+                *(() if self._team_complete else (self._team.why_incomplete(boottime_ms()),)),
             ],
-            "parameters_digest": self._digest,
-            "trouble": self._failed or self._mtu_trouble,
+            "parameters_digest": self._config.digest,
+            "trouble": self._failure or self._interface.mtu_problem,
         }
-
-    def _own_line(self, view: HostView) -> dict[str, Any]:
-        words = {
-            HostStatus.DEFAULT: "default",
-            HostStatus.CONVERGED: "converged",
-            HostStatus.CONVERGING: "converging",
-            HostStatus.DRAINING: "draining",
-            HostStatus.SUSPENDED: "suspended",
-            HostStatus.MEDIA_DISCONNECTED: "disconnected",
-        }
-        return {
-            "id": int(view.host),
-            "state": words.get(view.status, "stopped"),
-            "members": [int(member) for member in view.members],
-            "entered": view.convergences,
-            "because": "" if view.status in (HostStatus.DEFAULT, HostStatus.CONVERGED) else view.because,
-        }
-
-    def _unserved(self, rule: PortRule) -> str:
-        """What a rule suffers whose probe fails here."""
-        assert rule.probe is not None
-        return (
-            f"Port rule '{rule.title}': the probe {rule.probe.target} of port {rule.probed_port} fails on"
-            f" {self._host.node} ({self._probes.failure(rule.title)}), so it takes no new clients there."
-        )
-
-    def _rule_line(self, view: HostView, at: int) -> dict[str, Any]:
-        rule, passing = view.rules[at], view.passing[at]
-        because = ""
-        wish = self._instance.desired_state_of(self._host.node)
-        if passing is RuleState.DRAINING and wish.of(rule) is RuleWish.ENABLED:
-            because = "The host is draining."
-            if rule.resource and wish.host is not HostWish.DRAINING:
-                because = f"It is bound to resource '{rule.resource}', which is not online on this node."
-            if self._probes.failure(rule.title) and wish.host is not HostWish.DRAINING:
-                because = f"Its probe fails on this node: {self._probes.failure(rule.title)}."
-        return {
-            "title": rule.title,
-            "state": passing.value,
-            "because": because,
-            "weight": view.weights[at],
-            "buckets": {
-                str(host): count for host, count in sorted(bucket_counts(view.maps[at]).items())
-            } if view.maps else {},
-        }  # fmt: skip
 
     def connections(self) -> dict[str, Any]:
-        """What the flow table holds, as much of it as is shown."""
-        flows = self._filter.flows(FLOWS_SHOWN_MAX)
-        return {
-            "count": len(flows),
-            "connections": [
-                {
-                    "protocol": _PROTOCOLS.get(flow.protocol, str(flow.protocol)),
-                    "client": _end(flow.client, flow.client_port),
-                    "server": _end(flow.server, flow.server_port),
-                    "state": flow.state.value,
-                    "idle_ms": flow.idle_ms,
-                }
-                for flow in flows
-            ],
-        }
+        """Return the reply to the query ``connections``."""
+        return queries.connections(self._filter)
 
     def explain(self, protocol: str, client: str, server: str, flags: str) -> dict[str, Any]:
-        """Which host takes such a packet, and why. Raises ClusterError."""
-        question = parse_query(protocol, client, server, flags)
-        if isinstance(question, str):
-            raise ClusterError("bad-question", question)
-        table = self._filter_table(self._machine.table)
-        if question.protocol in _EXPLAINED_BY_FILTER:
-            decision = self._filter.explain(
-                client=question.client,
-                server=question.server,
-                protocol=_EXPLAINED_BY_FILTER[question.protocol],
-                client_port=question.client_port,
-                server_port=question.server_port,
-                opens=question.flags == "syn" or question.protocol != "tcp",
-            )
-        else:
-            # These have no ports and no opening packets; what is known of their sessions is not looked at.
-            decision = NativeFilter(table, flows_max=0).decide(question.frame(table.cluster_mac))
-        owner = next((one for one in self._instance.hosts if one.host == decision.owner), None)
-        sentences = [f"Host {self._host.host} ({self._host.node}): {decision.verdict.value}. {decision.because(table)}"]
-        if owner is not None and owner.host != self._host.host:
-            sentences.append(f"Host {owner.host} ({owner.node}) takes it, by what this host knows.")
-        return {
-            "sentences": sentences,
-            "verdict": decision.verdict.value,
-            "reason": decision.reason.value,
-            "host": decision.owner,
-            "bucket": decision.bucket,
-        }
-
-
-def _rule_buckets(slot: SlotTable) -> RuleBuckets:
-    size = len(slot.owners)
-    return RuleBuckets(
-        owners=slot.owners,
-        dirty=frozenset(bucket for bucket in range(size) if slot.dirty >> bucket & 1),
-        # What the machine knows of open connections is a report old; the filter itself finds out what it had.
-        kept=None,
-        cut=slot.passing is RuleState.DISABLED,
-    )
-
-
-def _read(facts: Mapping[str, Any]) -> tuple[NlbProperties, HostParameters]:
-    instance, problems = read_properties(_private(facts))
-    if instance is None:
-        raise ClusterError("bad-property", " ".join(problems))
-    host = instance.host(str(facts["node"]))
-    if host is None:
-        raise ClusterError("not-a-host", f"{facts['node']} is not named in HostParameters any more")
-    return instance, host
-
-
-def _private(facts: Mapping[str, Any]) -> dict[str, PropertyValue]:
-    """Lists of texts are tuples again, as everywhere but in JSON."""
-    return {
-        str(name): tuple(map(str, value)) if isinstance(value, list) else value
-        for name, value in facts["private"].items()
-    }
-
-
-def _card_of(instance: NlbProperties) -> tuple[object, ...]:
-    cluster = instance.cluster
-    return cluster.all_vips, cluster.link_address(), cluster.mode
+        """Return which host accepts such a packet, and why. Raises ClusterError if the arguments are invalid."""
+        query = parse_query(protocol, client, server, flags)
+        if isinstance(query, str):
+            raise ClusterError("bad-question", query)
+        return queries.explain(query, self._config, self._filter, self._filter_table(self._machine.table))
 
 
 def _host_code(link: Link) -> int:
-    """32 bits that belong to this machine, so that two machines with one number are told apart."""
+    """Return 32 bits that identify this machine, to distinguish two machines with the same host id."""
     with contextlib.suppress(OSError):
         machine = Path("/etc/machine-id").read_bytes()
         return int.from_bytes(hashlib.blake2b(machine + link.hardware, digest_size=4).digest(), "big")
     return int.from_bytes(hashlib.blake2b(link.hardware, digest_size=4).digest(), "big")
-
-
-def _peer_line(view: HostView, peer: PeerView) -> dict[str, Any]:
-    state = "draining" if peer.draining else "converging"
-    if peer.state == "converged" and not peer.draining:
-        state = "default" if peer.host == view.default_host else "converged"
-    return {
-        "id": int(peer.host),
-        "state": state,
-        "members": [int(member) for member in view.members],
-        "entered": 0,
-        "because": "" if peer.member else "It is not admitted; 'nlb diagnose' says why.",
-        "source": peer.source,
-        "silent_ms": peer.silent_ms,
-    }
-
-
-def _end(address: Address, port: int) -> str:
-    text = f"[{address}]" if address.version == 6 and port else str(address)
-    return f"{text}:{port}" if port else text

@@ -28,10 +28,11 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.linux.net import rtnetlink
+from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.nlb.host.control_socket import LINE_BYTES_MAX, listen, socket_name
-from clussvc.nlb.host.host import NlbHost, now_ms
+from clussvc.nlb.host.host import NlbHost
 from clussvc.nlb.protocol.messages import ClaimVerdict
 
 CONNECTIONS_MAX: Final = 80
@@ -87,7 +88,7 @@ class HostProcess:
     def _poll(self, longest_s: float) -> None:
         due_s = longest_s
         if self._host is not None:
-            due_s = min(due_s, max(self._host.next_ms - now_ms(), 0) / 1000)
+            due_s = min(due_s, max(self._host.next_ms - boottime_ms(), 0) / 1000)
         for key, _ in self._selector.select(due_s):
             key.data()
         if self._host is not None:
@@ -96,7 +97,7 @@ class HostProcess:
 
     def _empty_outbox(self, host: NlbHost) -> None:
         for connection, due_ms in list(self._waiting.items()):
-            if host.outbox or now_ms() >= due_ms:
+            if host.outbox or boottime_ms() >= due_ms:
                 del self._waiting[connection]
                 self._reply(connection, {"claims": host.outbox.take(), "isolation": host.isolation})
 
@@ -150,7 +151,7 @@ class HostProcess:
             if answer.get("aside"):
                 self._aside_for = connection
             if answer.get("later"):
-                self._waiting[connection] = now_ms() + OUTBOX_WAIT_MS
+                self._waiting[connection] = boottime_ms() + OUTBOX_WAIT_MS
             elif not self._reply(connection, answer):
                 return
 
@@ -239,7 +240,7 @@ class HostProcess:
         return {"verdict": ClaimVerdict.GRANTED.value if self._host is None else self._host.judge(request)}
 
     def _verdict(self, request: dict[str, Any]) -> dict[str, Any]:
-        self._require_host().take_verdict(request)
+        self._require_host().handle_verdict(request)
         return {"ok": True}
 
     def _step_aside(self, request: dict[str, Any]) -> dict[str, Any]:

@@ -17,12 +17,16 @@ import json
 import selectors
 import socket
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
 from clussvc.model.ids import HostId, ResourceId
+from clussvc.nlb.config.parameters import Team
 from clussvc.nlb.config.port_rule import parse_rules
 from clussvc.nlb.host.control_socket import LINE_BYTES_MAX, connect_nonblocking
+from clussvc.nlb.host.timers import NEVER_MS
+from clussvc.nlb.protocol.heartbeat import TeamWord
 from clussvc.nlb.protocol.messages import OwnershipTable, RuleState, SlotTable
 
 POLL_INTERVAL_MS: Final = 50
@@ -110,6 +114,91 @@ class TeamMember:
                 if isinstance(reply, dict) and reply != self._last_reply:
                     self._last_reply = reply
                     self._on_change()
+
+
+class AffinityTeam:
+    """The other members of this host's team on this node, and whether the team is complete."""
+
+    def __init__(self, directory: Path, selector: selectors.BaseSelector, on_change: Callable[[], None]) -> None:
+        """Create an empty team. ``on_change`` is called when a member's reply changes."""
+        self._directory = directory
+        self._selector = selector
+        self._on_change = on_change
+        self._members: dict[ResourceId, TeamMember] = {}
+        self._facts: dict[str, Any] | None = None
+        self.poll_ms = NEVER_MS
+        """When :meth:`tick` is due."""
+
+    def update(self, facts: Mapping[str, Any] | None) -> None:
+        """Apply the service's facts about the team, which are None if the resource is not in one."""
+        mates = {ResourceId(str(each["resource"])): bool(each["master"]) for each in facts["mates"]} if facts else {}
+        for gone in [known for known in self._members if known not in mates]:
+            self._members.pop(gone).close()
+        for resource, master in mates.items():
+            if resource not in self._members:
+                self._members[resource] = TeamMember(
+                    resource,
+                    master=master,
+                    directory=self._directory,
+                    selector=self._selector,
+                    on_change=self._on_change,
+                )
+            self._members[resource].master = master
+        self._facts = dict(facts) if facts else None
+
+    def tick(self, now: int) -> bool:
+        """Poll the members that are due. Return False if there is no team."""
+        if not self._members and self._facts is None:
+            return False
+        self.poll_ms = min((member.tick(now) for member in self._members.values()), default=now + 500)
+        return True
+
+    def is_complete(self, team: Team | None, now: int) -> bool:
+        """Return whether there is no team, or it has exactly one master and all other members are ready here."""
+        if team is None or self._facts is None:
+            return team is None
+        return bool(
+            self._facts["masters"] == 1
+            and len(self._members) == self._facts["participants"] - 1
+            and all(member.is_ready(now) for member in self._members.values())
+        )
+
+    def why_incomplete(self, now: int) -> str:
+        """Describe what an incomplete team is missing."""
+        facts = self._facts
+        if facts is not None and facts["masters"] != 1:
+            return f"The team has {facts['masters']} masters; set Master=1 on exactly one of its members."
+        ready = sum(member.is_ready(now) for member in self._members.values())
+        needed = facts["participants"] - 1 if facts is not None else 1
+        return (
+            f"{ready} of {needed} other team members are ready on this node. This host takes no traffic until all are."
+        )
+
+    def word(self, team: Team | None) -> TeamWord | None:
+        """Return the team field for this host's heartbeats, or None if there is no team."""
+        if team is None or self._facts is None:
+            return None
+        return TeamWord(
+            active=self._facts["masters"] == 1,
+            master=team.master,
+            reverse=team.reverse_hash,
+            participants=min(self._facts["participants"], 31),
+            xor_of_addresses=self._facts["xor"],
+        )
+
+    def effective_table(self, team: Team | None, own: OwnershipTable | None, now: int) -> OwnershipTable | None:
+        """Return the table to filter by. An active member that is not the master uses the master's."""
+        if team is None or team.master or own is None or not own.active:
+            return own
+        master = next((member for member in self._members.values() if member.master), None)
+        table = master.table(now) if master is not None else None
+        # This side does not know the connections that the master's side tracks, so it marks no bucket as dirty.
+        return replace(table, slots=tuple(replace(slot, dirty=0) for slot in table.slots)) if table else None
+
+    def close(self) -> None:
+        """Close the connections to all members."""
+        for member in self._members.values():
+            member.close()
 
 
 def write_table(table: OwnershipTable | None) -> dict[str, Any] | None:

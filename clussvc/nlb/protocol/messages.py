@@ -202,15 +202,6 @@ class Control(Enum):
     RESUME = "resume"
 
 
-@unique
-class RuleControl(Enum):
-    """What an administrator asks of rules on a host."""
-
-    ENABLE = "enable"
-    DISABLE = "disable"
-    DRAIN = "drain"
-
-
 class HostStatus(IntEnum):
     """Microsoft NLB status codes of commands and queries."""
 

@@ -102,8 +102,8 @@ def select_peers(
             admitted[key[0]] = peer
         elif may_take(peer) or not anchored:
             blocked = True
-    heartbeat = {host: peer.heartbeat for host, peer in admitted.items()} | {mine.host: mine}
-    for finding in duplicate_handling(heartbeat, rules):
+    heartbeats = {host: peer.heartbeat for host, peer in admitted.items()} | {mine.host: mine}
+    for finding in duplicate_handling(heartbeats, rules):
         findings.append(finding)
         if not set(finding.hosts) <= {mine.host, *admitted}:
             continue

@@ -5,21 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from clussvc.nlb.config.parameters import HostParameters
-from clussvc.nlb.config.port_rule import FilteringMode, PortRule, RuleScope
+from clussvc.nlb.config.port_rule import FilteringMode, PortRule
 from clussvc.nlb.protocol.handover import RuleSet
-from clussvc.nlb.protocol.history import EventRecorder
-from clussvc.nlb.protocol.messages import HostStatus, RuleControl, RuleState
-
-_STATES = {
-    RuleControl.ENABLE: RuleState.ENABLED,
-    RuleControl.DISABLE: RuleState.DISABLED,
-    RuleControl.DRAIN: RuleState.DRAINING,
-}
-_NOTES = {
-    RuleControl.ENABLE: (23, "Traffic handling enabled"),
-    RuleControl.DISABLE: (24, "Traffic handling disabled"),
-    RuleControl.DRAIN: (39, "New traffic disabled"),
-}
+from clussvc.nlb.protocol.messages import RuleState
 
 
 class RuleStates:
@@ -77,18 +65,6 @@ class RuleStates:
         changed = wanted != {code: self._state(code) for code in wanted}
         self._states = wanted
         return changed
-
-    def command(self, what: RuleControl, scope: RuleScope, recorder: EventRecorder) -> HostStatus:
-        """A command for all rules that the scope names."""
-        meant = [rule for rule in self._rule_set.rules if scope.matches(rule)]
-        if not meant:
-            return HostStatus.NOT_FOUND
-        state, (event_id, verb) = _STATES[what], _NOTES[what]
-        changed = [rule for rule in meant if self._state(rule.code()) is not state]
-        for rule in changed:
-            self._states[rule.code()] = state
-            recorder.log_event(event_id, "nlb.rule", f"{verb} for port rule '{rule.title}' on host {self._host.host}.")
-        return HostStatus.OK if changed else HostStatus.ALREADY
 
     def _state(self, code: int) -> RuleState:
         return self._states.get(code, RuleState.ENABLED)

@@ -226,7 +226,7 @@ def test_possibly_isolated_host_waits_for_client_traffic(process: Process) -> No
     """Another host is online but sends no heartbeats. This host takes no traffic until a client frame arrives."""
     process.tell(facts() | {"sharing": ["NODE1", "NODE2"]})
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "stopped", "it founds a cluster")
-    assert "nor host 2, online by the cluster's log" in process.ask(ask="status")["hosts"][0]["because"]
+    assert "no heartbeats from host 2, which should be online" in process.ask(ask="status")["hosts"][0]["because"]
     server = process.cable.here.call(socket.create_server, ("192.0.2.10", 80))
     client = process.cable.there.call(socket.create_connection, ("192.0.2.10", 80), 15)
     assert "default" == process.ask(ask="status")["hosts"][0]["state"]
@@ -292,9 +292,9 @@ def test_a_rule_follows_the_probe_of_its_server(process: Process) -> None:
     wait_until(lambda: rule()["state"] == "draining", "a dead server is not noticed")
     told = [note["text"] for note in process.ask(ask="notes", after=0)["notes"] if "probe" in note["text"]]
     assert [
-        "Port rule 'All 80-80 TCP' is served again: its probe is answered.",
+        "Port rule 'All 80-80 TCP' is served again: its probe succeeds.",
         "Port rule 'All 80-80 TCP' takes no new clients here: its probe fails (the status is 404).",
-        "Port rule 'All 80-80 TCP' is served again: its probe is answered.",
+        "Port rule 'All 80-80 TCP' is served again: its probe succeeds.",
         "Port rule 'All 80-80 TCP' takes no new clients here: its probe fails (the connection is refused).",
     ] == told
     process.tell(facts())

@@ -14,7 +14,10 @@ from clussvc.nlb.protocol import heartbeat
 from clussvc.nlb.protocol.arbitration import Arbiter
 from clussvc.nlb.protocol.convergence import Convergence
 from clussvc.nlb.protocol.handover import Handover
+from clussvc.nlb.protocol.local_host import LocalHost
 from clussvc.nlb.protocol.messages import ClaimVerdict
+from clussvc.nlb.protocol.negotiation import Negotiation
+from clussvc.nlb.protocol.peer_table import PeerTable
 from tests.simulation.balancing.story import FIRST_ARBITRATION_SEED, Ending, draw, tell
 from tests.simulation.mutations.base import broken_by
 
@@ -45,7 +48,7 @@ def _clean(self: Handover, peers: object, *, unheard: bool) -> tuple[int, ...]:
 
 
 def _quorum_does_not_matter(self: Convergence) -> str:
-    return "" if self._desired.value == "started" and self._link and not self._ended else "it is stopped"
+    return "" if self._participation.desired.value == "started" and self._participation.link_up else "it is stopped"
 
 
 def _only_ends_standby(self: Arbiter, host: HostId) -> None:
@@ -65,28 +68,28 @@ MUTATIONS: tuple[Mutation, ...] = (
         name="founds at once",
         what="A host that starts does not listen for others before it shares out.",
         caught_as=frozenset({"one taker"}),
-        broken=broken_by((Convergence, "_has_listened", lambda *_: True)),
+        broken=broken_by((Negotiation, "_has_listened", lambda *_: True)),
         seeds_max=40,
     ),
     Mutation(
         name="no deadman",
         what="A host whose agent stands still goes on to take clients.",
         caught_as=frozenset({"one taker"}),
-        broken=broken_by((Convergence, "deadman_ms", 1_000_000)),
+        broken=broken_by((LocalHost, "deadman_ms", 1_000_000)),
         seeds_max=200,
     ),
     Mutation(
         name="deadman as long as detection",
         what="The filter stops only when others count the host as dead, whatever was lost before.",
         caught_as=frozenset({"one taker"}),
-        broken=broken_by((Convergence, "deadman_ms", Convergence.detection_ms)),
+        broken=broken_by((LocalHost, "deadman_ms", LocalHost.detection_ms)),
         seeds_max=1_500,
     ),
     Mutation(
         name="nobody is asked",
         what="The lowest host adopts a map without hearing that the others see what it sees.",
         caught_as=frozenset({"one taker", "one map", "connections stay"}),
-        broken=broken_by((Convergence, "_disagreeing", lambda *_: []), (Convergence, "_not_stable", lambda *_: [])),
+        broken=broken_by((Negotiation, "_disagreeing", lambda *_: []), (Negotiation, "_not_stable", lambda *_: [])),
         seeds_max=100,
     ),
     Mutation(
@@ -114,7 +117,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         name="believes old frames",
         what="A heartbeat that somebody recorded counts again.",
         caught_as=frozenset({"one taker", "one map", "connections stay", "service goes on"}),
-        broken=broken_by((Convergence, "_is_old", lambda *_: False)),
+        broken=broken_by((PeerTable, "is_replay", lambda *_: False)),
         seeds_max=1_500,
     ),
     Mutation(

@@ -11,6 +11,7 @@ from clussvc.model.ids import HostId
 from clussvc.nlb.config.parameters import ClusterParameters, HostParameters, RuleNumber
 from clussvc.nlb.config.port_rule import PortRule, RuleScope, parse_rules
 from clussvc.nlb.protocol.arbitration import REPEAT_MS
+from clussvc.nlb.protocol.convergence import Convergence
 from clussvc.nlb.protocol.messages import (
     Control,
     HostsConfigured,
@@ -19,7 +20,7 @@ from clussvc.nlb.protocol.messages import (
     NodesUp,
     ParametersChanged,
     QuorumChanged,
-    RuleControl,
+    RuleState,
 )
 from tests.simulation.balancing.referee import BrokenPromise, Referee, settle_us
 from tests.simulation.balancing.segment import MS, Segment, Station, parameters
@@ -106,6 +107,7 @@ class Story:
 
     def __init__(self, plot: Plot) -> None:
         self.plot = plot
+        self.rule_states: dict[Convergence, dict[int, RuleState]] = {}
         self.random = Random(plot.seed + 1_000_003)
         self.words: list[str] = []
         self.segment = Segment(
@@ -341,11 +343,17 @@ class Story:
         station = self.some()
         if station is None or station.paused:
             return
-        what = self.random.choice(tuple(RuleControl))
+        state = self.random.choice((RuleState.ENABLED, RuleState.DISABLED, RuleState.DRAINING))
         scope = RuleScope(port=self.random.choice(PROBES[:3]))
-        self.say(f"{what.value} {scope.text()} on host {station.host.host}")
-        _, actions = station.machine.control_rules(what, scope, station.clock(self.segment.now_us))
-        self.segment.perform(station, actions)
+        self.say(f"{scope.text()} is {state.value} on host {station.host.host}")
+        self.set_rules(station, state, scope)
+
+    def set_rules(self, station: Station, state: RuleState, scope: RuleScope) -> None:
+        """Set the desired state of the rules in a scope on one host, until its process restarts."""
+        machine, now_ms = station.machine, station.clock(self.segment.now_us)
+        states = self.rule_states.setdefault(machine, {})
+        states |= {rule.code(): state for rule in machine.view(now_ms).rules if scope.matches(rule)}
+        self.segment.perform(station, machine.set_rule_states(states, now_ms))
 
     def unplug(self) -> None:
         """The adapter of a host loses its carrier for a while."""
@@ -438,9 +446,7 @@ class Story:
             for what in (Control.RESUME, Control.START):
                 _, actions = station.machine.control(what, station.clock(segment.now_us))
                 segment.perform(station, actions)
-            everything = RuleScope()
-            _, actions = station.machine.control_rules(RuleControl.ENABLE, everything, station.clock(segment.now_us))
-            segment.perform(station, actions)
+            self.set_rules(station, RuleState.ENABLED, RuleScope())
         self.spread_parameters()
         begin_us = segment.now_us
         why = self.referee.unsettled()

@@ -16,14 +16,12 @@ from clussvc.nlb.bucket_map import (
     NOBODY,
     BucketMap,
     bucket_counts,
-    default_host,
     empty_map,
-    from_bits,
-    moved_count,
     next_map,
     own_bits,
     single_owner,
 )
+from clussvc.nlb.protocol.agreement import merge_claims
 
 HOSTS = st.integers(1, 32).map(HostId)
 WEIGHTS = st.dictionaries(HOSTS, st.integers(0, 100), max_size=8)
@@ -38,7 +36,12 @@ def after(history: list[dict[HostId, int]], buckets: int = BUCKETS_COMPATIBLE) -
     return owners
 
 
-def twin(former: BucketMap, weights: dict[HostId, int]) -> BucketMap:
+def moved_count(before: BucketMap, after: BucketMap) -> int:
+    """Return the number of buckets whose owner changed."""
+    return sum(old != new for old, new in zip(before, after, strict=True))
+
+
+def reference_next_map(former: BucketMap, weights: dict[HostId, int]) -> BucketMap:
     """Run the same auction naively, with exact fractions and without heaps."""
     owners = [owner if weights.get(HostId(owner), 0) else NOBODY for owner in former]
     takers = sorted(host for host, weight in weights.items() if weight)
@@ -67,7 +70,7 @@ def twin(former: BucketMap, weights: dict[HostId, int]) -> BucketMap:
 @given(history=HISTORIES, weights=WEIGHTS)
 def test_counts_and_moves_match_the_reference(history: list[dict[HostId, int]], weights: dict[HostId, int]) -> None:
     former = after(history)
-    mine, theirs = next_map(former, weights), twin(former, weights)
+    mine, theirs = next_map(former, weights), reference_next_map(former, weights)
 
     assert bucket_counts(theirs) == bucket_counts(mine)
     assert moved_count(former, theirs) == moved_count(former, mine)
@@ -159,18 +162,11 @@ def test_bitmaps_reproduce_the_map(history: list[dict[HostId, int]], weights: di
     owners = next_map(after(history, buckets), weights)
     bits = {HostId(host): own_bits(owners, HostId(host)) for host in range(1, 33)}
 
-    assert owners == from_bits(bits, buckets)
+    assert owners == merge_claims(list(bits.items()), buckets)
     assert sum(each.bit_count() for each in bits.values()) == sum(owner != NOBODY for owner in owners)
-
-
-def test_the_lower_host_has_what_two_claim() -> None:
-    """After a partition two hosts may claim one bucket; all others read it alike."""
-    assert (1, 2, 0, 1) == from_bits({HostId(2): 0b0011, HostId(1): 0b1001}, 4)
 
 
 def test_single_rule_goes_to_the_lowest_priority_then_the_lowest_host() -> None:
     assert single_owner({HostId(1): 9, HostId(2): 3, HostId(5): 4}) == 2
     assert single_owner({HostId(7): 3, HostId(2): 3}) == 2
     assert single_owner({}) == NOBODY
-    assert default_host([HostId(4), HostId(3)]) == 3
-    assert default_host([]) == NOBODY

@@ -6,7 +6,6 @@ from ipaddress import IPv4Address, ip_address
 
 import pytest
 
-from clussvc.model.ids import HostId
 from clussvc.nlb.mac import (
     BROADCAST_MAC,
     OperationMode,
@@ -14,7 +13,6 @@ from clussvc.nlb.mac import (
     heartbeat_mac,
     igmp_group,
     mac_text,
-    masked_source_mac,
     parse_mac,
 )
 
@@ -35,7 +33,6 @@ def test_cluster_mac_is_derived_from_the_address(address: str, mode: OperationMo
 def test_igmp_group_and_heartbeat_destination() -> None:
     address = IPv4Address("192.0.2.10")
 
-    assert mac_text(masked_source_mac(HostId(32), address), ":") == "02:20:c0:00:02:0a"
     assert igmp_group(address) == IPv4Address("239.255.2.10")
     assert heartbeat_mac(OperationMode.UNICAST, address) == BROADCAST_MAC
     assert heartbeat_mac(OperationMode.IGMP, address) == cluster_mac(OperationMode.IGMP, address)

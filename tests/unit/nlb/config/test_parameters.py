@@ -20,11 +20,9 @@ from clussvc.nlb.config.parameters import (
     NlbParameters,
     RuleNumber,
     Team,
-    host_of,
     parse_host,
     read_parameters,
     validate_hosts,
-    write_parameters,
 )
 from clussvc.nlb.config.port_rule import FilteringMode, PortRule, parse_scope
 from clussvc.nlb.mac import OperationMode
@@ -88,7 +86,17 @@ def test_every_property_is_parsed() -> None:
     assert read.cluster.team == Team(id="inside", master=True, reverse_hash=True)
     assert [read.hosts[1].weight(rule) for rule in read.cluster.rules] == [50, 70]
     assert [read.hosts[0].handling_priority(rule) for rule in read.cluster.rules] == [7, 1]
-    assert read == read_parameters(write_parameters(read))[0]
+    assert values.keys() == CLUSTER_DEFAULTS.keys()
+    cluster = read.cluster
+    assert [vip.text() for vip in (cluster.address, *cluster.vips)] == [
+        "192.0.2.10/24",
+        "192.0.2.11/24",
+        "2001:db8::10/64",
+    ]
+    assert (cluster.name, cluster.mac) == ("web.example.com", bytes.fromhex("01005e7f020a"))
+    assert (cluster.mask_source_mac, cluster.filter_icmp) == (False, True)
+    assert (cluster.igmp_version, cluster.bucket_count) == (3, 960)
+    assert (cluster.tcp_timeout_s, cluster.ipsec_timeout_s) == (30, 600)
 
 
 def test_only_the_cluster_address_is_required() -> None:
@@ -98,7 +106,6 @@ def test_only_the_cluster_address_is_required() -> None:
     assert problems == ()
     assert read == NlbParameters(cluster=ClusterParameters(address=PRIMARY))
     assert read.cluster.detection_ms <= 1_000
-    assert dict(CLUSTER_DEFAULTS).keys() == write_parameters(read).keys()
 
 
 @pytest.mark.parametrize(
@@ -186,16 +193,6 @@ def test_a_team_needs_single_affinity() -> None:
     )
 
     assert "a team needs affinity Single" in problems[0]
-
-
-def test_a_node_without_parameters() -> None:
-    """Its number is its host id, unless somebody else has that or there is no such host id."""
-    given_ones = [HostParameters(node="NODE9", host=HostId(2))]
-
-    assert host_of(given_ones, "node9", 9) == given_ones[0]
-    assert host_of(given_ones, "NODE1", 1) == HostParameters(node="NODE1", host=HostId(1))
-    assert "its number 2 belongs to host 'NODE9'" in str(host_of(given_ones, "NODE2", 2))
-    assert "its number 33 is not in 1..32" in str(host_of(given_ones, "NODE33", 33))
 
 
 def test_cluster_code_covers_only_what_must_be_equal() -> None:

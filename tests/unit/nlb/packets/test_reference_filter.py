@@ -15,7 +15,6 @@ from clussvc.nlb.bucket_map import (
     BUCKETS_COMPATIBLE,
     BUCKETS_LARGE,
     BucketMap,
-    default_host,
     empty_map,
     next_map,
     single_owner,
@@ -55,7 +54,7 @@ class Hosts:
             else:
                 owner = single_owner({host: int(host) for host in weights})
                 self.maps[at] = (owner,) * self.buckets
-        default = default_host(weights)
+        default = min(weights, default=0)
         for host in weights:
             base = self._table(host, default)
             others = [self._occupied(base, other) for other in weights if other != host]

@@ -25,7 +25,7 @@ from clussvc.nlb.protocol.messages import (
     ProbesAnswered,
     QuorumChanged,
     ResourcesOnline,
-    RuleControl,
+    RuleState,
     TeamChanged,
 )
 from tests.unit.nlb.protocol.wire import RULES, Wire, settled
@@ -114,7 +114,6 @@ def test_suspended_host_refuses_all_commands_but_resume() -> None:
     assert [wire.control(1, what) for what in (Control.START, Control.STOP, Control.SUSPEND)] == [
         HostStatus.SUSPENDED, HostStatus.SUSPENDED, HostStatus.ALREADY,
     ]  # fmt: skip
-    assert wire.control_rules(1, RuleControl.DRAIN, RuleScope(port=80)) is HostStatus.SUSPENDED
     assert wire.control(1, Control.RESUME) is HostStatus.OK
     assert wire.state(1) == "stopped"
     assert wire.control(1, Control.RESUME) is HostStatus.ALREADY
@@ -155,16 +154,14 @@ def test_start_interrupts_a_drainstop() -> None:
 def test_rules_are_drained_and_disabled_individually_per_host() -> None:
     wire = settled(1, 2)
     scope = RuleScope(port=80)
-    assert wire.control_rules(1, RuleControl.DRAIN, scope) is HostStatus.OK
+    wire.set_rules(1, RuleState.DRAINING, scope)
     wire.run(50)
     assert (wire.owned(1), wire.owned(2), wire.owned(1, slot=2)) == (0, 60, 30)
     assert wire.passing(1) == "draining"
 
-    assert wire.control_rules(1, RuleControl.DISABLE, scope) is HostStatus.OK
+    wire.set_rules(1, RuleState.DISABLED, scope)
     assert wire.passing(1) == "disabled"
-    assert wire.control_rules(1, RuleControl.DISABLE, scope) is HostStatus.ALREADY
-    assert wire.control_rules(1, RuleControl.ENABLE, RuleScope(port=81)) is HostStatus.NOT_FOUND
-    assert wire.control_rules(1, RuleControl.ENABLE, RuleScope()) is HostStatus.OK
+    wire.set_rules(1, RuleState.ENABLED, RuleScope())
     wire.run(50)
     assert wire.owned(1) == 30
 
@@ -212,11 +209,11 @@ def test_isolated_host_leaves_instead_of_taking_all_buckets() -> None:
     wire.lost = lambda sender, receiver, said: receiver == 1
     wire.run(900)
     assert (wire.owned(1), wire.owned(2), wire.owned(3)) == (20, 20, 20)
-    assert "hears neither a client nor hosts 2, 3" in wire.hosts[1].view(wire.now_ms).because
+    assert "no client traffic, and no heartbeats from hosts 2, 3" in wire.hosts[1].view(wire.now_ms).because
     wire.run(200)
     assert (wire.owned(1), wire.owned(2), wire.owned(3)) == (0, 30, 30)
     assert "stopped" == wire.state(1)
-    assert any("nor hosts 2, 3, online by the cluster's log" in text for text in wire.said(6))
+    assert any("no heartbeats from hosts 2, 3, which should be online" in text for text in wire.said(6))
 
     wire.run(10_000)
     assert (wire.owned(1), wire.owned(2), wire.owned(3)) == (0, 30, 30)
@@ -336,7 +333,7 @@ def test_forged_frames_are_counted_and_logged_once() -> None:
 
 def test_replayed_heartbeats_are_ignored() -> None:
     wire = settled(1, 2)
-    beat = wire.hosts[2]._heartbeat(wire.hosts[2]._statement())
+    beat = wire.hosts[2]._sender.heartbeat(running=True)
     wire.remove(2)
     wire.run(700)
     assert wire.owned(1) == 60

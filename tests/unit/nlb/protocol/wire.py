@@ -23,7 +23,7 @@ from clussvc.nlb.protocol.messages import (
     NlbTick,
     OwnershipTable,
     ResourcesOnline,
-    RuleControl,
+    RuleState,
     SendClaim,
     SendHeartbeat,
     SendMaps,
@@ -50,6 +50,7 @@ class Wire:
         self.valid_until_ms: dict[int, int] = {}
         self._waiting: list[tuple[int, NlbEvent]] = []
         self._claims: list[tuple[int, SendClaim]] = []
+        self._rule_states: dict[Convergence, dict[int, RuleState]] = {}
         for number in numbers:
             self.add(number)
 
@@ -128,12 +129,13 @@ class Wire:
         self._deliver()
         return status
 
-    def control_rules(self, number: int, what: RuleControl, scope: RuleScope) -> HostStatus:
+    def set_rules(self, number: int, state: RuleState, scope: RuleScope) -> None:
         """Set the desired state of the rules in a scope on one host."""
-        status, actions = self.hosts[number].control_rules(what, scope, self.now_ms)
-        self.perform(number, actions)
+        machine = self.hosts[number]
+        states = self._rule_states.setdefault(machine, {})
+        states |= {rule.code(): state for rule in machine.view(self.now_ms).rules if scope.matches(rule)}
+        self.perform(number, machine.set_rule_states(states, self.now_ms))
         self._deliver()
-        return status
 
     def state(self, number: int) -> str:
         """Return a host's state, as a query shows it."""
