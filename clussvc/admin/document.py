@@ -31,6 +31,7 @@ from clussvc.global_update.object_values import (
     values_of,
 )
 from clussvc.global_update.secret_values import marked_names
+from clussvc.model.aliases import resolve_alias
 from clussvc.model.config import Config, FenceDevice, Group, Resource
 from clussvc.model.ids import FenceDeviceId, GroupId, NodeId, ResourceId
 from clussvc.model.properties import BadValue, common_values, convert, find_property, kind_of
@@ -197,6 +198,10 @@ class _Planner:
     def _section(self, name: str) -> Mapping[str, Plain]:
         return {each: entry or {} for each, entry in (self._document.get(name) or {}).items()}
 
+    def _type(self, name: object) -> str:
+        """Return the stored name of a resource type, which the document may give by an alias."""
+        return resolve_alias("type", str(name), self._config.types)
+
     def changes(self) -> Iterator[Change]:
         """Yield the changes in dependency order: objects first, then the links between them, then online states."""
         groups = self._section("groups")
@@ -209,9 +214,9 @@ class _Planner:
             yield from self._values("Cluster", (), self._config, self._document[CLUSTER])
         yield from self._named("networks", self._config.network_named)
         yield from self._named("nodes", self._config.node_named)
-        yield from self._named("resource types", lambda name: self._config.types.get(name.casefold()))
+        yield from self._named("resource types", lambda name: self._config.types.get(self._type(name).casefold()))
         if self._prune and "resource types" in self._document:
-            named = {name.casefold() for name in self._section("resource types")}
+            named = {self._type(name).casefold() for name in self._section("resource types")}
             for key, known in self._config.types.items():
                 if key not in named:
                     yield from self._values("ResourceType", (known.name,), known, {})
@@ -300,7 +305,7 @@ class _Planner:
         if resource is None:
             if not entry.get(TYPE):
                 raise BadDocument(f"the new resource {name!r} has no {TYPE}")
-            blank = Resource(id=ResourceId(""), name=name, type=str(entry[TYPE]), group=GroupId(""))
+            blank = Resource(id=ResourceId(""), name=name, type=self._type(entry[TYPE]), group=GroupId(""))
             common, private = self._split(blank, own)
             separate = str(entry.get(SEPARATE) or 0).casefold() not in ("0", "no", "false", "off")
             first, *later = (
@@ -309,12 +314,12 @@ class _Planner:
             yield (
                 "Resource",
                 "create",
-                [name, str(entry[TYPE]), group, separate, [*map(_wire_assignment, common.values())], first],
+                [name, blank.type, group, separate, [*map(_wire_assignment, common.values())], first],
                 {},
             )
             yield from (("Resource", "set_private", [name, given, []], {}) for given in later)
             return
-        if entry.get(TYPE) and str(entry[TYPE]).casefold() != resource.type.casefold():
+        if entry.get(TYPE) and self._type(entry[TYPE]).casefold() != resource.type.casefold():
             why = f"is of type {resource.type}; delete it before it can be made as {entry[TYPE]}"
             raise BadDocument(f"resource {name!r} {why}")
         home = self._config.groups[resource.group].name

@@ -52,7 +52,7 @@ def _parameter(name: str, maximum: int = DWORD_MAX, minimum: int = 0) -> Propert
 _TYPES: Final = (
     TypeDeclaration(
         name="Generic Application",
-        description="A program that runs until it is stopped; its end is a failure, noticed at once.",
+        description="A program that runs until it is stopped. Its exit is a failure, detected at once.",
         private=(*_required("CommandLine"), _text("CurrentDirectory", "/")),
     ),
     TypeDeclaration(
@@ -63,7 +63,7 @@ _TYPES: Final = (
     ),
     TypeDeclaration(
         name="Generic Service",
-        description="A service of the system: a systemd unit, or an init script where systemd does not run.",
+        description="A system service: a systemd unit, or an init script where systemd does not run.",
         private=(*_required("ServiceName"), _text("StartupParameters"), _text("InitScriptFolder", "/etc/init.d")),
     ),
     TypeDeclaration(
@@ -75,7 +75,7 @@ _TYPES: Final = (
     ),
     TypeDeclaration(
         name=BALANCING,
-        description="Shares the clients of virtual addresses among all nodes on which it is online.",
+        description="Distributes the clients of virtual addresses among all nodes on which it is online.",
         private=(
             *_required("ClusterIPAddress"),
             _parameter("ClusterNetworkMask"),

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict
 from typing import Any
 
+from clussvc.model.aliases import aliases_of
 from cluster_cli import render, secret_options
 from cluster_cli.commands import common
 from cluster_cli.grammar.syntax import Invocation, split_list
@@ -129,7 +130,8 @@ def _templates() -> Screen:
     found = list(templates.all_templates())
     lines = []
     for one in found:
-        lines += ["", f"{one.name}: {one.description}"]
+        names = " or ".join([*aliases_of("template", one.name), one.name])
+        lines += ["", f"{names}: {one.description}"]
         for name, value in one.values.items():
             default = (
                 "" if value.default is None else f" ({value.default} unless said)" if value.default else " (optional)"

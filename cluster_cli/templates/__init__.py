@@ -19,6 +19,7 @@ from dataclasses import dataclass, field, fields
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
+from clussvc.model.aliases import resolve_alias
 from cluster_cli.grammar.syntax import split_list
 from cluster_cli.session import Failed
 
@@ -133,6 +134,7 @@ T = TypeVar("T", TemplateValue, TemplateResource, TemplateGroup)
 def find(name: str) -> Template:
     """Return the template with that name. Raises Failed."""
     paths = _paths()
+    name = resolve_alias("template", name, paths)
     if name.casefold() not in paths:
         listed = ", ".join(paths)
         raise Failed(
@@ -172,7 +174,8 @@ def _read(path: Path) -> Template:
 def _content(path: Path) -> dict[str, Any]:
     """Load a template file, merged with the values and resources of its base template (``upon``) if it has one."""
     content = tomllib.loads(path.read_text(encoding="utf-8-sig"))
-    if name := content.get("upon"):
+    if upon := content.get("upon"):
+        name = resolve_alias("template", str(upon), _paths())
         base = tomllib.loads(_paths()[name].read_text(encoding="utf-8-sig")) if name in _paths() else None
         if base is None or "upon" in base:
             raise ValueError(f"'upon' must name a template that builds on no other, and is {name!r}")

@@ -44,6 +44,7 @@ from clussvc.global_update import updates
 from clussvc.global_update.apply.certificates import is_revoked
 from clussvc.global_update.updates import Update
 from clussvc.model import reports
+from clussvc.model.aliases import resolve_alias
 from clussvc.model.config import Config, Group, Network, Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
@@ -394,7 +395,8 @@ class Servant:
         return found
 
     def type_info(self, name: str) -> TypeDeclaration:
-        """Return the resource type with that name."""
+        """Return the resource type with that name or alias."""
+        name = resolve_alias("type", name, self.config.types)
         found = find_type(self.config, name)
         if found is None:
             installed = any(each.name.casefold() == name.casefold() for each in self.access.installed_types())

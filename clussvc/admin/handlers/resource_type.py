@@ -12,6 +12,7 @@ from clussvc.admin.views import dto
 from clussvc.admin.views.dto import Plain
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
+from clussvc.model.aliases import resolve_alias
 from clussvc.model.reports import bad_argument, type_refused
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.resources.known_types import known_types, type_names
@@ -54,8 +55,10 @@ class ResourceTypeServant(Servant):
         self, name: str, looks_alive_ms: int | None = None, is_alive_ms: int | None = None, type: str = ""
     ) -> Update:
         """Register a type that a package has installed on this node. ``type``, if given, is its name in the package."""
-        wanted = (type or name).casefold()
         installed = self.access.installed_types()
+        real_names = {each.name.casefold() for each in installed}
+        name, type = (resolve_alias("type", each, real_names) for each in (name, type))
+        wanted = (type or name).casefold()
         found = next((each for each in installed if each.name.casefold() == wanted), None)
         if found is None:
             names = ", ".join(each.name for each in installed if each.package) or "none"

@@ -13,6 +13,7 @@ from typing import Any, Final
 from clussvc.global_update.object_values import alternatives_of
 from clussvc.global_update.secret_values import shown_quorum_path
 from clussvc.groups.reporting.status import GroupSummary, detail_of, single_group_summary
+from clussvc.model.aliases import aliases_of
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
@@ -234,6 +235,7 @@ def type_of(info: TypeDeclaration) -> Plain:
         "version": info.version,
         "package": info.package,
         "private": [private_info_of(known) for known in info.private],
+        **({"aliases": aliases} if (aliases := aliases_of("type", info.name)) else {}),
     }
 
 

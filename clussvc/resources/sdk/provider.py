@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from clussvc.model.aliases import resolve_alias
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue, ProviderSpec, ResourceSpec
 from clussvc.resources.sdk.property_bag import PropertyView
@@ -26,7 +27,7 @@ class Provider:
 
 def providers_in(spec: ResourceSpec, type_name: str) -> tuple[Provider, ...]:
     """Return the providers of a type, nearest first, followed by substitutes such as IPv6 Address for IP Address."""
-    folded = type_name.casefold()
+    folded = resolve_alias("type", type_name, {each.type.casefold() for each in spec.providers}).casefold()
     exactly = [each for each in spec.providers if each.type.casefold() == folded]
     others = [each for each in spec.providers if each.stands_for.casefold() == folded and each not in exactly]
     return tuple(map(Provider, exactly + others)) if folded else ()

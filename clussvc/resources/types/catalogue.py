@@ -13,6 +13,7 @@ from collections.abc import Iterable, Mapping
 from importlib.metadata import EntryPoint, entry_points
 from typing import Any, Final
 
+from clussvc.model.aliases import resolve_alias
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.resource_type import TypeDeclaration, declaration_problem
 from clussvc.resources.type_info import declaration_of
@@ -57,7 +58,7 @@ class TypeCatalogue:
     """Finds types by name and creates their instances for the resource monitor."""
 
     def find(self, name: str) -> type[ResourceType]:
-        """Return the class of a type. Raises ClusterError: ``type-not-installed``, ``type-broken``."""
+        """Return the class of a type by name or alias. Raises ClusterError: ``type-not-installed``, ``type-broken``."""
         try:
             found = _built_in(name)
             if found is not None:
@@ -65,6 +66,8 @@ class TypeCatalogue:
             for point in _points():
                 if point.name.casefold() == name.casefold():
                     return _checked(name, point.load())
+            if (found := _built_in(resolve_alias("type", name))) is not None:
+                return found
         except ClusterError:
             raise
         except Exception as error:

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
+from clussvc.model.aliases import resolve_alias
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
 from clussvc.model.resources.config_check import CANNOT_CHECK, ConfigCheck
@@ -63,7 +64,7 @@ class Trial:
 
     def providers(self, type_name: str) -> tuple[TrialProvider, ...]:
         """Return the dependencies of this type, nearest first. A new resource has none yet."""
-        wanted = type_name.casefold()
+        wanted = resolve_alias("type", type_name, {each.type.casefold() for each in self._providers}).casefold()
         exact = [each for each in self._providers if each.type.casefold() == wanted]
         others = [each for each in self._providers if each.stands_for.casefold() == wanted and each not in exact]
         return tuple(map(TrialProvider, exact + others))
