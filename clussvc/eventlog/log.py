@@ -218,8 +218,8 @@ def configure(
     except OSError as error:
         raise ClusterError(
             "log-unusable",
-            f"the log file {path} cannot be opened: {error.strerror}; make sure that its folder exists and that the"
-            " service may write to it",
+            f"the log file {path} cannot be opened: {error.strerror}; make sure that its directory exists and that "
+            "the service may write to it",
         ) from error
     writer = LogWriter(file, stream if stream is not None else sys.stderr.buffer, form)
     given = dict(fields or {})
@@ -369,7 +369,7 @@ def _quoted(value: object) -> str:
 
 def _dropped_line(dropped: int, form: LogFormat) -> bytes:
     line: EventDict = {"level": "warning", "event": "log.lines_dropped", "count": dropped}
-    line["because"] = "they came faster than they could be written"
+    line["because"] = "lines were logged faster than they could be written"
     return _RENDERERS[form](None, "", _STAMP(None, "", line)).encode() + b"\n"
 
 

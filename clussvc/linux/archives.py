@@ -98,7 +98,7 @@ def unpack(path: Path, value: bytes) -> bool:
     try:
         entries = msgspec.msgpack.decode(zlib.decompress(value), type=list[_Entry])
     except (zlib.error, msgspec.MsgspecError) as error:
-        raise ClusterError("malformed-value", f"what was saved of {path} cannot be read: {error}") from error
+        raise ClusterError("malformed-value", f"the saved contents of {path} cannot be read: {error}") from error
     path.parent.mkdir(parents=True, exist_ok=True)
     wanted = {path / entry.name for entry in entries}
     for entry in entries:
@@ -122,7 +122,7 @@ def describe(paths: Iterable[str]) -> dict[str, str]:
 def _unsuitable(path: Path) -> str:
     found = path.lstat()
     if stat.S_ISLNK(found.st_mode):
-        return f"{path} is a link; name what it leads to, {os.path.realpath(path)}"
+        return f"{path} is a link; name its target, {os.path.realpath(path)}"
     return f"{path} is a FIFO, socket or device; name a file or directory" if _is_special(found) else ""
 
 
@@ -140,7 +140,7 @@ def _walk(path: Path) -> Iterator[tuple[Path, os.stat_result]]:
         each = waiting.pop()
         left -= 1
         if left < 0:
-            raise ClusterError("cannot-follow", f"{path} has more than {ENTRIES_MAX} files and folders")
+            raise ClusterError("cannot-follow", f"{path} has more than {ENTRIES_MAX} files and directories")
         found = each.lstat()
         if each != path and _is_special(found):
             continue

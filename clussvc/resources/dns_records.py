@@ -140,27 +140,30 @@ def check_names(values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
     name, suffix = str(values.get("Name", "")), str(values.get("DnsSuffix", ""))
     servers, aliases, services = (_texts(values, each) for each in ("DnsServers", "Aliases", "Services"))
     problems = [
-        f"{what} {label!r} is no host name: up to 63 letters, digits and hyphens, and not digits alone"
+        f"{what} {label!r} is not a host name: use up to 63 letters, digits and hyphens, and not only digits"
         for what, label in (("Name", name), *(("the alias", each) for each in aliases))
         if not _LABEL.fullmatch(label)
     ]
     if suffix and not all(map(_LABEL.fullmatch, suffix.split("."))):
-        problems.append(f"DnsSuffix is {suffix!r}, which is no domain such as example.com")
+        problems.append(f"DnsSuffix is {suffix!r}, which is not a domain such as example.com")
     if name.casefold() in map(str.casefold, aliases):
-        problems.append(f"{name!r} is the name itself and no alias")
+        problems.append(f"{name!r} is the name itself and cannot also be an alias")
     for text in services:
         service = _SERVICE.fullmatch(text)
         if service is None or int(service[2]) > 65535 or len(text) > TEXT_MAX:
-            problems.append(f"Services has {text!r}; write '_NAME._tcp PORT', with notes such as 'path=/shop' behind")
+            problems.append(
+                f"Services has {text!r}; write '_NAME._tcp PORT', optionally followed by attributes such as "
+                "'path=/shop'"
+            )
     problems += [
         f"DnsServers has {text!r}; give an address, or ADDRESS:PORT" for text in servers if parse_server(text) is None
     ]
     if values.get("TsigKey") and parse_tsig_key(str(values["TsigKey"])) is None:
         problems.append("TsigKey is not written as NAME:SECRET or hmac-sha512:NAME:SECRET, with the secret in base64")
     if servers and not suffix:
-        problems.append("DnsSuffix is missing: say in which domain the DNS servers are to have the name")
+        problems.append("DnsSuffix is missing; set it to the domain in which the DNS servers should register the name")
     if values.get("RequireDNS") and not servers:
-        problems.append("RequireDNS is 1, and DnsServers names none")
+        problems.append("RequireDNS is 1, but DnsServers is empty")
     return tuple(problems)
 
 

@@ -48,10 +48,12 @@ def _of_resource(resource: Resource) -> Iterator[SettingProblem]:
         try:
             shlex.split(str(resource.private.get("StartupParameters", "")))
         except ValueError as error:
-            yield SettingProblem(name="StartupParameters", why=f"it cannot be split into words: {str(error).lower()}")
+            yield SettingProblem(
+                name="StartupParameters", why=f"it cannot be split into arguments: {str(error).lower()}"
+            )
     for name, attribute in _MILLISECONDS.items():
         if 0 < (value := getattr(resource, attribute)) < SECONDS_MEANT_BELOW_MS:
-            why = f"it counts milliseconds; for {value} seconds write {value * 1_000}"
+            why = f"it is in milliseconds; for {value} seconds write {value * 1_000}"
             yield SettingProblem(name=name, why=why, certain=False)
 
 

@@ -181,7 +181,7 @@ class MonitorSession:
         confirm that it holds nothing at all.
         """
         monitor = self._pool.handle_started(name, now_ms)
-        return _terminate(monitor, "a new monitor cleans up after the one before it", piecemeal=member)
+        return _terminate(monitor, "a new monitor cleans up after its predecessor", piecemeal=member)
 
     def handle_terminated(self, name: str, report: EverythingTerminated, now_ms: int) -> bool:
         """Handle the reply to TerminateEverything. Returns False if the reply is stale."""
@@ -210,7 +210,7 @@ class MonitorSession:
         resources = config.resources if config is not None else {}
         culprit = resources.get(report.culprit) if report.culprit else None
         at_work = f" while {culprit.name!r} was running an entry point" if culprit is not None else ""
-        why = f"{describe_monitor(name, config)} ended: {report.why}{at_work}"
+        why = f"{describe_monitor(name, config)} exited: {report.why}{at_work}"
         self._pool.handle_died(name, why, now_ms)
         harmful = [resources[each] for each in self._pool.isolate(name, report, now_ms) if each in resources]
         for resource in harmful:
@@ -231,8 +231,8 @@ class MonitorSession:
         """Explain why a monitor's lease expired. A crashed monitor could not receive the extension."""
         monitor = self._pool.get(name)
         if monitor is not None and not monitor.started:
-            return f"{describe_monitor(name, config)} ended, and the next one did not start before its lease was over"
-        return f"{describe_monitor(name, config)} was not fed in time by its service"
+            return f"{describe_monitor(name, config)} exited, and the next one did not start before its lease expired"
+        return f"the service did not extend the lease of {describe_monitor(name, config)} in time"
 
     # --- Commands to monitors -----------------------------------------------------------------------------------------
 
@@ -248,7 +248,7 @@ class MonitorSession:
         due = [each for each in self._pool if each.ask_again_ms is not None and now_ms >= each.ask_again_ms]
         for monitor in due:
             self._pool.new_ticket(monitor)
-        return [_terminate(monitor, "some resources were left the last time") for monitor in due]
+        return [_terminate(monitor, "the last attempt left some resources running") for monitor in due]
 
     def extend_leases(self, until_ms: int, timing: Timing, now_ms: int, *, stopping: bool) -> list[CommandMonitor]:
         """Return commands that move each deadman's deadline along with the lease. Small steps are skipped.

@@ -32,7 +32,7 @@ def server_mistakes(config: Config, resource: Resource) -> Iterator[SettingProbl
         for item in _items(resource, name):
             path = item.partition("=")[2].strip() if name == "FurtherShares" else item
             if _escapes_root(path):
-                why = f"{path!r} leads out of the shared disk; give a path on the disk, or an absolute path"
+                why = f"{path!r} is outside the shared disk; give a path on the disk, or an absolute path"
                 yield SettingProblem(name=name, why=why)
     if resource.type == "DHCP Service":
         yield from _dhcp_range_conflicts(config, resource)

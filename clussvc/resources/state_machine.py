@@ -214,7 +214,8 @@ class LocalResource:
         detail = detail[:DETAIL_LENGTH_MAX]
         if detail != self.detail:
             because = (
-                f"it is terminated again every {TERMINATE_RETRY_MS // 1000} s, and its group stays until it is gone"
+                f"termination is retried every {TERMINATE_RETRY_MS // 1000} s, and its group stays on this node until "
+                "that succeeds"
             )
             self.untold.append(ResourceFailure(detail=detail, because=because, at_ms=now_ms))
         self.state, self.detail, self.dirty = ResourceState.FAILED, detail, True

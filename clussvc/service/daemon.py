@@ -208,7 +208,9 @@ class ClusterService(Runtime):
             )
         found = stored and stored[0], (self._node_config.data / "boot").read_text()
         if self._rollback.reverted_reason or found != (handover.estate.index, str(handover.boot)):
-            raise ClusterError("handover-failed", "the data folder was changed during the restart; start the service")
+            raise ClusterError(
+                "handover-failed", "the data directory was changed during the restart; start the service"
+            )
         return handover.boot
 
     def _open_types(self) -> None:
@@ -423,8 +425,8 @@ class ClusterService(Runtime):
             self.die(f"{error}. It stops its resources; at its next start it sets its state aside and joins again")
         if isinstance(error, CommittedEntryLost):
             self._rollback.mark_overruled(str(error))
-            self.die(f"a majority of the nodes has forgotten what this node knows, and has gone on: {error}")
-        self.die(f"the replicated log cannot go on: {error}")
+            self.die(f"a majority of the nodes was reverted and has continued without what this node knows: {error}")
+        self.die(f"the replicated log has failed: {error}")
 
     def _open_administration(self) -> None:
         file = self._node_config
@@ -582,9 +584,9 @@ class ClusterService(Runtime):
         """Stop the service because this node was reverted: a peer has seen later heartbeats and rejects the current
         ones as replays.
         """
-        self._rollback.mark_reverted(f"node {by} has heard a later life of it, which ended")
+        self._rollback.mark_reverted(f"node {by} has seen a later incarnation of it, which has ended")
         raise_boot(self._node_config, boot)
-        self.die("this machine was put back to an earlier state while the service ran; it has to be started anew")
+        self.die("this machine was reverted to an earlier state while the service was running; restart the service")
 
     def _renew_heartbeat(self, action: SendHeartbeats) -> None:
         if self._lost_log:
@@ -710,7 +712,7 @@ class ClusterService(Runtime):
         try:
             mark_dirty(self._node_config.run, action.monitor)
         except OSError as error:
-            self._handle_monitor_report(action.monitor, MonitorDied(why=f"its folder cannot be written: {error}"))
+            self._handle_monitor_report(action.monitor, MonitorDied(why=f"its directory cannot be written: {error}"))
             return
         self._monitors.start(action.monitor)
 
@@ -755,7 +757,7 @@ class ClusterService(Runtime):
             return
         if not was_reverted_to_single_node(config, caller=node, highest_known=self._highest_known):
             return
-        why = f"this machine was put back to a moment before node {node} joined the cluster {self._node_config.cluster}"
+        why = f"this machine was reverted to a time before node {node} joined the cluster {self._node_config.cluster}"
         self._rollback.mark_outdated(why)
         self.die(why)
 
@@ -764,7 +766,9 @@ class ClusterService(Runtime):
         if self._view.phase is NodePhase.MEMBER or self._flags.observer_flag or self.evicted_because:
             # A member is never evicted, so such a claim comes from a different history of the cluster.
             return
-        self.evicted_because = f"this node was evicted from the cluster {self._node_config.cluster} ({source} says so)"
+        self.evicted_because = (
+            f"this node was evicted from the cluster {self._node_config.cluster} (according to {source})"
+        )
         log.warning("node.was-evicted", because=self.evicted_because)
         self.stop_service()
 
@@ -935,12 +939,17 @@ class ClusterService(Runtime):
             changed = read_node_config(self.config_path) != self._node_config
         except ClusterError as error:
             return f"the service could not be started again: {error.message}"
-        return "the node file was changed; that takes effect when the service is restarted" if changed else ""
+        return (
+            "the node configuration file was changed; that takes effect when the service is restarted"
+            if changed
+            else ""
+        )
 
     def shortcomings(self) -> tuple[str, ...]:
         """See ports.ClusterAccess."""
         missing = [
-            f"the machine does not have {address}, which its node file names; it is used as soon as it is there"
+            f"the machine does not have the address {address} from its configuration file; it is used as soon as it "
+            "is assigned"
             for address in self._interfaces.missing
         ]
         troubles = (

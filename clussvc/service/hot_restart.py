@@ -73,7 +73,7 @@ class HotRestart:
         self._lent_until_ms = max(previous.estate.leases_until_ms.values(), default=0) if previous else 0
         runs = releases()["runs"]
         self.monitors_release = previous.monitors_release if previous else runs
-        old = f"resource monitors run the release {self.monitors_release} until the service is stopped"
+        old = f"resource monitors keep running release {self.monitors_release} until the service is stopped"
         self.problem = old if runs != self.monitors_release else ""
         self.wait_reason = ""
         """Why the last attempt was postponed."""
@@ -106,7 +106,7 @@ class HotRestart:
             one.kind == "watchdog" and one.timeout_s < WATCHDOG_S_MIN
             for one in parse_methods(self._node_config.self_fence)
         ):
-            return f"its watchdog waits for less than {WATCHDOG_S_MIN} s, and might reset the machine meanwhile"
+            return f"its watchdog timeout is below {WATCHDOG_S_MIN} s, so the machine might be reset during the restart"
         if len(set(releases().values())) > 1 and installed_prefix() == Path(sys.prefix):
             return "another release has replaced the files from which its resource monitors run"
         if self._clock.now_ms() >= self._probed_until_ms:
@@ -117,7 +117,7 @@ class HotRestart:
             except (OSError, subprocess.SubprocessError) as error:
                 return f"the installed program does not start ({error})"
             if result.stdout.decode().strip() != PROTOCOL_VERSION:
-                return "the installed release speaks to resource monitors in another way"
+                return "the installed release uses another resource monitor protocol"
             self._probed_until_ms = self._clock.now_ms() + PROBE_VALID_MS
         return ""
 

@@ -188,7 +188,7 @@ class LogStorage:
         def keep_past(reached: tuple[int, int, int], has_forgotten: bool) -> None:
             rollback.record_position((generation, *reached))
             if has_forgotten:
-                rollback.mark_reverted("another node remembers more of it")
+                rollback.mark_reverted("another node has seen a later state of it")
             else:
                 rollback.clear_reverted()
 

@@ -30,18 +30,18 @@ from clussvc.service.priority import reset_priority
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="clussvc-monitor", description="Resource monitor; started by clussvc.")
     parser.add_argument("--fd", type=int, required=True, help="inherited end of the socket pair to the service")
-    parser.add_argument("--lease-fd", type=int, help="inherited memory in which the service writes the lease")
-    parser.add_argument("--run-folder", type=Path, required=True, help="folder of this monitor alone")
+    parser.add_argument("--lease-fd", type=int, help="inherited shared memory in which the service writes the lease")
+    parser.add_argument("--run-folder", type=Path, required=True, help="private directory of this monitor")
     parser.add_argument(
-        "--parallel-starts", type=int, default=STARTS_AT_ONCE, help="entry points that begin at the same time"
+        "--parallel-starts", type=int, default=STARTS_AT_ONCE, help="entry points that may start at the same time"
     )
     parser.add_argument(
-        "--self-fence", action="append", default=[], help="a means to end this machine when resources do not end"
+        "--self-fence", action="append", default=[], help="a method to fence this machine when resources do not stop"
     )
     parser.add_argument(
-        "--release-budget", type=int, default=0, help="how long ending everything may take at first, in ms"
+        "--release-budget", type=int, default=0, help="initial time limit for terminating everything, in ms"
     )
-    parser.add_argument("--key-file", type=Path, help="what only the nodes of the cluster know")
+    parser.add_argument("--key-file", type=Path, help="file with the cluster's secret key")
     return parser
 
 
@@ -53,7 +53,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     faulthandler.enable(file=sys.stderr, all_threads=True)
     if os.readlink("/proc/self") != str(os.getpid()):
         print(
-            "the /proc of another PID namespace is mounted; mount the own one, or processes cannot be found",
+            "/proc belongs to another PID namespace, so processes cannot be found; mount this namespace's /proc",
             file=sys.stderr,
         )
         return 2
@@ -112,7 +112,7 @@ def _make_self_fence(
         return None
 
     def fence(why: str) -> None:
-        print(f"the resource monitor ends this machine: {why}", file=sys.stderr, flush=True)
+        print(f"the resource monitor fences this machine: {why}", file=sys.stderr, flush=True)
         fence_self(
             means, expire_watchdog=lambda: None, report=lambda one, what: print(f"{one}: {what}", file=sys.stderr)
         )

@@ -100,7 +100,7 @@ class QuorumTypeServer:
                 if holds is None:
                     return 0
                 # A hung service must not keep other nodes from taking the quorum.
-                if not self._give_up(f"the service has asked for nothing for {silence_s:g} s"):
+                if not self._give_up(f"the service has sent no request for {silence_s:g} s"):
                     return BROKEN
                 continue
             if request is None:
@@ -178,7 +178,7 @@ class QuorumTypeServer:
                 case _:
                     assert_never(question)
         except OwnedElsewhere as error:
-            return Failed(number, "reservation-conflict", _error_text(error, "another node has it"))
+            return Failed(number, "reservation-conflict", _error_text(error, "another node owns it"))
         except ClusterError as error:
             return Failed(number, error.code, error.message[:TEXT_MAX])
         except Exception as error:  # noqa: BLE001 (whatever a type raises is its failure)
@@ -203,7 +203,7 @@ class QuorumTypeServer:
         def lost(because: str) -> None:
             """Record the loss of the quorum. Ignored if it refers to an earlier arbitration."""
             if run == self._run and not self._lost:
-                self._lost = str(because)[:TEXT_MAX] or "it does not say why"
+                self._lost = str(because)[:TEXT_MAX] or "no reason was given"
                 self._send(Lost(self._lost))
 
         try:

@@ -46,12 +46,14 @@ class StartFlags:
         """Raise ClusterError(``switch-refused``) if flags contradict each other."""
         if self.resetquorumlog and self.forcequorum:
             raise ClusterError(
-                "switch-refused", "/forcequorum goes on with a good log, and /resetquorumlog is for a damaged one"
+                "switch-refused",
+                "/forcequorum needs an intact log, and /resetquorumlog is for a damaged one; give only one of them",
             )
         if self.observer_flag and (self.forcequorum or self.resetquorumlog):
             other = "forcequorum" if self.forcequorum else "resetquorumlog"
             raise ClusterError(
-                "switch-refused", f"/{self.observer_flag} changes nothing, and /{other} does; give one of the two"
+                "switch-refused",
+                f"/{self.observer_flag} is read-only, but /{other} changes the log; give only one of them",
             )
 
 
@@ -67,8 +69,8 @@ ABBREVIATIONS: Final = {
 GROUP_EVENTS: Final = frozenset({"group.online", "group.offline", "group.partially_online"})
 
 NOREPEVTLOGGING_NOTE: Final = (
-    "/norepevtlogging changes nothing: no node sends its service log to others here. The history of the cluster is made"
-    " by each node from the same log; /nogroupinfoevtlogging and /loglevel bound what a node writes into its own log"
+    "/norepevtlogging has no effect: service logs are never replicated, and each node builds the event history from "
+    "the replicated log. Use /nogroupinfoevtlogging or /loglevel to limit a node's service log"
 )
 
 

@@ -53,7 +53,7 @@ def read_backup(path: Path) -> Backup:
                 raise ValueError("it is too large")
             head = json.loads(archive.read("backup.json"))
             if head["format"] != FORMAT:
-                raise ValueError("a later release has made it")
+                raise ValueError("it was made by a later release")
             return Backup(
                 config=codec.decode_config(archive.read("configuration")),
                 index=int(head["index"]),
@@ -71,5 +71,7 @@ def read_backup(path: Path) -> Backup:
         zipfile.BadZipFile,
         zlib.error,
     ) as error:
-        message = f"{path} is no whole backup ({error}); give a file of 'cluster /backup'. Nothing was changed"
+        message = (
+            f"{path} is not a complete backup ({error}); give a file made by 'cluster /backup'. Nothing was changed"
+        )
         raise ClusterError("bad-backup", message) from error

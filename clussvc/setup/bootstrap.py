@@ -173,9 +173,9 @@ def _read_reply(answer: bytes) -> dict[str, Any]:
     try:
         reply = json.loads(answer)
     except ValueError as error:
-        raise ClusterError("join-failed", "the member's answer cannot be read", remote=True) from error
+        raise ClusterError("join-failed", "the member's reply cannot be read", remote=True) from error
     if not isinstance(reply, dict):
-        raise ClusterError("join-failed", "the member's answer cannot be read", remote=True)
+        raise ClusterError("join-failed", "the member's reply cannot be read", remote=True)
     if "error" in reply:
         raise ClusterError(str(reply.get("code", "join-refused")), str(reply["error"]), remote=True)
     return reply
@@ -183,7 +183,11 @@ def _read_reply(answer: bytes) -> dict[str, Any]:
 
 def _as_joined(file: NodeConfig, reply: dict[str, Any], authority: bytes, cluster_id: str) -> NodeConfig:
     if not signed_by(reply["certificate"].encode(), authority):
-        raise ClusterError("join-failed", "the certificate in the answer is not the authority's", remote=True)
+        raise ClusterError(
+            "join-failed",
+            "the certificate in the reply is not signed by the cluster's certificate authority",
+            remote=True,
+        )
     return NodeConfig(
         cluster=reply["cluster"],
         cluster_id=cluster_id,
@@ -210,8 +214,8 @@ def refuse_second_cluster(path: Path, data: Path, wanted: str = "") -> None:
             target = f" {wanted!r}" if wanted else ""
             raise ClusterError(
                 "already-a-node",
-                f"this machine already is a node of the cluster{name} ({sign} exists), so it cannot be made a node of"
-                f" a cluster{target} now; 'cluster node /stop' and then 'cluster node /forcecleanup' give it up",
+                f"this machine is already a node of the cluster{name} ({sign} exists), so it cannot become a node of "
+                f"a cluster{target}; to reset it, run 'cluster node /stop' and then 'cluster node /forcecleanup'",
             )
 
 
@@ -283,8 +287,8 @@ def read_bootstrap(file: NodeConfig) -> Bootstrap:
     except (OSError, ValueError, KeyError, TypeError, IndexError) as error:
         raise ClusterError(
             "birth-damaged",
-            f"{path} is missing or damaged ({error}); restore it from a backup, or have the node evicted on another one"
-            f" ('cluster node {file.node} /evict'), clean it up ('cluster node /forcecleanup'), and join again",
+            f"{path} is missing or damaged ({error}); restore it from a backup, or evict the node from another one "
+            f"('cluster node {file.node} /evict'), clean it up ('cluster node /forcecleanup'), and join again",
         ) from error
 
 
@@ -370,7 +374,7 @@ def service_lock(data: Path) -> Iterator[None]:
             fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError:
             raise ClusterError(
-                "already-running", f"a cluster service already runs with {data}; stop it first"
+                "already-running", f"a cluster service is already running with {data}; stop it first"
             ) from None
         yield
     finally:

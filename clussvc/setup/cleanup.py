@@ -134,12 +134,14 @@ def _plan(path: Path, data: Path | None) -> _Plan | None:
         if data is None:
             raise ClusterError(
                 "data-unknown",
-                f"{error.message}. So it is not known where the data of this node is; name the folder:"
-                f" clussvc forcecleanup --config {path} --data {DEFAULT_DATA}",
+                f"{error.message}. The data directory of this node is therefore unknown; specify it: clussvc "
+                f"forcecleanup --config {path} --data {DEFAULT_DATA}",
             ) from error
         return _Plan(node="", data=data.resolve(), socket=None, remains=(_UNKNOWN,))
     if data is not None and data.resolve() != file.data:
-        raise ClusterError("data-unknown", f"{path} says that the data of this node is in {file.data}, not in {data}")
+        raise ClusterError(
+            "data-unknown", f"according to {path}, the data of this node is in {file.data}, not in {data}"
+        )
     return _Plan(node=file.node, data=file.data, socket=file.socket, remains=tuple(_remote_leftovers(file)))
 
 
@@ -156,8 +158,8 @@ def _read_mark(mark: Path) -> _Plan:
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise ClusterError(
             "data-unknown",
-            f"{mark}, which notes what is being cleaned up, cannot be read ({error}). Remove it, and repeat this with"
-            f" the data folder of the node: clussvc forcecleanup --data {DEFAULT_DATA}",
+            f"the cleanup marker {mark} cannot be read ({error}). Remove it, and repeat this with the node's data "
+            f"directory: clussvc forcecleanup --data {DEFAULT_DATA}",
         ) from error
 
 
@@ -177,9 +179,9 @@ def _refuse_other_node(wanted: str, own: str) -> None:
         whose = f"this machine is node {own}" if own else f"this machine is {here}, and does not know of such a node"
         raise ClusterError(
             "another-node",
-            f"{wanted} cannot be cleaned up from here: {whose}, and nobody but a node itself can reach its files. Give"
-            f" 'cluster node /forcecleanup' on {wanted} itself; a cluster is rid of it by"
-            f" 'cluster node {wanted} /evict'",
+            f"{wanted} cannot be cleaned up from here: {whose}, and only a node itself can reach its files. Run "
+            f"'cluster node /forcecleanup' on {wanted} itself, or remove it from the cluster with 'cluster node "
+            f"{wanted} /evict'",
         )
 
 
@@ -211,8 +213,8 @@ def _exclusive(plan: _Plan) -> Iterator[None]:
             raise
         raise ClusterError(
             "service-runs",
-            f"the cluster service runs on this node and works with {plan.data}, or another clean-up does, so nothing"
-            " was removed. Stop it first: 'cluster node /stop', or 'systemctl stop clussvc' if it does not answer",
+            f"the cluster service runs on this node with {plan.data}, or another cleanup does, so nothing was "
+            "removed. Stop it first: 'cluster node /stop', or 'systemctl stop clussvc' if it does not respond",
         ) from error
 
 
@@ -229,8 +231,8 @@ def _terminate_resources(run: Path, wait_s: float) -> None:
         if problem := _terminate_leftovers(monitor_directory(run, monitor)):
             raise ClusterError(
                 "resources-left",
-                f"resources that this node ran may still run on this machine ({problem}), so nothing was removed. End"
-                " them, or restart the machine, and repeat this",
+                f"resources of this node may still be running on this machine ({problem}), so nothing was removed. "
+                "Stop them or restart the machine, and repeat this",
             )
         mark_clean(run, monitor)
 
@@ -246,7 +248,7 @@ def _terminate_leftovers(directory: Path) -> str:
         while True:
             match reports.get(timeout=max(deadline_s - time.monotonic(), 0)):
                 case EverythingTerminated(left=left):
-                    return f"what is left of {', '.join(left)} cannot be ended" if left else ""
+                    return f"the leftovers of {', '.join(left)} cannot be terminated" if left else ""
                 case MonitorDied(why=why):
                     return why
     except queue.Empty:
@@ -296,7 +298,7 @@ def _remove_durably(path: Path) -> bool:
     except OSError as error:
         raise ClusterError(
             "cleanup-failed",
-            f"cannot remove {path}: {error.strerror}. Mend that, and repeat this: no service starts here before",
+            f"cannot remove {path}: {error.strerror}. Fix that and repeat this; until then no service starts here",
         ) from error
     return True
 
@@ -311,8 +313,8 @@ def _is_socket(path: Path) -> bool:
 # --- Reporting what remains -------------------------------------------------------------------------------------------
 
 _UNKNOWN: Final = (
-    "Of which cluster this machine was a node is not known. If its other nodes still count it as one of them, have one"
-    " of them evict it: cluster node NAME /evict."
+    "The cluster to which this machine belonged is not known. If its other nodes still list this node, evict it from "
+    "one of them: cluster node NAME /evict."
 )
 
 
@@ -323,11 +325,11 @@ def _remote_leftovers(file: NodeConfig) -> Iterator[str]:
     if not others:
         yield f"The cluster {file.cluster} had no other node, so it is gone."
     elif config is not None and NodeId(file.node_id) not in config.nodes:
-        yield f"{', '.join(others)} evicted {file.node} before."
+        yield f"{', '.join(others)} had already evicted {file.node}."
     else:
         yield (
-            f"{', '.join(others)} may still count {file.node} as a node of the cluster {file.cluster}. If so, have one"
-            f" of them evict it: cluster node {file.node} /evict."
+            f"{', '.join(others)} may still count {file.node} as a node of the cluster {file.cluster}. If so, evict "
+            f"it from one of them: cluster node {file.node} /evict."
         )
         if config is not None:
             yield from _majority_warning(config, NodeId(file.node_id))
@@ -335,12 +337,12 @@ def _remote_leftovers(file: NodeConfig) -> Iterator[str]:
         return
     if config.quorum.on_disk:
         yield (
-            f"On the quorum disk {shown_quorum_path(config)} nothing was changed."
-            f" The slot of {file.node} there keeps nobody"
-            " from owning the disk" + ("." if others else "; another cluster takes the disk with /force.")
+            f"The quorum disk {shown_quorum_path(config)} was not changed. The slot of {file.node} on it does not "
+            "prevent another node from owning the disk"
+            + ("." if others else "; another cluster can take the disk with /force.")
         )
     if config.witness.configured:
-        yield f"In the folder of the witness, {config.witness.path}, nothing was changed."
+        yield f"The witness directory {config.witness.path} was not changed."
 
 
 def _majority_warning(config: Config, own: NodeId) -> Iterator[str]:
@@ -349,8 +351,8 @@ def _majority_warning(config: Config, own: NodeId) -> Iterator[str]:
     if config.quorum.replicated and others and not is_majority(others, config.voters):
         names = ",".join(config.node_name(node) for node in sorted(others))
         yield (
-            f"The vote of {config.node_name(own)} is gone, and without it {names} may be no majority. If so, and no"
-            f" witness breaks the tie, the way on is by force: clussvc run /forcequorum:{names}."
+            f"The vote of {config.node_name(own)} is gone, and without it {names} may have no majority. If so, and no "
+            f"witness breaks the tie, force quorum: clussvc run /forcequorum:{names}."
         )
 
 
@@ -384,4 +386,4 @@ def _local_leftovers(plan: _Plan) -> Iterator[str]:
         return
     left = sorted(entry.name for entry in plan.data.iterdir() if entry.name != "lock")
     if left:
-        yield f"In {plan.data} these are left: {', '.join(left)}."
+        yield f"These files remain in {plan.data}: {', '.join(left)}."

@@ -42,7 +42,7 @@ def _permission_problem(program: Path) -> str:
     foreign = any(each.st_uid not in (0, os.geteuid()) for each in facts) or any(
         each.st_mode & 0o022 for each in facts[:2]
     )
-    return "others could have written it; let it and its folder be root's alone" if foreign else ""
+    return "other users can modify it; make it and its directory writable only by root" if foreign else ""
 
 
 def _failure(argv: list[str]) -> str:
@@ -51,10 +51,10 @@ def _failure(argv: list[str]) -> str:
             process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=output, stderr=output, process_group=0)
             status = process.wait(TIMEOUT_S)
         except OSError as error:
-            return f"it cannot be run ({error.strerror}); look at its first line"
+            return f"it cannot be run ({error.strerror}); check its #! line"
         except subprocess.TimeoutExpired:
             os.killpg(process.pid, signal.SIGKILL)
             process.wait()
-            return f"it did not end within {TIMEOUT_S:g} s"
+            return f"it did not finish within {TIMEOUT_S:g} s"
         output.seek(max(0, output.seek(0, os.SEEK_END) - OUTPUT_BYTES_MAX))
         return (sanitize(output.read().decode(errors="replace").strip()) or f"exit code {status}") if status else ""

@@ -118,9 +118,7 @@ def _from_log(file: NodeConfig, bootstrap: Bootstrap) -> StoredState:
 
 
 def _no_configuration() -> ClusterError:
-    return ClusterError(
-        "no-configuration", "this node has no configuration of the cluster yet, so nothing can be begun with it"
-    )
+    return ClusterError("no-configuration", "this node has no cluster configuration yet, so it cannot start a new log")
 
 
 # --- resetquorumlog ---------------------------------------------------------------------------------------------------
@@ -177,20 +175,20 @@ def discard_overruled_log(file: NodeConfig, bootstrap: Bootstrap) -> Bootstrap:
         shutil.rmtree(lost, ignore_errors=True)
     lost.mkdir(mode=0o700, exist_ok=True)
     if bootstrap.quorum.replicated:
-        RollbackDetector(file).mark_reverted(f"its log was given up for that of the others ({why})")
+        RollbackDetector(file).mark_reverted(f"its log was discarded in favour of the other nodes' log ({why})")
     for path in (log_folder, *file.data.glob(f"{file.database.name}*")):
         if path.exists():
             path.rename(lost / path.name)
     fresh = replace(bootstrap, log_made=False, joining=True, found=None)
     write_bootstrap(file, fresh)
     mark.unlink()
-    cause = "a majority of the nodes was put back to an earlier state and has gone on"
+    cause = "a majority of the nodes was reverted to an earlier state and has continued"
     if bootstrap.quorum.on_disk:
-        cause = "the other nodes have gone on with another history"
+        cause = "the other nodes have continued with a different history"
     log.critical(
         "log.overruled",
-        because=f"changes that were acknowledged are lost, since {cause} ({why}); this node follows them,"
-        f" and what it had lies in {lost}",
+        because=f"acknowledged changes are lost, because {cause} ({why}); this node follows them, and its former "
+        f"state is in {lost}",
     )
     return fresh
 
@@ -210,7 +208,7 @@ def force_quorum(
     config = stored.config
     listed = _listed(file, config, names)
     if config.quorum.kind is not QuorumKind.DISK and config.voters == frozenset(listed):
-        log.info("quorum.not_forced", because="these nodes are the voters already, so a majority of them is enough")
+        log.info("quorum.not_forced", because="these nodes are already the voters, so a majority of them is enough")
         return bootstrap
     own = Offer(
         node=NodeId(file.node_id),
@@ -325,7 +323,7 @@ class ForceQuorumNegotiation:
             with self._lock:
                 chosen, later, snapshot, begun = self._forcing.chosen, self._later, self._snapshot, dict(self._begun)
             if snapshot is None and later:
-                log.warning("quorum.forced", because="a listed node takes part in the new log already")
+                log.warning("quorum.forced", because="a listed node already takes part in the new log")
                 return bootstrap
             if snapshot is None and chosen == own.node:
                 snapshot = _initial_snapshot(self._node_config, self._stored, frozenset(own.listed))
@@ -421,7 +419,7 @@ class ForceQuorumNegotiation:
             )
         elif unreachable:
             names = ", ".join(map(self._name, unreachable))
-            because = f"{names} has not been heard; start every node on the list, with the same list"
+            because = f"{names} is unreachable; start every node on the list, with the same list"
         else:
-            because = f"{', '.join(node.name for node in missing)} has not begun yet"
+            because = f"{', '.join(node.name for node in missing)} has not created the new log yet"
         log.warning("quorum.waits", because=because)

@@ -109,11 +109,14 @@ class JoinHandler:
         if known < level:
             raise ClusterError(
                 "release-too-old",
-                f"the cluster works at functional level {level}, and the release of clussvc on {question['node']} knows"
-                f" level {known} at most; install the release of the other nodes there ({__version__}), and join",
+                f"the cluster is at functional level {level}, but the release of clussvc on {question['node']} "
+                f"supports level {known} at most; install the other nodes' release ({__version__}) there, and join "
+                "again",
             )
 
     def _execute(self, update: AdmitNode) -> Report | None:
         if update.token not in self._access.config().tokens:
-            return reports.token_refused("it is not known: it was used, has expired, or is another cluster's")
+            return reports.token_refused(
+                "it is unknown: it was already used, has expired, or belongs to another cluster"
+            )
         return self._access.execute(update)

@@ -36,7 +36,7 @@ def check_local_addresses(
         try:
             address = ipaddress.ip_address(text.strip())
         except ValueError:
-            raise _refused(f"{text[:80]!r} is no IP address", contacts) from None
+            raise _refused(f"{text[:80]!r} is not an IP address", contacts) from None
         why = _address_problem(address, contacts, on_loopback=on_loopback)
         if why:
             raise _refused(f"{address} {why}", contacts)
@@ -52,19 +52,19 @@ def loopback_note(addresses: Sequence[str]) -> str:
         return ""
     best = next(iter(reachable_addresses(())), "")
     other = f"; for nodes on other machines, create it with {best[0]}" if best else ""
-    return f"{addresses[0]} is reached from this machine alone, so this is a cluster to try things out{other}."
+    return f"{addresses[0]} is reachable only from this machine, so this cluster is suitable only for testing{other}."
 
 
 def _address_problem(address: Address, contacts: Sequence[str], *, on_loopback: bool) -> str:
     """Return why a node cannot use the address, as the end of a sentence; empty if it can."""
     if address.is_unspecified:
-        return "stands for all addresses of a machine, and the other nodes need one that leads to this one"
+        return "stands for all addresses of a machine, but the other nodes need a specific one"
     if address.is_loopback:
         outside = [each for each in contacts if not ipaddress.ip_address(each.partition("%")[0]).is_loopback]
         if outside:
-            return f"is reached from this machine alone, and not from {outside[0]}, where the cluster is"
+            return f"is reachable only from this machine, and not from {outside[0]}, where the cluster is"
         if str(address) == HOST_NAME_ADDRESS and not (on_loopback or contacts):
-            return "is what this machine calls itself (/etc/hosts), and no other one reaches it there"
+            return "is the loopback address of this machine's host name (/etc/hosts), which other machines cannot reach"
         return ""
     with contextlib.suppress(OSError):
         route = rtnetlink.route_to(address)
@@ -76,7 +76,9 @@ def _address_problem(address: Address, contacts: Sequence[str], *, on_loopback: 
 def _refused(why: str, contacts: Sequence[str]) -> ClusterError:
     known = reachable_addresses(contacts)
     if not known:
-        return ClusterError("bad-address", f"{why}. This machine has none that others could reach: give it one first")
+        return ClusterError(
+            "bad-address", f"{why}. This machine has no address that others could reach; assign one first"
+        )
     listed = ", ".join(f"{address} ({interface})" for address, interface in known)
     message = f"{why}. This machine has {listed}: the same command works with {known[0][0]}"
     return ClusterError("bad-address", message)

@@ -92,9 +92,8 @@ def refuse_half_cleaned(path: Path) -> None:
     if cleanup_marker(path).exists():
         raise ClusterError(
             "cleanup-unfinished",
-            "a clean-up of this node was begun, and what is left of the node is of no use any more. Finish it with"
-            f" 'cluster node /forcecleanup' (or 'clussvc forcecleanup --config {path}'); then this machine can join a"
-            " cluster",
+            "a cleanup of this node was started but not finished, so the node is unusable. Finish it with 'cluster "
+            f"node /forcecleanup' (or 'clussvc forcecleanup --config {path}'); then this machine can join a cluster",
         )
 
 
@@ -110,8 +109,8 @@ def read_node_config(path: Path) -> NodeConfig:
     except FileNotFoundError:
         raise ClusterError(
             "node-file-missing",
-            f"{path} does not exist: this machine is no member of a cluster. Form one with"
-            " 'cluster NAME /create /ipaddr:ADDRESS', or join one with 'cluster /join:TOKEN'",
+            f"{path} does not exist: this machine is not a member of a cluster. Create one with 'cluster NAME /create "
+            "/ipaddr:ADDRESS', or join one with 'cluster /join:TOKEN'",
         ) from None
     except OSError as error:
         raise ClusterError("node-file-bad", f"cannot read {path}: {error.strerror}") from error
@@ -169,11 +168,11 @@ def _check(path: Path, values: dict[str, Any]) -> NodeConfig:
     if not 1 <= file.parallel_starts <= PARALLEL_STARTS_MAX:
         raise ClusterError(
             "node-file-bad",
-            f"{path}: parallel_starts is {file.parallel_starts}; it must lie in 1..{PARALLEL_STARTS_MAX}",
+            f"{path}: parallel_starts is {file.parallel_starts}; it must be in 1..{PARALLEL_STARTS_MAX}",
         )
     for key, port, least in (("port", file.port, 1), ("admin_port", file.admin_port, 0)):
         if not least <= port <= 65_535:
-            raise ClusterError("node-file-bad", f"{path}: {key} is {port}; it must lie in {least}..65535")
+            raise ClusterError("node-file-bad", f"{path}: {key} is {port}; it must be in {least}..65535")
     return file
 
 
@@ -181,7 +180,7 @@ def _texts(path: Path, key: str, value: object) -> tuple[str, ...]:
     """Accept a list of strings or a single string."""
     texts = [value] if isinstance(value, str) else value
     if not isinstance(texts, list) or not all(isinstance(each, str) for each in texts):
-        raise ClusterError("node-file-bad", f"{path}: {key} must be a list of texts, not {value!r}")
+        raise ClusterError("node-file-bad", f"{path}: {key} must be a list of strings, not {value!r}")
     return tuple(each for each in texts if each.strip().casefold() != "none")
 
 

@@ -214,7 +214,7 @@ def _prepare_existing(
     if facts.used_by:
         # Force does not override this: the disk is in use right now.
         raise ClusterError(
-            "device-unsuitable", f"{place} is in use: {facts.used_by}. Choose another disk, or end that use first"
+            "device-unsuitable", f"{place} is in use: {facts.used_by}. Choose another disk, or stop that use first"
         )
     device = open_device(place, initiator=initiator_name(file), timeout_ms=PREPARATION_TIMEOUT_MS)
     try:

@@ -89,8 +89,8 @@ def _content(place: str, facts: DeviceFacts, device: QuorumDevice, cluster_id: s
 def _describe_owner(place: str, block: Superblock, cluster_id: str) -> str:
     if block.cluster == cluster_id:
         return (
-            f"{place} is a quorum disk of this very cluster, prepared for its quorum number {block.generation}. If it"
-            " is not the present one, use /force to overwrite it; else choose another disk."
+            f"{place} is a quorum disk of this cluster, prepared for quorum generation {block.generation}. If it is "
+            "not the current one, use /force to overwrite it; otherwise choose another disk."
         )
     return (
         f"{place} is the quorum disk of cluster {block.cluster_name!r} ({block.cluster}). If that cluster is gone, or"
@@ -113,8 +113,8 @@ def _reserved(place: str, device: QuorumDevice, cluster_id: str, node: NodeId) -
         if _can_be_reserved(device, reservation_key(cluster_id, node, 0)):
             return []
         return [
-            f"{place} is reserved by another machine, and does not tell which. If nobody uses it any more, /force"
-            " clears the reservation; else choose another disk."
+            f"{place} is reserved by another machine, and does not report which. If it is no longer in use, /force "
+            "clears the reservation; otherwise choose another disk."
         ]
     foreign = sorted(key for key in known.all if not _is_ours(key, cluster_id))
     if not foreign:
@@ -122,8 +122,8 @@ def _reserved(place: str, device: QuorumDevice, cluster_id: str, node: NodeId) -
     keys = ", ".join(f"{key:#x}" for key in foreign[:4]) + (" and others" if len(foreign) > 4 else "")
     what = "is reserved by" if known.holder in foreign else "is registered by"
     return [
-        f"{place} {what} another machine or cluster (key {keys}). If nobody uses it any more, /force clears that;"
-        " else choose another disk."
+        f"{place} {what} another machine or cluster (key {keys}). If it is no longer in use, /force clears that; "
+        "otherwise choose another disk."
     ]
 
 
@@ -164,8 +164,8 @@ def _refuse_if_in_use(place: str, device: QuorumDevice, pause: Callable[[float],
         return
     raise ClusterError(
         "device-unsuitable",
-        f"{place} is in use at this moment: {_describe_activity(before, after)}. Not even /force overwrites a disk that"
-        " somebody works with: stop that cluster or program, or choose another disk",
+        f"{place} is in use at this moment: {_describe_activity(before, after)}. Not even /force overwrites a disk "
+        "that is in use; stop that cluster or program, or choose another disk",
     )
 
 
@@ -195,5 +195,5 @@ def _describe_activity(before: bytes, after: bytes) -> str:
     _, slots_before = _slots(before)
     moving = [str(node) for node, slot in slots.items() if slots_before.get(node) != slot]
     if block is not None and moving:
-        return f"node {', '.join(moving)} of cluster {block.cluster_name!r} writes on it"
-    return "it changes, or its registrations do"
+        return f"node {', '.join(moving)} of cluster {block.cluster_name!r} is writing to it"
+    return "its contents or registrations are changing"

@@ -38,8 +38,9 @@ def recover(path: Path, backup: Backup, *, data: Path, socket: Path, self_fence:
         ):
             raise ClusterError(
                 "cluster-lives",
-                f"{other.name} runs, and knows more than the backup. There: 'cluster node {node.name} /evict' and"
-                f" 'cluster /addnodes:{node.name}'; without a majority start it with --forcequorum first",
+                f"{other.name} is running and has a newer state than the backup. On that node, run 'cluster node "
+                f"{node.name} /evict' and 'cluster /addnodes:{node.name}'; if it has no majority, start it with "
+                "--forcequorum first",
             )
     file = NodeConfig(
         cluster=config.name,

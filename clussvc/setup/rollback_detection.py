@@ -72,9 +72,9 @@ def refuse_outdated(file: NodeConfig) -> None:
     if mark.exists():
         raise ClusterError(
             "node-outdated",
-            f"{mark.read_text(errors='replace')}. It knows none of the others, and would run what they run. Have it"
-            f" evicted on one of them ('cluster node {file.node} /evict'), clean it up ('cluster node /forcecleanup'),"
-            " and let it join anew",
+            f"{mark.read_text(errors='replace')}. It knows none of the other nodes, and would run their resources a "
+            f"second time. Evict it from one of them ('cluster node {file.node} /evict'), clean it up ('cluster node "
+            "/forcecleanup'), and join again",
         )
 
 
@@ -94,7 +94,7 @@ class RollbackDetector:
         known, present = self._read(MACHINE_NAME), machine()
         if present and known != present:
             if known:
-                self.mark_reverted("the virtual machine was put back to an earlier state, or is a copy")
+                self.mark_reverted("the virtual machine was reverted to an earlier state, or is a clone")
             write_atomically(self._directory / MACHINE_NAME, present.encode(), mode=0o600)
 
     def detect_rollback(self, found: LogPosition) -> bool:
@@ -103,7 +103,7 @@ class RollbackDetector:
         """
         before = self._read_high_water()
         if before is not None and before > found:
-            self.mark_reverted("its data folder was put back to an earlier state")
+            self.mark_reverted("its data directory was reverted to an earlier state")
             return True
         return False
 
@@ -115,8 +115,8 @@ class RollbackDetector:
         self.reverted_reason = why
         log.critical(
             "node.has-forgotten",
-            because=f"{why}, so it may have promised more than it knows of; it has no vote until it was admitted again"
-            " by a majority without it",
+            because=f"{why}, so it may have lost votes and acknowledged changes; it has no vote until a majority of "
+            "the other nodes has admitted it again",
         )
 
     def clear_reverted(self) -> None:
@@ -124,7 +124,7 @@ class RollbackDetector:
         if self.reverted_reason:
             (self._directory / REVERTED_NAME).unlink(missing_ok=True)
             self.reverted_reason = ""
-            log.info("node.remembers", because="it has everything that the others have, and has a vote again")
+            log.info("node.remembers", because="it has caught up with the other nodes, and has a vote again")
 
     def mark_overruled(self, why: str) -> None:
         """Record that the node must adopt the other nodes' log at its next start."""

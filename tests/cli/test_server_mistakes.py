@@ -58,7 +58,7 @@ def test_a_dhcp_range_with_cluster_addresses_is_refused(run):
 def test_a_path_that_leaves_the_disk_is_refused(run, type_name, values):
     refused = create(run, "A", type_name, *values)
     assert refused.returncode
-    assert "leads out of the shared disk" in refused.stderr
+    assert "is outside the shared disk" in refused.stderr
     assert create(run, "B", "File Share", "ShareName=b", "Path=a/../..b").returncode == 0
 
 

@@ -103,7 +103,7 @@ def test_a_second_service_on_the_same_data_is_refused(cluster: Cluster) -> None:
     done = first.run(sys.executable, "-m", "clussvc.service.main", "run", "--config", str(first.config))
 
     assert done.returncode == 1
-    assert "already runs" in done.stderr
+    assert "is already running" in done.stderr
     assert running == first.service()
     cluster.wait_group(first.name, on=first)
 

@@ -42,7 +42,7 @@ def test_its_whole_life(machine):
     program = sh("pgrep -x sleep")
     assert "ran on" in sh("cluster node /restart")
     assert "/1-2/" in sh(f"cat /proc/{before['MainPID']}/cmdline") and sh("pgrep -x sleep") == program
-    assert "monitors run the release 1-1" in sh("cluster node 2>&1")
+    assert "monitors keep running release 1-1" in sh("cluster node 2>&1")
     sh("systemctl restart clussvc; cluster admincert x /folder:- /wait:50")
     eventually(lambda: "/resume" in sh("cluster /update"), "it is back")
     assert "All nodes run the newest" in sh("cluster node /resume; cluster /update")

@@ -130,12 +130,12 @@ class Ipv4Claim:
             if problem:
                 self._answering.add(interface.name)
                 self._warn(
-                    f"{where}, and cannot be kept from it ({problem}), so clients may use the wrong card: set"
-                    f" net.ipv4.conf.{interface.name}.arp_ignore=1 and arp_announce=2 on this machine"
+                    f"{where}, and that cannot be prevented ({problem}), so clients may use the wrong interface: set "
+                    f"net.ipv4.conf.{interface.name}.arp_ignore=1 and arp_announce=2 on this machine"
                 )
             else:
                 changed = True
-                self._warn(f"{where}; it answers for its own addresses alone from now on (arp_ignore)")
+                self._warn(f"{where}; it now answers only for its own addresses (arp_ignore)")
         return changed
 
 

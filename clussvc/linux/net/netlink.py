@@ -55,7 +55,7 @@ def dump(protocol: int, kind: int, body: bytes) -> list[Message]:
             return _exchange(protocol, kind, _REQUEST | _DUMP, body)
         except InterruptedError:
             continue
-    raise OSError(errno.EAGAIN, "the system's list changed each time while it was read")
+    raise OSError(errno.EAGAIN, "the kernel's table kept changing while it was read")
 
 
 def _exchange(protocol: int, kind: int, flags: int, body: bytes, *, parts: bool = True) -> list[Message]:

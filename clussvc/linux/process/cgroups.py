@@ -159,7 +159,7 @@ def _usable(group: ControlGroup) -> ControlGroup:
     try:
         trial.make()
     except OSError as error:
-        why = {errno.EROFS: "it is mounted read-only", errno.EACCES: "this user may not make groups"}
+        why = {errno.EROFS: "it is mounted read-only", errno.EACCES: "this user may not create cgroups"}
         raise _unusable(f"{group.path}: {why.get(error.errno or 0, error.strerror)}") from error
     trial.remove()
     return group

@@ -99,7 +99,7 @@ def _gid(group: str | int) -> int:
     try:
         return grp.getgrnam(str(group)).gr_gid
     except KeyError:
-        raise ClusterError("user-not-found", f"there is no group of users {group!r} on this node") from None
+        raise ClusterError("user-not-found", f"there is no user group {group!r} on this node") from None
 
 
 def _limit(name: str, value: int | str) -> str:
@@ -113,7 +113,7 @@ def _limit(name: str, value: int | str) -> str:
     if more and not _may_raise_limits():
         raise ClusterError(
             "not-permitted",
-            f"the limit {name} cannot be {value} on this node: the cluster service may have {hard} and no more",
+            f"the limit {name} cannot be {value} on this node: the hard limit of the cluster service is {hard}",
         )
     return f"--{name}={'unlimited' if number == resource.RLIM_INFINITY else number}"
 

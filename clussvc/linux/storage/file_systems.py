@@ -120,16 +120,14 @@ def recognise(device: str, run: Run) -> FileSystem:
     if facts.get("TYPE") == ENCRYPTED or (facts.get("USAGE") == "filesystem" and facts.get("TYPE")):
         return FileSystem(kind=facts["TYPE"], uuid=facts.get("UUID", ""), label=facts.get("LABEL", ""))
     if "TYPE" in facts:
-        what = f"it holds {facts['TYPE']}, which is no file system"
+        what = f"it holds {facts['TYPE']}, which is not a file system"
     elif "PTTYPE" in facts:
-        what = "it holds a table of partitions: name one of its partitions, such as /dev/disk/by-id/...-part1"
+        what = "it holds a partition table: name one of its partitions, such as /dev/disk/by-id/...-part1"
     elif status == 8:
-        what = "it holds traces of several; remove the old ones with wipefs"
+        what = "it holds the signatures of several; remove the old ones with wipefs"
     else:
-        what = (
-            "it is empty, damaged at its beginning, or cannot be read: make one with mkfs, if nothing is lost by that"
-        )
-    raise ClusterError("no-file-system", f"{device} has no file system that is known here: {what}")
+        what = "it is empty, damaged at its start, or unreadable: create one with mkfs if no data would be lost"
+    raise ClusterError("no-file-system", f"{device} has no recognised file system: {what}")
 
 
 def fsck_result(found: FileSystem, status: int) -> FsckResult:

@@ -39,7 +39,7 @@ def lock(path: str) -> int:
             raise
         raise ClusterError(
             "owned-elsewhere",
-            f"{path} is locked: another node still has it, or another program of this one",
+            f"{path} is locked by another node, or by another program on this one",
             retryable=True,
         ) from error
     return file
@@ -66,7 +66,7 @@ def attach(path: str) -> tuple[str, int]:
                 return device, found
         raise ClusterError(
             "no-loop-device",
-            f"this node has no free loop device for {path}: load the kernel module loop, or end others",
+            f"this node has no free loop device for {path}: load the kernel module loop, or detach others",
         )
     finally:
         os.close(file)

@@ -257,7 +257,7 @@ class Reservations:
                 return
             raise ClusterError("reservation-conflict", f"{self._name} refuses to let this node {what} it")
         if status:
-            raise ClusterError("device-lost", f"{self._name} answers with status {status:#x} when asked to {what} it")
+            raise ClusterError("device-lost", f"{self._name} returned status {status:#x} when asked to {what} it")
 
 
 def _ioctl_status(file: int, request: int, argument: bytearray) -> int:

@@ -86,9 +86,9 @@ def take_over(kernel: Reservations, disk: str, key: int) -> bool:
     if foreign:
         raise ClusterError(
             "owned-elsewhere",
-            f"{disk} is reserved by another cluster or program (key {foreign[0]:#x}). If that is over, clear it"
-            f" with sg_persist (package sg3-utils): --out --register-ignore --param-sark=1 {disk}, then --out"
-            f" --clear --param-rk=1 {disk}",
+            f"{disk} is reserved by another cluster or program (key {foreign[0]:#x}). If that no longer uses it, "
+            "clear the reservation with sg_persist (package sg3-utils): --out --register-ignore --param-sark=1 "
+            f"{disk}, then --out --clear --param-rk=1 {disk}",
         )
     kernel.register(key)
     for other in others:
@@ -120,7 +120,7 @@ def release_reservation(disk: str, key: int) -> None:
 @contextlib.contextmanager
 def _opened(disk: str) -> Iterator[Reservations]:
     def lost(error: OSError) -> ClusterError:
-        return ClusterError("no-disk", f"the disk {disk} does not answer: {error.strerror}", retryable=True)
+        return ClusterError("no-disk", f"the disk {disk} does not respond: {error.strerror}", retryable=True)
 
     try:
         file = os.open(disk, os.O_RDONLY | os.O_CLOEXEC)

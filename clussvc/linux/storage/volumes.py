@@ -40,7 +40,7 @@ def _run(argv: Sequence[str], stdin: bytes = b"") -> tuple[int, str]:
         raise ClusterError("program-not-found", f"there is no {argv[0]} on this node: install {package}") from error
     except subprocess.TimeoutExpired as error:
         raise ClusterError(
-            "command-stuck", f"{argv[0]} did not end within {COMMAND_TIMEOUT_S:g} s", retryable=True
+            "command-stuck", f"{argv[0]} did not finish within {COMMAND_TIMEOUT_S:g} s", retryable=True
         ) from error
     return done.returncode, done.stdout.decode(errors="replace").strip()
 
@@ -81,8 +81,8 @@ def take_group(group: str, resource: str) -> str:
     if theirs not in ("", mine) and not known:
         raise ClusterError(
             "owned-elsewhere",
-            f"the volume group {group} belongs to the machine {theirs!r}. Bring the group online there first, or give"
-            f" it free there: vgchange --systemid '' {group}",
+            f"the volume group {group} belongs to the machine {theirs!r}. Bring the group online there first, or "
+            f"release it there: vgchange --systemid '' {group}",
         )
     if theirs != mine:
         extra = f'local{{extra_system_ids=["{theirs}"]}}'
@@ -135,8 +135,8 @@ def _own_system_id() -> str:
     if not found:
         raise ClusterError(
             "no-system-id",
-            'this node has no system ID, which keeps others from its volume groups: set system_id_source = "uname" in'
-            " /etc/lvm/lvm.conf, on all nodes",
+            "this node has no LVM system ID, which protects its volume groups from other machines: set "
+            'system_id_source = "uname" in /etc/lvm/lvm.conf, on all nodes',
         )
     return found
 
@@ -155,7 +155,7 @@ def unlock(device: str, name: str, passphrase: str) -> str:
     status, output = _with_key(("open", "--type", "luks", device, name), device, passphrase)
     if status:
         remedy = (
-            "its property Passphrase does not fit"
+            "its property Passphrase is wrong"
             if passphrase
             else "no token in its header opens it on this node (cryptsetup luksDump shows them): enrol the TPM of this"
             " node with systemd-cryptenroll, or set the property Passphrase"

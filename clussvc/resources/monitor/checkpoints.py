@@ -82,7 +82,7 @@ class CheckpointManager:
                 f" They were kept in {copy}; delete that copy when you no longer need it."
             )
         if archives.unpack(path, value):
-            slot.handle.log_information(f"{path} is again what it was on the last node")
+            slot.handle.log_information(f"{path} was restored from its checkpoint")
         self._displaced.note(checkpoint.id, archives.pack(path))
 
     def _restored(self) -> dict[str, int | str]:
@@ -112,7 +112,9 @@ class CheckpointManager:
                 if self._scan_lock.acquire(timeout=FINAL_SCAN_TIMEOUT_S):
                     self._save(slot)
                 else:
-                    slot.handle.log_warning("its files were not looked at once more, since that takes too long")
+                    slot.handle.log_warning(
+                        "its checkpoints were not saved a last time, because an earlier scan is still running"
+                    )
             finally:
                 # An abort can arrive after the lock was acquired but before the result is known. Always try to release:
                 # an RLock knows its owner.
@@ -175,8 +177,8 @@ class CheckpointManager:
             self._displaced.note(checkpoint.id, None)
             raise ClusterError(
                 "too-large",
-                f"compressed it takes {size_of(content)} bytes, and there is room for {checkpoint.bytes_max}. Make it"
-                " smaller, or put it on a disk of the group",
+                f"it takes {size_of(content)} bytes when compressed, and there is room for {checkpoint.bytes_max}. "
+                "Make it smaller, or put it on a disk of the group",
             )
         if resource not in self._online:
             return
@@ -213,7 +215,7 @@ class CheckpointManager:
         for key in self._keys():
             with contextlib.suppress(InvalidTag):
                 return self._cipher(key).decrypt(value, [checkpoint.path.encode()])
-        raise ClusterError("wrong-key", "it was encrypted with another key than that of this cluster")
+        raise ClusterError("wrong-key", "it was encrypted with a key that this cluster does not have")
 
     def _cipher(self, key: bytes) -> AESSIV:
         """Return a deterministic cipher, so that unchanged files are not saved again."""

@@ -138,7 +138,7 @@ class CommandHandler:
     def bring_online(self, slot: ResourceSlot, command: BringOnline) -> None:
         """Start a resource now or after the current call, or refuse if nothing may be started."""
         if not self._deadman.lease_runs():
-            self._refuse(command, "no lease runs on this node, and without one nothing may be started")
+            self._refuse(command, "this node has no lease, so nothing may be started")
             return
         permit = self._gate.permit()
         if self._terminate_requests.unacknowledged:
@@ -149,7 +149,7 @@ class CommandHandler:
             self._refuse(command, "everything is being terminated on this node")
             return
         if slot.spec.resource in self._crash_cleanup.busy():
-            self._refuse(command, "what an earlier resource monitor has left of it is still being undone")
+            self._refuse(command, "the leftovers of an earlier resource monitor are still being cleaned up")
             return
         slot.epoch = command.epoch
         if slot.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):

@@ -83,7 +83,7 @@ class EntryPoints:
             instance.check_again()
             instance.expect(journey)
         except Exception as error:  # noqa: BLE001 -- it comes as any other resource then
-            slot.handle.log_warning(f"it cannot be received while it runs: {describe_error(error)}")
+            slot.handle.log_warning(f"it cannot receive a live migration: {describe_error(error)}")
 
     def arrive(self, slot: ResourceSlot) -> None:
         """Bring online the instance that was prepared for a live migration."""
@@ -98,7 +98,7 @@ class EntryPoints:
         self._stop_unmanaged_service(slot, instance)
         instance.online()
         if not instance.is_alive():
-            raise ClusterError("not-alive", "online succeeded, but is_alive says no right afterwards")
+            raise ClusterError("not-alive", "online succeeded, but is_alive returned false immediately afterwards")
         self._checkpoints.watch(slot)
 
     def _stop_unmanaged_service(self, slot: ResourceSlot, instance: TypeInstance) -> None:
@@ -106,20 +106,24 @@ class EntryPoints:
         if not self._runs(slot, instance):
             return
         if slot.handle.properties.get(ADOPTS) in (1, "1"):
-            slot.handle.log_information(f"the service runs already, and is taken over since {ADOPTS} is 1")
+            slot.handle.log_information(f"the service is already running, and is adopted because {ADOPTS} is 1")
             return
-        slot.handle.log_warning("the service runs already, though the cluster has not started it; it is stopped first")
+        slot.handle.log_warning(
+            "the service is already running but was not started by the cluster; it is stopped first"
+        )
         for stop in (instance.offline, instance.terminate):
             try:
                 retry_until_known(stop, QUERY_TIMEOUT_MS)
             except Exception as error:  # noqa: BLE001 -- the question below does not depend on it
-                slot.handle.log_warning(f"the service that ran already was not stopped: {describe_error(error)}")
+                slot.handle.log_warning(
+                    f"the service that was already running could not be stopped: {describe_error(error)}"
+                )
             if not self._runs(slot, instance):
                 return
         raise ClusterError(
             "runs-already",
-            "the service runs already, though the cluster has not started it, and cannot be stopped: stop it, and keep"
-            f" the system from starting it at boot; or have the cluster take it over with /priv {ADOPTS}=1",
+            "the service is already running outside the cluster and cannot be stopped: stop it and disable its start "
+            f"at boot, or let the cluster adopt it with /priv {ADOPTS}=1",
         )
 
     def offline(self, slot: ResourceSlot) -> None:
@@ -135,7 +139,7 @@ class EntryPoints:
         self._kill(slot)
         self.undo_record(slot)
         if instance is not None and self._runs(slot, instance):
-            raise ClusterError(STILL_RUNNING, "the service runs on although it was stopped")
+            raise ClusterError(STILL_RUNNING, "the service is still running after it was stopped")
         self._checkpoints.save_last(slot)
 
     def _prepare(self, slot: ResourceSlot, instance: TypeInstance) -> None:
@@ -170,7 +174,7 @@ class EntryPoints:
             handle.properties = before
             changed = before.defer(spec.private, changed)
         if done:
-            handle.log_information(f"it took over without going offline: {', '.join(changed)}")
+            handle.log_information(f"reloaded without going offline: {', '.join(changed)}")
         elif changed:
             handle.log_information(f"this takes effect when it is next brought online: {', '.join(changed)}")
 
@@ -236,7 +240,7 @@ class EntryPoints:
                 instance.follow(leader)
                 slot.upstream = leader
         except Exception as error:  # noqa: BLE001 -- it is called again
-            slot.handle.log_warning(f"it does not follow its leader yet: {describe_error(error)}")
+            slot.handle.log_warning(f"it does not replicate from the primary yet: {describe_error(error)}")
 
     def _is_alive(self, slot: ResourceSlot, instance: TypeInstance, kind: PollKind) -> bool:
         if kind is PollKind.LOOKS_ALIVE:
@@ -271,7 +275,7 @@ class EntryPoints:
             try:
                 sweep()
                 if problem is None and self._still_runs(slot, hint_timeout_ms):
-                    problem = ClusterError(STILL_RUNNING, "the service runs on although it was terminated")
+                    problem = ClusterError(STILL_RUNNING, "the service is still running after it was terminated")
             except ClusterError as error:
                 if error.code not in MAY_STILL_RUN:
                     raise

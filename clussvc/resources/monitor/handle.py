@@ -439,7 +439,9 @@ class ResourceHandle:
                 status = process.wait(limit_ms)
                 if status is None:
                     raise ClusterError(
-                        "command-stuck", f"{words[0]} did not end within {limit_ms} ms and was killed", retryable=True
+                        "command-stuck",
+                        f"{words[0]} did not finish within {limit_ms} ms and was killed",
+                        retryable=True,
                     )
             finally:
                 self._end_command(process)
@@ -490,7 +492,7 @@ class ResourceHandle:
         with self._gate.lock:
             if not self._may_start():
                 raise ClusterError(
-                    "not-permitted", f"the resource {self.name!r} is being stopped and may not make anything any more"
+                    "not-permitted", f"the resource {self.name!r} is being stopped and may not create anything"
                 )
             self._undo_log.write(UndoRecord(resource=self.id, type=self.spec.type, made=record))
 
@@ -513,7 +515,7 @@ class ResourceHandle:
         self, words: Sequence[str], folder: str, environment: Mapping[str, str] | None, output: int, run_as: RunAs
     ) -> ManagedProcess:
         if isinstance(words, str) or not words:
-            raise ClusterError("bad-command", f"a command is a list of words, not {words!r}")
+            raise ClusterError("bad-command", f"a command must be a list of arguments, not {words!r}")
         call = self._pool.current()
         stopping = call is not None and call.kind in _STOPPING
         aborted = call.aborted if call is not None else False

@@ -60,10 +60,10 @@ class RunningReplica:
         slot.handle.end_run()
         self._entry.terminate(slot, None)
         if slot.handle.run_number == self._run:
-            slot.handle.failed("it was terminated, since it must lead no more")
+            slot.handle.failed("it was terminated because it must no longer be the primary")
 
     def _instance(self) -> TypeInstance:
         instance = self._slot.instance
         if instance is None or not self.runs:
-            raise ClusterError("no-copy", f"{self._slot.spec.name!r} does not run any more")
+            raise ClusterError("no-copy", f"{self._slot.spec.name!r} is no longer running")
         return instance

@@ -225,7 +225,7 @@ class ResourceMonitor(HandleSink):
     def terminate_after_crash(self) -> None:
         """Terminate everything after a bug has broken the main loop. The result cannot be reported."""
         self._done = True
-        self._terminate_requests.terminate_all("the resource monitor broke", lambda _: None)
+        self._terminate_requests.terminate_all("the resource monitor crashed", lambda _: None)
 
     @property
     def service_died(self) -> bool:
@@ -242,7 +242,7 @@ class ResourceMonitor(HandleSink):
             if (left_ms := deadline_ms - monotonic_ms()) <= 0:
                 return False
             if slot.epoch and self._entry.seems_to_run(slot, left_ms):
-                print(f"{slot.spec.name!r} seems to run on although it was terminated", file=sys.stderr)
+                print(f"{slot.spec.name!r} seems to be still running after it was terminated", file=sys.stderr)
                 return True
         return False
 
@@ -317,7 +317,7 @@ class ResourceMonitor(HandleSink):
     def _report_cleanup(self, resource: ResourceId, trouble: str) -> None:
         """Report the result of a crash cleanup. May be called from any thread."""
         if trouble:
-            self._log_left(resource, f"what it made cannot be undone: {trouble}")
+            self._log_left(resource, f"its changes cannot be undone: {trouble}")
         self._loop.post(lambda: self._link.report(CrashCleanupFinished(resource=resource, trouble=trouble)))
 
     # --- HandleSink (any thread) --------------------------------------------------------------------------------------
@@ -375,7 +375,9 @@ class ResourceMonitor(HandleSink):
                     slot, self._entry, self._undo_log, lambda: self._terminate_requests.in_progress > 0
                 )
         raise ClusterError(
-            "no-copy", f"no copy of {name!r} is online here: bring its group online, and give neither a SeparateMonitor"
+            "no-copy",
+            f"no replica of {name!r} is online on this node: bring its group online, and set SeparateMonitor "
+            "on neither resource",
         )
 
     def watch(self, resource: ResourceId, fd: int, handler: Callable[[], None] | None) -> None:

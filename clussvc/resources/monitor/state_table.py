@@ -119,11 +119,11 @@ class StateTable:
         if isinstance(outcome, Exception):
             self.fail(slot, describe_error(outcome))
         elif outcome is not True:
-            self.fail(slot, "is_alive says no")
+            self.fail(slot, "is_alive returned false")
 
     def _reloaded(self, slot: ResourceSlot, outcome: CallOutcome) -> None:
         if isinstance(outcome, Exception):
-            text = f"{describe_error(outcome)}; it runs on with the previous values"
+            text = f"{describe_error(outcome)}; it keeps running with the previous values"
             self.log(slot, LogLevel.ERROR, f"reload failed: {text}")
         # The change may be wrong, so check the resource now rather than at the next poll.
         slot.want_is_alive = True
@@ -239,7 +239,7 @@ class StateTable:
         elif slot.spec.maintenance:
             if slot.ignored_failure != why:
                 slot.ignored_failure = why
-                self.log(slot, LogLevel.WARNING, f"it has failed, which counts for nothing during maintenance: {why}")
+                self.log(slot, LogLevel.WARNING, f"it has failed, which is ignored in maintenance mode: {why}")
             return
         self.schedule.forget(slot.spec.resource)
         slot.handle.end_run()

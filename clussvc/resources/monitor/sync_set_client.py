@@ -39,7 +39,7 @@ class SyncSetClient:
             answer = answers.get(timeout=REPLY_TIMEOUT_S)
         except queue.Empty:
             raise ClusterError(
-                "outcome-unknown", f"the cluster's log has not answered for {REPLY_TIMEOUT_S:.0f} s", retryable=True
+                "outcome-unknown", f"the replicated log has not replied for {REPLY_TIMEOUT_S:.0f} s", retryable=True
             ) from None
         finally:
             del self._waiting[ticket]

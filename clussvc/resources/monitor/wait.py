@@ -36,7 +36,7 @@ def poll_until_true(
             answer = condition()
             if answer:
                 return answer
-            last = f"the last answer was {answer!r}"
+            last = f"the last result was {answer!r}"
         except NameError:
             raise  # A bug in the condition.
         except Exception as error:
@@ -47,7 +47,7 @@ def poll_until_true(
         now_ms = monotonic_ms()
         if now_ms - begun_ms + every_ms > limit_ms:
             name = getattr(condition, "__name__", "<lambda>")
-            what = "what was waited for" if name == "<lambda>" else name
+            what = "the condition" if name == "<lambda>" else name
             raise ClusterError("not-in-time", f"{what} was not true within {limit_ms / 1000:g} s; {last}")
         if now_ms - reported_ms >= busy_every_ms:
             reported_ms = now_ms

@@ -154,13 +154,13 @@ def _checked_value(name: str, value: Any) -> PropertyValue:
         try:
             size = sum(len(item.encode("utf-8")) + 1 for item in texts)
         except UnicodeEncodeError as error:
-            raise ClusterError(
-                "bad-property", f"property {name} holds what is not valid text: {error.reason}"
-            ) from error
+            raise ClusterError("bad-property", f"property {name} contains invalid text: {error.reason}") from error
         if size > PROPERTY_BYTES_MAX:
             raise ClusterError(
                 "property-too-long",
                 f"property {name} would take {size} bytes; at most {PROPERTY_BYTES_MAX} are allowed",
             )
         return tuple(texts) if isinstance(value, tuple) else str(value)
-    raise ClusterError("bad-property", f"property {name} cannot be {value!r}: use a number, a text or a list of texts")
+    raise ClusterError(
+        "bad-property", f"property {name} cannot be {value!r}: use a number, a string or a list of strings"
+    )

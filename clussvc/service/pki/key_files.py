@@ -17,8 +17,8 @@ def read_key(path: Path) -> bytes:
     except OSError as error:
         raise ClusterError(
             "key-missing",
-            f"cannot read {path}: {error.strerror}; restore the folder {path.parent} from a backup, or have this node"
-            " evicted on another one, clean it up ('cluster node /forcecleanup'), and join again",
+            f"cannot read {path}: {error.strerror}; restore the directory {path.parent} from a backup, or evict this "
+            "node from another one, clean it up ('cluster node /forcecleanup'), and join again",
         ) from error
 
 
@@ -37,6 +37,6 @@ def load_tls_contexts(directory: Path) -> tuple[ssl.SSLContext, ssl.SSLContext]:
     except (ssl.SSLError, ValueError) as error:
         raise ClusterError(
             "key-damaged",
-            f"the certificates or keys in {directory} cannot be used ({error}); restore the folder from a"
-            " backup, or have this node evicted on another, clean it up ('cluster node /forcecleanup'), and join anew",
+            f"the certificates or keys in {directory} cannot be used ({error}); restore the directory from a backup, "
+            "or evict this node from another one, clean it up ('cluster node /forcecleanup'), and join again",
         ) from error

@@ -15,7 +15,7 @@ from clussvc.membership.key_rotation import STEPS
 from clussvc.model.errors import ClusterError
 from clussvc.setup.node_config import NodeConfig
 
-UNFINISHED: Final = "an exchange of the keys is not finished; 'cluster /rotatekeys' completes it"
+UNFINISHED: Final = "a key rotation is not finished; 'cluster /rotatekeys' completes it"
 
 log = structlog.get_logger()
 

@@ -103,7 +103,7 @@ class NodeQueries:
             return {**json.loads(self.answer(made())), "ahead_ms": 0}
         peer = view.peers.get(node.id)
         if peer is None or peer.silent_ms is None or peer.silent_ms > self._access.config().timing.silence_ms():
-            return {"silent": f"it is not heard: {peer.trouble}" if peer and peer.trouble else "it is not heard"}
+            return {"silent": f"it is unreachable: {peer.trouble}" if peer and peer.trouble else "it is unreachable"}
         try:
             reply = query_member(
                 node.id,
@@ -115,7 +115,7 @@ class NodeQueries:
             )
             back_ms, answer = _wall_ms(), json.loads(reply)
         except (OSError, ValueError, ClusterError) as error:
-            return {"silent": f"it does not answer, or has an earlier release ({error})"}
+            return {"silent": f"it does not respond, or runs an earlier release ({error})"}
         if "lines" in answer and not answer.get("redacted"):
             # An earlier release recognises fewer secrets.
             answer["lines"] = [*map(self._access.redactor().log_line, answer["lines"])]
@@ -137,7 +137,7 @@ class NodeQueries:
 
     def answer(self, asked: bytes) -> bytes:
         """Answer a query. Never raises."""
-        received_ms, reply = _wall_ms(), {"silent": "it is busy with other questions", "busy": True}
+        received_ms, reply = _wall_ms(), {"silent": "it is busy with other queries", "busy": True}
         topics: dict[str, Callable[[Payload], Payload]] = {
             "release": lambda _: releases(),
             **self._more,

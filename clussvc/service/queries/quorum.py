@@ -100,4 +100,4 @@ class QuorumQueries:
         try:
             return outcome.get(timeout=STORAGE_TIMEOUT_S)
         except queue.Empty:
-            return f"the storage has not answered for {STORAGE_TIMEOUT_S:.0f} s"
+            return f"the storage has not responded for {STORAGE_TIMEOUT_S:.0f} s"

@@ -181,7 +181,7 @@ class TypeInspector:
             reply = self._exchange(self._process, json.dumps(question).encode() + b"\n", limit_s or REPLY_TIMEOUT_S)
         except (OSError, ValueError) as error:
             self._close()
-            raise ClusterError("type-stuck", f"it does not answer on this node: {error}", retryable=True) from error
+            raise ClusterError("type-stuck", f"it does not respond on this node: {error}", retryable=True) from error
         self._idle_timer = threading.Timer(IDLE_S, self._stop_process)
         self._idle_timer.daemon = True
         self._idle_timer.start()
@@ -195,11 +195,11 @@ class TypeInspector:
         answer = b""
         while not answer.endswith(b"\n"):
             if not select.select([process.stdout], [], [], limit_s)[0]:
-                raise ValueError(f"nothing came within {limit_s:.0f} s")
+                raise ValueError(f"no reply within {limit_s:.0f} s")
             # Read what has arrived, without waiting for more.
             chunk = process.stdout.read1(65_536)  # type: ignore[attr-defined]  # it is a BufferedReader
             if not chunk or len(answer) > REPLY_BYTES_MAX:
-                raise ValueError("its process ended" if not chunk else "its answer has no end")
+                raise ValueError("its process exited" if not chunk else "its reply is too long")
             answer += chunk
         reply: dict[str, Any] = json.loads(answer)
         return reply

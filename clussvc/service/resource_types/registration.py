@@ -92,7 +92,11 @@ class TypeRegistrar:
             if newer or (known is None and not each.package):
                 updates.append(RegisterType(declaration=each))
             elif known is not None and known.declaration != each and known.declaration.version == each.version:
-                log.warning("type.differs", type=each.name, because="the cluster knows another declaration of it")
+                log.warning(
+                    "type.differs",
+                    type=each.name,
+                    because="the cluster has a different declaration with the same version",
+                )
         has = {each.name.casefold() for each in installed}
         lacking = tuple(sorted(config.types.keys() - has))
         if lacking != config.nodes[self._node].lacking:

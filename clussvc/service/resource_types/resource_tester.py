@@ -162,7 +162,7 @@ class _LifecycleTest:
         finally:
             with self._step("end of the monitor") as trouble:
                 if not self._monitor.stop():
-                    trouble.append("it could not end everything")
+                    trouble.append("it could not terminate everything")
                 kill_all(tree_of(tuple, *self._markers), limit_ms=2_000)
                 self._remove_groups()
             self._collect_output()
@@ -175,7 +175,9 @@ class _LifecycleTest:
                 trouble.append(report.detail)
         took_s = self._outcome.steps[-1].took_ms / 1000
         if not trouble and name == "online" and took_s > SLOW_S:
-            self._outcome.remarks.append(f"It takes {took_s:.1f} s to come online, and as long with every failover.")
+            self._outcome.remarks.append(
+                f"It takes {took_s:.1f} s to come online, which every failover will also take."
+            )
         return not trouble
 
     def _polls(self) -> None:
@@ -187,7 +189,7 @@ class _LifecycleTest:
             self._monitor.send(command)
             report = self._settled(ResourceState.OFFLINE, ResourceState.FAILED)
             if report.state is ResourceState.FAILED or report.detail:
-                trouble.append(report.detail or "it did not end")
+                trouble.append(report.detail or "it did not stop")
         return self._outcome.steps[-1].took_ms
 
     def _check_terminate_time(self, took_ms: int) -> None:
@@ -198,14 +200,14 @@ class _LifecycleTest:
         ]
         if late:
             self._outcome.remarks.append(
-                f"It takes {took_ms} ms to terminate. That is longer than a node has that must let go at once with the"
-                f" profile {' or '.join(late)}: such a node needs a way to be fenced."
+                f"It takes {took_ms} ms to terminate. That exceeds the time in which a node must stop its resources "
+                f"with the profile {' or '.join(late)}, so such a node needs a way to be fenced."
             )
 
     def _crash(self) -> None:
         chosen = tree_of(self._started, *self._markers)
         if not living(chosen):
-            self._outcome.remarks.append("It has no processes of its own, so their end could not be tried.")
+            self._outcome.remarks.append("It has no processes of its own, so crash detection was not tested.")
             return
         with self._step("its processes killed") as trouble:
             kill_all(chosen, limit_ms=2_000)
@@ -213,8 +215,8 @@ class _LifecycleTest:
                 self._settled(ResourceState.FAILED, limit_s=NOTICE_S)
             except ClusterError:
                 self._outcome.remarks.append(
-                    f"Nothing was noticed for {NOTICE_S:.0f} s when its processes were killed. If it needs them,"
-                    " is_alive has to find out whether it works."
+                    f"No failure was detected for {NOTICE_S:.0f} s after its processes were killed. If it needs them, "
+                    "is_alive must check that it works."
                 )
                 if self._spec.type == GenericScript.info.name:
                     trouble.append("the health checks of the script report it alive although nothing runs")

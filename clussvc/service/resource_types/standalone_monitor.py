@@ -94,7 +94,7 @@ class StandaloneMonitor:
                 report = self._reports.get(timeout=max(deadline_s - time.monotonic(), 0))
             except queue.Empty:
                 raise ClusterError(
-                    "no-report", f"what was awaited did not come; the last reports: {self.seen[-8:]}"
+                    "no-report", f"the expected report did not arrive; the last reports were {self.seen[-8:]}"
                 ) from None
             self.seen.append(report)
             if wanted(report):

@@ -86,8 +86,8 @@ class AddressAnnouncer:
         ):
             return ""
         message = (
-            f"the cluster has this node at {', '.join(known.addresses)} port {known.port}, and its node file has it at"
-            f" {', '.join(self._endpoint.addresses)} port {self._endpoint.port}"
+            f"the cluster has this node at {', '.join(known.addresses)} port {known.port}, but its configuration file "
+            f"has {', '.join(self._endpoint.addresses)} port {self._endpoint.port}"
         )
         if config.level < 1:
             return (
@@ -115,7 +115,7 @@ class AddressAnnouncer:
                 answer = announce_addresses(int(node), address, port, self.tls, message).decode(errors="replace")
                 break
             except (OSError, ClusterError) as error:
-                answer = f"it does not answer that ({error}); it may run the release before this one"
+                answer = f"it does not accept address announcements ({error}); it may run an earlier release"
         if self._answers.get(node) != answer:
             self._answers[node] = answer
             if answer:

@@ -48,7 +48,9 @@ class ConsoleManager:
     def link(self, link_id: str, who: str) -> Mapping[str, str]:
         """Create a sign-in link; see ``ClusterAccess.console_link``."""
         if self._wanted["ConsolePort"] == "0":
-            raise ClusterError("console-off", "The console is switched off: cluster /priv:ConsolePort /usedefault")
+            raise ClusterError(
+                "console-off", "The console is disabled. Enable it with: cluster /priv:ConsolePort /usedefault"
+            )
         ticket = secrets.token_urlsafe(24)
         with self._lock:
             self._ensure_running()

@@ -71,11 +71,11 @@ class FencingManager:
         for means in self._means:
             problem = self._arm(means, timing) if means.kind == "watchdog" else problem_of(means)
             if problem:
-                found.append(f"self-fencing by {means} is not to be relied on: {problem}")
+                found.append(f"self-fencing by {means} is not reliable: {problem}")
             else:
                 log.info("fence.ready", means=str(means))
         if not self._means:
-            log.info("fence.none", because="self_fence in the node file names no means")
+            log.info("fence.none", because="self_fence is not set in the node configuration file")
         return tuple(found)
 
     def _arm(self, means: SelfFenceMethod, timing: Timing) -> str:
@@ -88,22 +88,21 @@ class FencingManager:
         log.info("fence.watchdog", device=str(means.device), identity=watchdog.identity, timeout_s=watchdog.timeout_s)
         if not watchdog.can_be_stopped:
             return (
-                "its driver does not let it be stopped (nowayout), so the machine is reset after every stop of this"
-                " service, unless the service is started again in time; load the driver without nowayout"
+                "its driver cannot be stopped (nowayout), so the machine is reset after every stop of this service "
+                "unless the service is started again in time; load the driver without nowayout"
             )
         if not watchdog.supports_magic_close:
             return (
-                "its driver stops it when the service dies (it knows no magic close), so it guards only against a"
-                " service that hangs; use another watchdog, such as that of softdog"
+                "its driver stops it when the service dies (no magic close), so it only protects against a hung "
+                "service; use another watchdog, such as softdog"
             )
         beyond_ms = timing.lease_ms + watchdog.timeout_s * 1_000 - timing.down_after_ms()
         if beyond_ms <= 0:
             return ""
         return (
-            f"it goes off {watchdog.timeout_s} s after the service and its monitors stood still, and the others take"
-            f" over after {timing.down_after_ms()} ms of silence, so resources may run twice for up to {beyond_ms} ms;"
-            " give the watchdog a shorter time-out, choose a slower timing profile, or use fence devices with"
-            " FencingRequired=1"
+            f"it fires {watchdog.timeout_s} s after the service and its monitors stall, but the other nodes take over "
+            f"after {timing.down_after_ms()} ms, so resources may run twice for up to {beyond_ms} ms; give the "
+            "watchdog a shorter timeout, choose a slower timing profile, or use fence devices with FencingRequired=1"
         )
 
     def feed_watchdog(self, until_ms: int) -> None:
@@ -120,8 +119,8 @@ class FencingManager:
         if left_s:
             log.critical(
                 "fence.watchdog-runs",
-                because=f"its driver does not let it be stopped (nowayout); it resets this machine in {left_s} s",
-                remedy="start the service again before, or another program that feeds the watchdog",
+                because=f"its driver cannot be stopped (nowayout); it resets this machine in {left_s} s",
+                remedy="before then, start the service again or another program that feeds the watchdog",
             )
 
     # --- Self-fencing -------------------------------------------------------------------------------------------------
@@ -129,7 +128,7 @@ class FencingManager:
     def fence_self(self, why: str) -> None:
         """Fence this machine by all configured methods, or log a critical error if there is none. Does not block."""
         if not self._means:
-            log.critical("fence.not-configured", because=why, remedy="set self_fence in the node file")
+            log.critical("fence.not-configured", because=why, remedy="set self_fence in the node configuration file")
             return
         with self._lock:
             now_s = time.monotonic()
@@ -231,7 +230,7 @@ class FencingManager:
                 if wrong:
                     raise ClusterError("fence-parameters", wrong)
             case _:
-                raise ClusterError("fence-failed", f"fence devices are not asked for {action!r} by hand")
+                raise ClusterError("fence-failed", f"the fence action {action!r} cannot be run by hand")
 
     @staticmethod
     def _check_device(device: FenceDevice, node: str, *, timeout_ms: int) -> None:
@@ -242,7 +241,7 @@ class FencingManager:
             return
         left_ms = max(1_000, int((end_s - time.monotonic()) * 1000))
         if agents.is_off(device.agent, agent_parameters(device, "status", node), timeout_ms=left_ms):
-            raise ClusterError("fence-says-off", f"fence agent {device.agent} says that {node} is off")
+            raise ClusterError("fence-says-off", f"fence agent {device.agent} reports that {node} is off")
 
     def switch_off(self, device: FenceDevice, node: str) -> None:
         """Power off through one device and verify the result. Raises ClusterError."""
@@ -285,7 +284,7 @@ class FencingManager:
                 return
             if time.monotonic() >= end_s and waited_ms >= 2 * needed_ms:
                 raise ClusterError(
-                    "fence-failed", f"fence agent {device.agent} does not end {node}, which is still heard"
+                    "fence-failed", f"fence agent {device.agent} does not power off {node}, which is still reachable"
                 )
             time.sleep(POLL_INTERVAL_S)
 

@@ -109,7 +109,7 @@ class HealthProber:
             began_s = self._began_s
             stuck = began_s is not None and time.monotonic() - began_s > STUCK_S
             why = (
-                f"a write to {self._directory} has not ended for more than {STUCK_S:.0f} s"
+                f"a write to {self._directory} has not finished for more than {STUCK_S:.0f} s"
                 if stuck
                 else self._unwritable
             )

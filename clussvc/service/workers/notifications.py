@@ -136,7 +136,7 @@ class Notifier:
                     stderr_text = process.communicate(json.dumps(order), DELIVERY_TIMEOUT_S)[1]
                 except subprocess.TimeoutExpired:
                     os.killpg(process.pid, signal.SIGKILL)
-                    return f"it has not ended within {DELIVERY_TIMEOUT_S:g} s", False
+                    return f"it did not finish within {DELIVERY_TIMEOUT_S:g} s", False
         except OSError as error:
             return str(error), False
         if not process.returncode:

@@ -41,7 +41,7 @@ def prepare_with_timeout(
     thread.start()
     thread.join(PREPARE_S)
     if not outcome:
-        raise ClusterError("witness-refused", f"{path} has not answered for {PREPARE_S:.0f} s; see to the share first")
+        raise ClusterError("witness-refused", f"{path} has not responded for {PREPARE_S:.0f} s; check the share first")
     if outcome[0] is not None:
         raise outcome[0]
 
@@ -116,7 +116,7 @@ class WitnessManager:
     def _check(self, witness: Witness) -> str:
         # A dead file server may block this thread for minutes, and the witness must not be shown as reachable
         # meanwhile.
-        late = WitnessChecked(trouble=f"{witness.path} has not answered for {CHECK_S:.0f} s")
+        late = WitnessChecked(trouble=f"{witness.path} has not responded for {CHECK_S:.0f} s")
         alarm = threading.Timer(CHECK_S, self._notify, (late,))
         alarm.daemon = True
         alarm.start()
@@ -124,7 +124,7 @@ class WitnessManager:
             share = FileShareWitness(witness, self._cluster, self._writer)
             share.check()
             if self._known is not None and self._known[0] == witness.token and share.restore(self._known[1]):
-                return "it was restored from a copy and had lost a decision, which this node has written again"
+                return "it was restored from a backup and had lost a decision, which this node has written again"
         except ClusterError as error:
             return error.message
         finally:

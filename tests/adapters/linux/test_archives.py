@@ -73,7 +73,7 @@ def test_every_change_alters_the_signature(shop: Path) -> None:
 def test_links_special_files_and_oversized_paths_cannot_be_packed(shop: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     link = shop.parent / "link"
     link.symlink_to(shop)
-    with pytest.raises(ClusterError, match=f"is a link; name what it leads to, {shop}"):
+    with pytest.raises(ClusterError, match=f"is a link; name its target, {shop}"):
         pack(link)
     with pytest.raises(FileNotFoundError):
         pack(shop / "nothing")

@@ -108,7 +108,7 @@ def test_a_decision_that_a_restore_removed_is_written_again(witness: Witness) ->
         keeper.watch(witness)
 
         seen = told.get(timeout=10)
-        assert isinstance(seen, WitnessChecked) and "restored from a copy" in seen.trouble
+        assert isinstance(seen, WitnessChecked) and "restored from a backup" in seen.trouble
         assert FileShareWitness(witness, "c", WRITER).read(3) == answer.decision
     finally:
         keeper.stop()

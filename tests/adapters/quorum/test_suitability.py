@@ -120,7 +120,7 @@ FOREIGN = pytest.mark.parametrize(
     ("setting", "words"),
     [
         (of_another_cluster, ["quorum disk of cluster 'OTHER'", OTHERS, "/force"]),
-        (of_an_older_generation, ["of this very cluster", "number 3", "/force"]),
+        (of_an_older_generation, ["a quorum disk of this cluster", "generation 3", "/force"]),
         (with_a_damaged_superblock, ["damaged", "/resetquorumlog", "/force"]),
         (with_data, ["holds data", "/force", "another disk"]),
         (reserved, ["reserved by another machine", "0xabc", "/force clears"]),
@@ -179,12 +179,12 @@ def register_one_more(disk: MemoryDisk) -> None:
 @pytest.mark.parametrize(
     ("setting", "use", "words"),
     [
-        (of_another_cluster, renew_the_slot, "node 3 of cluster 'OTHER' writes on it"),
-        (of_an_older_generation, renew_the_slot, "node 3 of cluster 'PAYROLL' writes on it"),
-        (with_a_damaged_superblock, renew_the_slot, "it changes"),
-        (with_data, write_somewhere, "it changes"),
-        (reserved, write_somewhere, "it changes"),
-        (reserved, register_one_more, "its registrations do"),
+        (of_another_cluster, renew_the_slot, "node 3 of cluster 'OTHER' is writing to it"),
+        (of_an_older_generation, renew_the_slot, "node 3 of cluster 'PAYROLL' is writing to it"),
+        (with_a_damaged_superblock, renew_the_slot, "its contents or registrations are changing"),
+        (with_data, write_somewhere, "its contents or registrations are changing"),
+        (reserved, write_somewhere, "its contents or registrations are changing"),
+        (reserved, register_one_more, "its contents or registrations are changing"),
     ],
     ids=lambda value: getattr(value, "__name__", None),
 )
@@ -255,7 +255,7 @@ def test_a_device_that_does_not_tell_its_registrants_is_tried(
         kernel.state.register(9, 0, 0xABC, ignore=True)
         kernel.state.reserve(9, 0xABC)
         said = refused(WANTED, file, lambda seconds: None)
-        assert "reserved by another machine, and does not tell which" in said
+        assert "reserved by another machine, and does not report which" in said
         assert kernel.state.keys == {9: 0xABC}
         assert not place.read_bytes().strip(b"\0")
         assert choose(FORCED, file, pause=lambda seconds: None).on_disk

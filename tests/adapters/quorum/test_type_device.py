@@ -243,7 +243,7 @@ def test_a_service_that_is_stuck_does_not_keep_the_quorum(site: Path, tmp_path: 
         return bool(found)
 
     wait_until(won)
-    with pytest.raises(ClusterError, match="asked for nothing for 2 s") as caught:
+    with pytest.raises(ClusterError, match="sent no request for 2 s") as caught:
         device.write(1, sector("late"))
     assert caught.value.code == "reservation-conflict"
     assert found[0].read(1, 1) == sector("x")
@@ -292,7 +292,7 @@ def test_the_log_of_a_cluster_is_prepared_on_it(site: Path, tmp_path: Path) -> N
     quorum = choose(QuorumRequest(place=place), file)
     assert (quorum.kind, quorum.device, quorum.reservations) == (QuorumKind.DISK, place, True)
     before = (tmp_path / "quorum").read_bytes()
-    with pytest.raises(ClusterError, match="quorum disk of this very cluster"):
+    with pytest.raises(ClusterError, match="quorum disk of this cluster"):
         choose(QuorumRequest(place=place), file)
     assert (tmp_path / "quorum").read_bytes() == before
 
@@ -307,7 +307,7 @@ def test_an_arbitration_that_fails_says_why(started: Callable[[str], TypeProcess
     process = started(f"odd-quorum://{does}")
     with pytest.raises(ClusterError) as caught:
         TypeDevice(process, ends=False)
-    words = "another node has it" if does == "held" else "RuntimeError: no way (odd_quorum.py line"
+    words = "another node owns it" if does == "held" else "RuntimeError: no way (odd_quorum.py line"
     assert (caught.value.code, words in caught.value.message) == (code, True)
 
 

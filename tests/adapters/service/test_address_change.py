@@ -54,11 +54,11 @@ def test_the_others_find_a_node_at_its_new_addresses(pair: tuple[Machine, Machin
     wanted = {("NODE1", "127.0.0.1"): "Up", ("NODE2", "127.0.0.22"): "Up", ("NODE2", "127.0.1.22"): "Up"}
     wait_until(lambda: interfaces(one) == wanted | {("NODE2", ELSEWHERE): "Failed"}, f"{interfaces(one)}")
     shown = two.cluster("node").stderr
-    assert f"the machine does not have {ELSEWHERE}, which its node file names" in shown
-    assert "its node file has it" not in shown
-    assert "the node file was changed" not in shown
+    assert f"the machine does not have the address {ELSEWHERE} from its configuration file" in shown
+    assert "but its configuration file has" not in shown
+    assert "configuration file was changed" not in shown
 
     use(two, "127.0.0.22")
-    assert "the node file was changed; that takes effect when the service is restarted" in two.cluster("node").stderr
+    assert "file was changed; that takes effect when the service is restarted" in two.cluster("node").stderr
     use(two, "NODE2")
     assert "the service could not be started again" in two.cluster("node").stderr

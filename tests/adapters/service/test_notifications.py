@@ -86,7 +86,7 @@ def test_a_hung_hook_is_killed_and_the_queue_is_bounded(monkeypatch, complaints)
     monkeypatch.setattr(notifications, "WAITING_MAX", 5)
     tell(*[FAILED] * 50, NotifyProgram="sleep 1000")
     last = [complaints.get(timeout=60) for _ in notifications.ATTEMPT_DELAYS_S][-1]
-    assert last == {"because": "NotifyProgram: it has not ended within 1 s", "events": 5}
+    assert last == {"because": "NotifyProgram: it did not finish within 1 s", "events": 5}
 
 
 def test_syslog_gets_one_line_and_never_blocks(tmp_path, monkeypatch):

@@ -50,7 +50,7 @@ def test_an_undetected_crash_is_reported(tmp_path) -> None:
     """The script reports itself alive whatever happens to the process that it started."""
     outcome = tried(tmp_path, BLIND + "import os\ndef online(resource):\n    os.system('sleep 1000 &')\n")
 
-    assert any("Nothing was noticed" in remark for remark in outcome.remarks)
+    assert any("No failure was detected" in remark for remark in outcome.remarks)
 
 
 def test_a_failed_start_is_reported_with_its_cause(tmp_path) -> None:

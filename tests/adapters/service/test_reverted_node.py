@@ -74,14 +74,14 @@ def test_acknowledged_changes_survive_a_reverted_node(three: list[Machine]) -> N
     for machine in (second, third):
         machine.start()
     wait_until(
-        lambda: "was put back to an earlier state" in third.cluster("node").stderr, "NODE3 says what has happened"
+        lambda: "was reverted to an earlier state" in third.cluster("node").stderr, "NODE3 says what has happened"
     )
     # Leave time for several elections, which NODE2 would win if NODE3 voted.
     time.sleep(3)
     first.start()
     for machine in (second, third):
         wait_until(lambda machine=machine: "LATE" in groups(machine), f"{machine.name} has the group")  # type: ignore[misc]
-    wait_until(lambda: "put back" not in third.cluster("node").stderr, "NODE3 has a vote again")
+    wait_until(lambda: "reverted" not in third.cluster("node").stderr, "NODE3 has a vote again")
     second.kill()
     wait_until(lambda: first.cluster("group", "AGAIN", "/create").returncode == 0, "NODE1 and NODE3 are a majority")
 

@@ -329,10 +329,10 @@ def test_an_unreadable_marker_is_refused(tmp_path: Path) -> None:
     [
         (None, "had no other node, so it is gone"),
         (cluster(node(1)), "had no other node, so it is gone"),
-        (replace(cluster(node(1)), quorum=DISK), "another cluster takes the disk with /force"),
-        (replace(THREE, quorum=DISK), "keeps nobody from owning the disk."),
-        (replace(THREE, witness=Witness(path="/mnt/w", token="1" * 16)), "witness, /mnt/w, nothing was changed"),
-        (replace(THREE, nodes={NodeId(2): node(2)}, evicted=(NodeId(1),)), "NODE2 evicted NODE1 before"),
+        (replace(cluster(node(1)), quorum=DISK), "another cluster can take the disk with /force"),
+        (replace(THREE, quorum=DISK), "does not prevent another node from owning the disk."),
+        (replace(THREE, witness=Witness(path="/mnt/w", token="1" * 16)), "witness directory /mnt/w was not changed"),
+        (replace(THREE, nodes={NodeId(2): node(2)}, evicted=(NodeId(1),)), "NODE2 had already evicted NODE1"),
         (cluster(replace(node(1), voter=True), replace(node(2), voter=True)), "clussvc run /forcequorum:NODE2"),
     ],
 )
@@ -417,9 +417,9 @@ def test_a_monitor_that_is_still_terminating_is_waited_for(died: tuple[Machine, 
 def test_nothing_is_removed_while_something_may_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     machine = Machine(tmp_path)
     mark_dirty(machine.file.run, "own")
-    monkeypatch.setattr(cleanup, "_terminate_leftovers", lambda folder: "what is left of disk cannot be ended")
+    monkeypatch.setattr(cleanup, "_terminate_leftovers", lambda folder: "the leftovers of disk cannot be terminated")
     whole = machine.left()
-    with pytest.raises(ClusterError, match=r"disk cannot be ended.*restart the machine") as caught:
+    with pytest.raises(ClusterError, match=r"disk cannot be terminated.*restart the machine") as caught:
         machine.clean()
     assert "resources-left" == caught.value.code
     assert whole == machine.left()

@@ -46,14 +46,14 @@ def machine() -> Iterator[NamespaceThread]:
 @pytest.mark.parametrize(
     ("typed", "why"),
     [
-        ("127.0.1.1", "127.0.1.1 is what this machine calls itself (/etc/hosts)"),
+        ("127.0.1.1", "127.0.1.1 is the loopback address of this machine's host name (/etc/hosts)"),
         ("0.0.0.0", "0.0.0.0 stands for all addresses"),
         ("::", ":: stands for all addresses"),
-        ("NODE1", "'NODE1' is no IP address"),
+        ("NODE1", "'NODE1' is not an IP address"),
         ("10.77.0.12", "10.77.0.12 is not an address of this machine"),
         ("10.77.0.255", "10.77.0.255 is not an address of this machine"),
         ("224.0.0.1", "224.0.0.1 is not an address of this machine"),
-        ("", "'' is no IP address"),
+        ("", "'' is not an IP address"),
     ],
 )
 def test_unreachable_addresses_are_refused(machine: NamespaceThread, typed: str, why: str) -> None:

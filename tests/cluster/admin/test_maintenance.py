@@ -16,7 +16,7 @@ def test_what_dies_during_a_hold_is_restarted_when_its_time_is_over(cluster):
     cluster.command("group", GROUP, "/hold:1h")
     assert "is in maintenance mode until" in cluster.command("explain")
     os.kill(cluster.process(first, WORKER), signal.SIGKILL)
-    eventually(lambda: "counts for nothing" in first.log.read_text()[known:], "the end is noticed")
+    eventually(lambda: "ignored in maintenance mode" in first.log.read_text()[known:], "the end is noticed")
     assert cluster.process(first, WORKER) is None
     cluster.command("group", GROUP, "/hold:1s")
     eventually(lambda: cluster.process(first, WORKER), "it runs again")

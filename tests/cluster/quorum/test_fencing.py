@@ -176,7 +176,7 @@ def test_a_node_that_cannot_open_its_watchdog_says_so(cluster: Cluster) -> None:
         third.start_service()
         cluster.wait_all_up()
         shown = third.cluster("node").stderr
-        assert "self-fencing by the watchdog /dev/no-watchdog is not to be relied on" in shown
+        assert "self-fencing by the watchdog /dev/no-watchdog is not reliable" in shown
         assert "load its driver" in shown
     finally:
         third.config.write_text(written)

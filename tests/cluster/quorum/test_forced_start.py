@@ -64,7 +64,7 @@ def test_two_listed_nodes_go_on_with_the_newest_log_of_both(cluster: Cluster) ->
     third.wait_service_ended()
     assert "NODE3 is not on the list" in third.log.read_text()
     second.start_service("/fo:NODE2,NODE3")
-    eventually(lambda: "NODE3 has not been heard" in second.log.read_text(), "it says for whom it waits")
+    eventually(lambda: "NODE3 is unreachable" in second.log.read_text(), "it says for whom it waits")
     third.start_service("/forcequorum:node3,node2")
     for node in (second, third):
         eventually(lambda node=node: cluster.takes_part(node), f"{node.name} takes part\n{node.tail()}")  # type: ignore[misc]
@@ -112,7 +112,7 @@ def test_one_node_goes_on_when_the_quorum_disk_is_lost(folder: Path) -> None:
         second.wait_service_ended()
         second.start_service("/forcequorum:NODE2")
         cluster.wait_group("NODE2", on=second)
-        assert "these nodes are the voters already" in second.log.read_text()
+        assert "these nodes are already the voters" in second.log.read_text()
 
         first.start_service()
         cluster.wait_all_up()

@@ -98,6 +98,6 @@ def test_a_new_resource_that_cannot_start_leaves_its_running_group_alone(cluster
     cluster.command("res", "NEW", "/create", *made)
     epoch = cluster.ask("group", "CHECKED", on=cluster.lab[1])[0]["epoch"]
     run(cluster, "res", "NEW", "/online")
-    eventually(lambda: "so the running group stays" in run(cluster, "res", "NEW").stderr, "it fails alone")
+    eventually(lambda: "so the running group is not moved" in run(cluster, "res", "NEW").stderr, "it fails alone")
     assert cluster.ask("group", "CHECKED", on=cluster.lab[1])[0]["epoch"] == epoch
     assert cluster.resource_states(on=cluster.lab[1])["SRV"] == "Online"

@@ -312,8 +312,8 @@ def test_the_death_of_a_monitor_names_it(bench: NodeHarness) -> None:
     emitted = [*bench.monitor(MonitorDied(why="signal 9")), *bench.monitor(MonitorDied(why="signal 9"), name=OWN)]
 
     assert [action.record.message for action in emitted if isinstance(action, LogRecord)] == [
-        "The default monitor ended: signal 9; another one is started.",
-        "The separate monitor of resource 'own' ended: signal 9; another one is started.",
+        "The default monitor exited: signal 9; another one is started.",
+        "The separate monitor of resource 'own' exited: signal 9; another one is started.",
     ]
 
 
@@ -456,7 +456,7 @@ def test_a_core_that_did_not_feed_its_monitors_in_time_releases(bench: NodeHarne
 
     assert not [command for command in commands(emitted) if isinstance(command, BringOnline)]
     assert phase(bench) is NodePhase.RELEASING
-    assert "not fed in time" in bench.core.view(bench.now_ms).note
+    assert "did not extend the lease" in bench.core.view(bench.now_ms).note
 
 
 def test_who_cannot_release_in_time_is_fenced(bench: NodeHarness) -> None:

@@ -127,15 +127,15 @@ def test_an_expired_monitor_lease_is_detected_and_explained(monitoring, owned):
     assert monitoring.expired_monitor(1_000) is None
     monitoring.dispatch([BringOnline(resource=A, epoch=1)], (), owned, 0)
     assert [monitoring.expired_monitor(now_ms) for now_ms in (999, 1_000)] == [None, ""]
-    assert "not fed in time by its service" in monitoring.expiry_reason("", None)
+    assert "did not extend the lease of the default monitor" in monitoring.expiry_reason("", None)
     monitoring.handle_died("", MonitorDied(why="signal 9"), None, 900)
     assert monitoring.expired_monitor(1_000) == ""
-    assert "ended, and the next one did not start" in monitoring.expiry_reason("", None)
+    assert "exited, and the next one did not start" in monitoring.expiry_reason("", None)
 
 
 def test_only_the_exit_of_a_wanted_monitor_is_a_crash(monitoring):
     assert monitoring.handle_died("unknown", MonitorDied(why="signal 9"), None, 0) is None
     death = monitoring.handle_died("", MonitorDied(why="signal 9"), None, 0)
     assert death is not None
-    assert death.why == "the default monitor ended: signal 9"
+    assert death.why == "the default monitor exited: signal 9"
     assert not monitoring.clean

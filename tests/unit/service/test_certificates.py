@@ -142,5 +142,5 @@ def test_an_approaching_expiry_is_reported(tmp_path: Path, authority: Authority,
     place.keeper.check()
 
     assert len(place.warnings) == 1
-    assert "authority ends on" in place.warnings[0]
+    assert "authority expires on" in place.warnings[0]
     assert "/upgrade" in place.warnings[0]

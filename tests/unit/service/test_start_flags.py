@@ -32,13 +32,13 @@ def test_mscs_style_flags_are_accepted(words: str, meant: str) -> None:
 def test_a_flag_without_effect_is_accepted_and_explained() -> None:
     assert StartFlags(nogroupinfoevtlogging=True).without_effect == ()
     [why] = StartFlags(norepevtlogging=True).without_effect
-    assert why.startswith("/norepevtlogging changes nothing: ")
+    assert why.startswith("/norepevtlogging has no effect: ")
 
 
 @pytest.mark.parametrize("quiet", [{"fixquorum": True}, {"noquorumlogging": True}])
 @pytest.mark.parametrize("loud", [{"resetquorumlog": True}, {"forcequorum": ("NODE1",)}])
 def test_observer_flags_exclude_flags_that_change_the_log(quiet: dict[str, bool], loud: dict[str, object]) -> None:
-    with pytest.raises(ClusterError, match=r"changes nothing, and /\w+ does; give one of the two"):
+    with pytest.raises(ClusterError, match=r"is read-only, but /\w+ changes the log; give only one"):
         StartFlags(**quiet, **loud).validate()  # type: ignore[arg-type]
     StartFlags(**quiet).validate()  # type: ignore[arg-type]
     StartFlags(**loud).validate()  # type: ignore[arg-type]

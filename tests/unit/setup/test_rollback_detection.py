@@ -46,7 +46,7 @@ def test_a_log_behind_the_recorded_position_marks_the_node_as_reverted(file: Nod
     for less in [(0, 4, 3, 11), (0, 3, 3, 12)]:
         memory = RollbackDetector(file, machine=nowhere)
         assert memory.detect_rollback(less)
-        assert "put back" in memory.reverted_reason
+        assert "reverted" in memory.reverted_reason
         assert RollbackDetector(file, machine=nowhere).reverted_reason == memory.reverted_reason
         memory.clear_reverted()
         assert not RollbackDetector(file, machine=nowhere).reverted_reason

@@ -154,7 +154,7 @@ class Call:
         except Exception as error:  # noqa: BLE001 -- whatever an entry point raises is the outcome of its call
             return error
         except SystemExit as error:
-            return RuntimeError(f"it asked the monitor to exit ({error})")
+            return RuntimeError(f"it tried to exit the monitor ({error})")
         finally:
             with self._lock:
                 self._ident = None

@@ -106,7 +106,7 @@ class MonitorClient:
         """
         with self._lock:
             if self._current is not None:
-                raise ClusterError("monitor-runs", f"the resource monitor of {self._run_dir} runs already")
+                raise ClusterError("monitor-runs", f"the resource monitor of {self._run_dir} is already running")
             self._current = _MonitorProcess(
                 self._command, self._run_dir, self._hang_ms, self._on_report, self._ended, tie
             )
@@ -405,14 +405,14 @@ class _MonitorProcess:
 
     def _death_report(self, status: int) -> MonitorDied:
         running = sorted(set(read_active_calls(self._active_calls_file).values()))
-        how = f"ended with exit status {status}" if status >= 0 else f"was ended by signal {-status}"
+        how = f"exited with status {status}" if status >= 0 else f"was killed by signal {-status}"
         if status == HUNG_STATUS:
-            how = "ended itself to stop an online that hung while everything had to be terminated"
+            how = "exited to stop an online call that hung while everything was being terminated"
         why = f"the resource monitor (process {self.process.pid}) {how}"
         if self._killed_because:
             why = f"the resource monitor (process {self.process.pid}) was killed because {self._killed_because}"
         if running:
-            why += f"; entry points were running of {', '.join(running)}"
+            why += f"; entry points were running for {', '.join(running)}"
         _log.warning("%s", why)
         culprit = self._gil_holder or (running[0] if len(running) == 1 else None)
         return MonitorDied(why=why, culprit=culprit, held=self._gil_holder is not None, running=tuple(running))

@@ -141,7 +141,7 @@ class MonitorSupervisor:
 
     def _stop(self, name: str) -> None:
         if not self._clients[name].stop(self._stop_ms):
-            log.warning("monitor.end-forced", monitor=name, because=f"it did not end by itself in {self._stop_ms} ms")
+            log.warning("monitor.end-forced", monitor=name, because=f"it did not exit within {self._stop_ms} ms")
         with self._lock:
             self._stopping.discard(name)
             again = name in self._start_after and not self._closed
@@ -158,5 +158,5 @@ def _warn_if_no_cgroups() -> None:
         log.warning(
             "monitors.without-groups",
             because=error.message,
-            therefore="a process that hides its origin may outlive its resource when a resource monitor dies",
+            therefore="a process that hides its origin may outlive its resource if a resource monitor crashes",
         )

@@ -110,5 +110,5 @@ class CrashCleanup:
                 retry_until_known(lambda: self._catalogue.clean(record.type, record.made), TERMINATE_RETRY_WINDOW_MS)
                 self._undo_log.erase(record.resource)
         except Exception as error:  # noqa: BLE001 -- it is tried again, whatever it was
-            return describe_error(error) or "it failed without a reason"
+            return describe_error(error) or "unknown error"
         return ""

@@ -67,7 +67,7 @@ class TerminateRequests:
             self._report(DeadmanFired(lease_ended_ms=ended_ms, left=left))
 
         self.unacknowledged = True
-        self.terminate_or_fence(ended_ms, "the lease of this node ended", answer)
+        self.terminate_or_fence(ended_ms, "the lease of this node expired", answer)
 
     def start_in_thread(
         self, name: str, why: str, then: Callable[[Survivors], None], *, piecemeal: bool = False

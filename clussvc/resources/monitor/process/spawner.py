@@ -143,7 +143,7 @@ class Spawner:
                 "program-not-found", f"there is no program {request.argv[0]!r} that this node could start"
             )
         if not os.path.isdir(request.directory):
-            raise ClusterError("folder-not-found", f"there is no folder {request.directory!r} on this node")
+            raise ClusterError("folder-not-found", f"there is no directory {request.directory!r} on this node")
         prefix = self._prefix(request.run_as)
         with self._gate_lock, private_host_name(request.run_as.host_name):
             if not request.allowed():
@@ -170,7 +170,9 @@ class Spawner:
         identity = run_as.setpriv_options()
         if self._setpriv is None:
             if identity:
-                raise ClusterError("program-not-found", "another user needs the program setpriv (package util-linux)")
+                raise ClusterError(
+                    "program-not-found", "running as another user needs the program setpriv (package util-linux)"
+                )
             return run_as.prlimit_command()
         # Apply the limits first, since only root may raise them.
         return (*run_as.prlimit_command(), self._setpriv, "--pdeathsig", "KILL", *identity, "--")

@@ -222,7 +222,7 @@ def test_unusable_cgroups_are_reported() -> None:
     program = "from clussvc.linux.process.cgroups import ControlGroup, own_group; own_group()"
     words = ("setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups", sys.executable, "-c", program)
     done = subprocess.run(words, capture_output=True, text=True)
-    assert "control groups cannot be used" in done.stderr and "may not make groups" in done.stderr
+    assert "control groups cannot be used" in done.stderr and "may not create cgroups" in done.stderr
 
 
 HEADLESS = """

@@ -116,7 +116,7 @@ def test_secret_checkpoints_are_encrypted_with_the_cluster_key(driver: Driver, t
 
     (tmp_path / "key").write_bytes(b"x" * 32)
     refused = driver.online(as_elsewhere(key, content, 2, secret=True), epoch=3)
-    assert f"{key} was not restored: it was encrypted with another key" in refused.detail
+    assert f"{key} was not restored: it was encrypted with a key that this cluster" in refused.detail
 
 
 def test_a_missing_path_does_not_block_online_or_offline(driver: Driver, tmp_path: Path) -> None:

@@ -81,7 +81,7 @@ def test_a_slow_cleanup_does_not_delay_other_resources(tmp_path: Path) -> None:
         assert ResourceState.ONLINE is driver.online(app, epoch=2).state
         driver.send(OpenResource(spec=slow))
         driver.send(BringOnline(resource=slow.resource, epoch=2))
-        assert "still being undone" in driver.wait(CommandRefused).why
+        assert "still being cleaned up" in driver.wait(CommandRefused).why
 
         # A complete termination waits for the cleanup in progress and does not disturb it.
         driver.send(TerminateEverything(ticket=8, why="all of it"))

@@ -267,5 +267,5 @@ def test_a_monitor_that_cannot_start_is_reported(tmp_path: Path) -> None:
     assert "monitor-start-failed" == caught.value.code
     driver = Driver(tmp_path / "run", command=("false",))
     driver.host.start()
-    assert "exit status 1" in driver.wait(MonitorDied).why
+    assert "exited with status 1" in driver.wait(MonitorDied).why
     assert driver.host.pid is None

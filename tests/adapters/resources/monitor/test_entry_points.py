@@ -159,7 +159,7 @@ def test_an_unmanaged_service_is_stopped_before_the_start(tmp_path: Path) -> Non
     entry.online(slot)
 
     assert ["offline", "terminate", "online"] == service.calls
-    assert "runs already" in slot.handle.said[0]  # type: ignore[attr-defined]
+    assert "already running" in slot.handle.said[0]  # type: ignore[attr-defined]
 
 
 def test_an_unmanaged_service_that_cannot_be_stopped_fails_the_start(tmp_path: Path) -> None:

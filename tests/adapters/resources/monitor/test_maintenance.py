@@ -19,7 +19,7 @@ def test_failures_count_when_maintenance_is_over(driver: Driver, tmp_path: Path)
     assert ResourceState.ONLINE is driver.online(worked_at).state
 
     os.kill(read_pid(tmp_path / "pid"), signal.SIGKILL)
-    said = driver.wait(ResourceLogged, lambda report: "counts for nothing during maintenance" in report.text)
+    said = driver.wait(ResourceLogged, lambda report: "ignored in maintenance mode" in report.text)
     assert "killed" in said.text or "SIGKILL" in said.text or "signal" in said.text
 
     driver.send(OpenResource(spec=replace(app, is_alive_interval_ms=60_000, looks_alive_interval_ms=60_000)))

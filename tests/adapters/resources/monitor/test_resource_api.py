@@ -99,7 +99,7 @@ def test_waiting_outlives_the_pending_timeout(driver: Driver, tmp_path: Path) ->
 
 @pytest.mark.parametrize(
     ("question", "last"),
-    [("return 0", "the last answer was 0"), ("raise OSError('refused')", "the last error was OSError: refused")],
+    [("return 0", "the last result was 0"), ("raise OSError('refused')", "the last error was OSError: refused")],
 )
 def test_a_wait_that_times_out_reports_the_last_result(
     driver: Driver, tmp_path: Path, question: str, last: str
@@ -218,7 +218,7 @@ def test_a_program_sees_a_host_name_of_its_own(driver: Driver, tmp_path: Path) -
     ("how", "trouble"),
     [
         ("user='nosuchuser'", "there is no user 'nosuchuser' on this node"),
-        ("group='nosuchgroup'", "there is no group of users 'nosuchgroup' on this node"),
+        ("group='nosuchgroup'", "there is no user group 'nosuchgroup' on this node"),
         ("limits={'files': 1}", "there is no limit 'files'; there are nofile, nproc, memlock, core, stack"),
         ("limits={'nofile': 'many'}", "the limit nofile is 'many'; give a number, or 'unlimited'"),
     ],
@@ -255,18 +255,18 @@ def test_changed_properties_are_reloaded_without_going_offline(driver: Driver, t
 
     driver.send(OpenResource(spec=replace(store, private={**store.private, "Port": 1, "Size": 9})))
     informed(driver, "['Port', 'Size'] Port=1")
-    informed(driver, "it took over without going offline: Port, Size")
+    informed(driver, "reloaded without going offline: Port, Size")
     driver.send(OpenResource(spec=replace(store, private={**store.private, "Port": 2, "Size": 9})))
     informed(driver, "['Port'] Port=2")
     informed(driver, "this takes effect when it is next brought online: Port")
     # A refused value is not offered with the next change, which would then be refused too.
     driver.send(OpenResource(spec=replace(store, private={**store.private, "Port": 2, "Size": 8})))
     informed(driver, "['Size'] Port=1")
-    informed(driver, "it took over without going offline: Size")
+    informed(driver, "reloaded without going offline: Size")
     driver.send(OpenResource(spec=replace(store, private={**store.private, "Port": 3, "Size": 8})))
     failed = driver.wait(ResourceLogged, lambda each: each.level is LogLevel.ERROR).text
     assert "reload failed: reload of the script failed: OSError: no such port" in failed
-    assert "it runs on with the previous values" in failed
+    assert "it keeps running with the previous values" in failed
     driver.send(TakeOffline(resource=store.resource, epoch=1))
     informed(driver, "ends with 1")
     driver.wait_state(store, ResourceState.OFFLINE)

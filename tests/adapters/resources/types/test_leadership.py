@@ -104,7 +104,7 @@ def test_leadership_fails_with_its_replica_and_spares_the_restarted_one(driver, 
 
 
 def test_a_missing_replica_or_leadership_is_reported(driver):
-    assert "no copy of 'Copy' is online here" in driver.online(LEAD).detail
+    assert "no replica of 'Copy' is online on this node" in driver.online(LEAD).detail
     if os.path.exists("/usr/lib/ocf/resource.d/heartbeat/Stateful"):
         assert "type Leadership" in driver.online(spec("alone", "OCF Agent", Agent="Stateful")).detail
 

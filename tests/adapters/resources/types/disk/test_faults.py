@@ -73,8 +73,8 @@ def nowhere(machine: Machine) -> dict[str, object]:
 @pytest.mark.parametrize(
     ("bad", "said"),
     [
-        (partitions, "it holds a table of partitions: name one of its partitions"),
-        (empty, "has no file system that is known here"),
+        (partitions, "it holds a partition table: name one of its partitions"),
+        (empty, "has no recognised file system"),
         (damaged, "e2fsck has found damage"),
         (too_small, "e2fsck has found damage"),
         (mounted_already, "already in use on this node: it is mounted at"),

@@ -119,7 +119,7 @@ def test_a_disk_that_another_node_has_is_not_mounted(machine: Machine) -> None:
     failed = machine.driver.online(other)
 
     assert ResourceState.FAILED is failed.state
-    assert f"{disk} is locked: another node still has it" in failed.detail
+    assert f"{disk} is locked by another node" in failed.detail
     assert not machine.mounted(machine.folder / "elsewhere")
     assert machine.mounted()
 

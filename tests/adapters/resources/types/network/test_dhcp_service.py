@@ -30,7 +30,7 @@ def test_leases_survive_a_kill_and_reservations_apply_online(site):
 
     private = {**server.private, "Reservations": ("02-00-00-00-00-04 = 10.77.0.44",)}
     site.driver.send(OpenResource(spec=replace(server, private=private)))
-    assert "took over" in site.driver.wait(ResourceLogged).text
+    assert "reloaded without going offline" in site.driver.wait(ResourceLogged).text
     assert lease(site, 4) == 44
     site.offline(server)
 

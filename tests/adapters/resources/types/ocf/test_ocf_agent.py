@@ -203,7 +203,7 @@ def test_a_hung_start_is_killed_with_its_children(driven: Driver, agent, tmp_pat
     report = driven.online(spec("a", "OCF Agent", pending_timeout_ms=3000, **values))
 
     assert ResourceState.FAILED is report.state
-    assert "did not end within 2700 ms" in report.detail
+    assert "did not finish within 2700 ms" in report.detail
     wait_until(lambda: not alive(read_pid(tmp_path / "pid")), "what it started is gone")
 
 
@@ -330,7 +330,7 @@ def test_reloadable_parameters_need_no_restart(driven: Driver, agent, tmp_path) 
     assert ResourceState.ONLINE is driven.online(spec("a", "OCF Agent", colour="red", **values)).state
 
     driven.send(OpenResource(spec=spec("a", "OCF Agent", colour="blue", **values)))
-    driven.wait(ResourceLogged, lambda report: "took over without going offline: colour" in report.text)
+    driven.wait(ResourceLogged, lambda report: "reloaded without going offline: colour" in report.text)
     assert "blue\n" == (tmp_path / "colour").read_text()
 
     driven.send(OpenResource(spec=spec("a", "OCF Agent", colour="blue", size="7", **values)))

@@ -161,7 +161,7 @@ def test_a_script_can_run_a_database(driver: Driver, tmp_path: Path, folder: Pat
     changed = {**database.private, "WorkMemory": 5000}
     driver.send(OpenResource(spec=replace(database, private=changed, providers=(ADDRESS,))))
     taken = driver.wait(ResourceLogged, lambda each: "WorkMemory" in each.text)
-    assert "it took over without going offline: WorkMemory" == taken.text
+    assert "reloaded without going offline: WorkMemory" == taken.text
 
     driver.send(TakeOffline(resource=database.resource, epoch=1))
     assert "" == driver.wait_state(database, ResourceState.OFFLINE).detail

@@ -53,7 +53,7 @@ def test_template_script_starts_fails_and_stops(driver: Driver, tmp_path: Path) 
     assert {"checkpoint 1", "checkpoint 3"} <= set(progress)
 
     state.unlink()
-    assert "is_alive says no" == driver.wait_state(res, ResourceState.FAILED).detail
+    assert "is_alive returned false" == driver.wait_state(res, ResourceState.FAILED).detail
 
     driver.send(TerminateResource(resource=res.resource, epoch=1))
     driver.wait_state(res, ResourceState.OFFLINE)
@@ -387,7 +387,7 @@ def test_a_service_that_keeps_running_is_not_offline(driver: Driver, tmp_path: P
     assert ResourceState.ONLINE is driver.online(res).state
     stays.touch()
     driver.send(TakeOffline(resource=res.resource, epoch=1))
-    assert "runs on although it was terminated" in driver.wait_state(res, ResourceState.FAILED).detail
+    assert "still running after it was terminated" in driver.wait_state(res, ResourceState.FAILED).detail
 
     stays.unlink()
     driver.send(TerminateResource(resource=res.resource, epoch=1))

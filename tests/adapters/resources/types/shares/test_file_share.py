@@ -149,7 +149,7 @@ def test_shares_are_added_and_removed_without_disturbing_others(site: Site) -> N
         assert {"docs": "", "more": "first"} == site.listed()
         changed = replace(more, private={**more.private, "Remark": "second"})
         site.driver.send(OpenResource(spec=changed))
-        site.driver.wait(ResourceLogged, lambda each: "it took over without going offline: Remark" in each.text)
+        site.driver.wait(ResourceLogged, lambda each: "reloaded without going offline: Remark" in each.text)
         assert "second" == site.listed()["more"]
         offline(site, more)
         assert "BAD_NETWORK_NAME" in site.client("more", "ls")

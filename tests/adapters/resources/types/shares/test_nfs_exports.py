@@ -59,7 +59,10 @@ def share(site, **values):
 def change(site, resource, **values):
     changed = replace(resource, private={**resource.private, **values})
     site.driver.send(OpenResource(spec=changed))
-    assert "took over" in site.driver.wait(ResourceLogged, lambda each: each.resource == resource.resource).text
+    assert (
+        "reloaded without going offline"
+        in site.driver.wait(ResourceLogged, lambda each: each.resource == resource.resource).text
+    )
     return changed
 
 

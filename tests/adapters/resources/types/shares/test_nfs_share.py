@@ -127,7 +127,7 @@ def test_rights_and_further_shares_change_while_online(site: Site) -> None:
 
     private = {**share.private, "Access": ("10.77.0.0/24", "grant", "C"), "FurtherShares": (f"other={SECOND}",)}
     site.driver.send(OpenResource(spec=replace(share, private=private)))
-    site.driver.wait(ResourceLogged, lambda each: "it took over without going offline" in each.text)
+    site.driver.wait(ResourceLogged, lambda each: "reloaded without going offline" in each.text)
     wait_until(lambda: SECOND == site.read("other/file"), "the other folder is there")
     wait_until(lambda: "" == site.write("data/new"), "the client may write")
 
