@@ -1,21 +1,17 @@
 """HTTP server for ``/metrics`` (Prometheus), and ``/health`` and ``/group/NAME`` (load balancers).
 
-One thread serves requests and a second renders the metrics, so that a large scrape never delays a health check. Only a
-small part of HTTP is needed: GET, HEAD and OPTIONS, one response per connection, and limits on the size, duration and
-number of requests.
+Each connection has its own thread, so a large scrape never delays a health check.
 """
 
 from __future__ import annotations
 
-import asyncio
-import contextlib
 import ipaddress
 import logging
 import socket
 import threading
 import time
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from http import HTTPStatus
 from typing import Final
 from urllib.parse import unquote, urlsplit
@@ -24,7 +20,7 @@ from prometheus_client import generate_latest
 from prometheus_client.core import Metric
 
 from clussvc.groups.reporting.resilience import ResilienceCache
-from clussvc.linux.connection_table import ConnectionTable
+from clussvc.http_server import PLAIN_TEXT, HttpServer, Limits, Request, Response
 from clussvc.linux.net.freebind import bind_early
 from clussvc.metrics import health
 from clussvc.metrics.event_counts import EventCounts
@@ -34,16 +30,11 @@ from clussvc.ports import ClusterAccess
 
 log = logging.getLogger(__name__)
 
-CONNECTIONS_MAX = 64
-BACKLOG = 256
-REQUEST_BYTES_MAX = 8_192
-REQUEST_TIMEOUT_S = 5.0
-"""The whole request must arrive within this time."""
-RESPONSE_TIMEOUT_S = 30.0
-STOP_S = 5.0
+LIMITS = Limits(connections=64, head_bytes=8_192, receive_s=5.0)
+BACKLOG: Final = 256
 METHODS: Final = ("GET", "HEAD", "OPTIONS")
 """Some load balancers use OPTIONS by default."""
-PLAIN: Final = "text/plain; charset=utf-8"
+HEADERS: Final = {"Cache-Control": "no-store", "X-Content-Type-Options": "nosniff"}
 METRICS: Final = "text/plain; version=0.0.4; charset=utf-8"
 INDEX: Final = (
     "/metrics: for Prometheus\n/health: whether this node can act\n/group/NAME: whether the group is online here"
@@ -56,89 +47,45 @@ class MetricsServer:
     def __init__(self, access: ClusterAccess, host: str, port: int) -> None:
         """A ``port`` of 0 selects a free one; see :attr:`port`. Raises ClusterError(``metrics-listen``)."""
         self._source = _MetricsSource(access)
+        self._source_lock = threading.Lock()
         self._access = access
-        self._socket = _listen(host, port)
-        self.port: int = self._socket.getsockname()[1]
-        self._connections = ConnectionTable(CONNECTIONS_MAX)
-        self._loop = asyncio.new_event_loop()
-        self._stopping = asyncio.Event()
-        self._worker = ThreadPoolExecutor(max_workers=1, thread_name_prefix="metrics-lines")
-        self._thread = threading.Thread(target=self._run, name="metrics", daemon=True)
+        self._http = HttpServer(_listen(host, port), self._handle, LIMITS, refuse=_response)
+        self.port = self._http.port
 
     def start(self) -> None:
         """Start serving."""
-        self._thread.start()
+        self._http.start()
 
     def stop(self) -> None:
         """Stop serving, and abort the requests in progress."""
-        with contextlib.suppress(RuntimeError):  # The loop may already be closed.
-            self._loop.call_soon_threadsafe(self._stopping.set)
-        self._thread.join(STOP_S)
-        self._worker.shutdown(wait=False, cancel_futures=True)
+        self._http.stop()
 
-    def _run(self) -> None:
-        with contextlib.closing(self._loop):
-            self._loop.run_until_complete(self._serve())
+    def _handle(self, request: Request) -> Response:
+        if request.method in METHODS:
+            response = self._answer(request.target)
+        else:
+            response = _response(HTTPStatus.METHOD_NOT_ALLOWED, "Only GET, HEAD and OPTIONS are supported.")
+        if request.method in ("GET", "HEAD"):
+            return response
+        return replace(response, headers={**HEADERS, "Allow": ", ".join(METHODS)})
 
-    async def _serve(self) -> None:
-        # asyncio accepts ``backlog`` connections at a time. Keep it small, so that a request is read before a flood of
-        # connections evicts it.
-        server = await asyncio.start_server(self._handle, sock=self._socket, limit=REQUEST_BYTES_MAX, backlog=8)
-        self._socket.listen(BACKLOG)
-        await self._stopping.wait()
-        server.close()
-        left = asyncio.all_tasks() - {asyncio.current_task()}
-        for task in left:
-            task.cancel()
-        await asyncio.gather(*left, return_exceptions=True)
-        # Closed transports are released only in the next loop iteration.
-        await asyncio.sleep(0)
-
-    async def _handle(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        peer = writer.get_extra_info("peername")
-        slot = self._connections.admit(peer[0], writer.transport.abort) if peer else None
-        if slot is None:
-            writer.close()
-            return
-        try:
-            async with asyncio.timeout(REQUEST_TIMEOUT_S):
-                head = await reader.readuntil(b"\r\n\r\n")
-            async with asyncio.timeout(RESPONSE_TIMEOUT_S):
-                with self._connections.busy(slot):
-                    writer.write(await self._answer(head))
-                await writer.drain()
-        except asyncio.LimitOverrunError:
-            writer.write(_response("GET", HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE, "The request is too large."))
-        except (OSError, EOFError):
-            # The client disconnected or timed out; there is no one to send an error to.
-            pass
-        finally:
-            self._connections.release(slot)
-            writer.close()
-
-    async def _answer(self, head: bytes) -> bytes:
-        words = head.split(b"\r\n", 1)[0].decode("latin-1").split(" ")
-        if len(words) != 3 or not words[2].startswith("HTTP/1."):
-            return _response("GET", HTTPStatus.BAD_REQUEST, "This is not an HTTP request.")
-        method, target, _ = words
-        if method not in METHODS:
-            return _response(method, HTTPStatus.METHOD_NOT_ALLOWED, "Only GET, HEAD and OPTIONS are supported.")
+    def _answer(self, target: str) -> Response:
         try:
             path = urlsplit(target).path
             if path == "/metrics":
-                text = await self._loop.run_in_executor(self._worker, self._source.text)
-                return _response(method, HTTPStatus.OK, text, METRICS)
-            verdict = self._health(path)
+                with self._source_lock:
+                    return _response(HTTPStatus.OK, self._source.text(), METRICS)
+            result = self._health(path)
         except ValueError:
-            return _response(method, HTTPStatus.BAD_REQUEST, "The URL is invalid.")
+            return _response(HTTPStatus.BAD_REQUEST, "The URL is invalid.")
         except ClusterError as error:
-            return _response(method, HTTPStatus.SERVICE_UNAVAILABLE, error.message)
+            return _response(HTTPStatus.SERVICE_UNAVAILABLE, error.message)
         except Exception:
             # A bug. Log the traceback, and tell the client only where to find it.
             log.exception("metrics.defect")
-            why = "An internal error occurred; see the service log for details."
-            return _response(method, HTTPStatus.INTERNAL_SERVER_ERROR, why)
-        return _response(method, verdict.status, verdict.because)
+            message = "An internal error occurred; see the service log for details."
+            return _response(HTTPStatus.INTERNAL_SERVER_ERROR, message)
+        return _response(result.status, result.because)
 
     def _health(self, path: str) -> health.HealthStatus:
         if path == "/":
@@ -180,18 +127,9 @@ class _MetricsSource:
         return families(self._seen)
 
 
-def _response(method: str, status: HTTPStatus, text: str, kind: str = PLAIN) -> bytes:
+def _response(status: int, text: str, content_type: str = PLAIN_TEXT) -> Response:
     body = f"{text.rstrip()}\n".encode(errors="replace")
-    lines = [
-        f"HTTP/1.1 {status.value} {status.phrase}",
-        f"Content-Type: {kind}",
-        f"Content-Length: {len(body)}",
-        "Cache-Control: no-store",
-        "X-Content-Type-Options: nosniff",
-        *([f"Allow: {', '.join(METHODS)}"] if method not in ("GET", "HEAD") else []),
-        "Connection: close",
-    ]
-    return "\r\n".join([*lines, "", ""]).encode() + (b"" if method == "HEAD" else body)
+    return Response(status=status, body=body, content_type=content_type, headers=HEADERS)
 
 
 def _listen(host: str, port: int) -> socket.socket:

@@ -83,11 +83,8 @@ def _log_setup(options: argparse.Namespace | None, words: list[str], outcome: st
 
 
 def _demonstrate(words: list[str]) -> int:
-    from cluster_cli.lab.demo import parse
-    from cluster_cli.lab.sandbox import run_apart
-
-    parse(words)
-    return run_apart("cluster_cli.lab.demo", words)
+    """Replace this process by the demo, which is a user interface and therefore is not imported by the service."""
+    os.execv(sys.executable, [sys.executable, "-m", "cluster_cli.lab.demo_main", *words])  # noqa: S606
 
 
 def is_transient(error: BaseException) -> bool:

@@ -17,13 +17,12 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from http.server import BaseHTTPRequestHandler
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from clussvc.admin.client import CommandRefused
 from clussvc.admin.roles import LINK_S, SESSION_S, caller_by_certificate
-from clussvc.linux.connection_table import ConnectionSlot, ConnectionTable, shut_down
+from clussvc.http_server import HttpServer, Limits, Request, Response
 from clussvc.model.errors import ClusterError
 from clussvc.tls import load_keys, server_context
 from cluster_cli.console import api
@@ -41,15 +40,13 @@ HEADERS: Final = {
     "Referrer-Policy": "same-origin",
     "Cache-Control": "no-store",
 }
-CONNECTIONS_MAX: Final = 128
+LIMITS: Final = Limits(connections=128, body_bytes=1 << 20, receive_s=20, send_s=20, keep_alive=True)
 REQUESTS_MAX: Final = 20
 """Limit of concurrent requests. Each uses some of the connections that the service has for commands."""
 REQUESTS_PER_USER_MAX: Final = 12
 BACKLOG: Final = 256
 RECHECK_S: Final = 30
 """How often PAM rechecks that the account of a session may still be used."""
-BODY_BYTES_MAX: Final = 1 << 20
-IDLE_TIMEOUT_S: Final = 20
 UNUSED_S: Final = 3_600
 """A console that was started for a link exits after being idle for this long."""
 
@@ -71,24 +68,19 @@ class Console:
         self.links, self.sessions = TokenStore(LINK_S), TokenStore(SESSION_S)
         self.used_s = time.monotonic()
         self.pages = {f"/{each.name}": each for each in PAGES.iterdir()} | {"/": PAGES / "index.html"}
-        self.connections = ConnectionTable(CONNECTIONS_MAX)
         self._asking, self._asking_changed = Counter[str](), threading.Condition()
         self._certificate = Path(settings["ConsoleCertificate"] or f"{settings['keys']}/node.pem")
         self.served()
         self._context()
         family = socket.AF_INET6 if ":" in settings["host"] else socket.AF_INET
-        self._listener = socket.create_server((settings["host"], int(settings["port"])), family=family, backlog=BACKLOG)
-        threading.Thread(target=self._accept, daemon=True).start()
-
-    @property
-    def port(self) -> int:
-        """The listening port."""
-        return int(self._listener.getsockname()[1])
+        listener = socket.create_server((settings["host"], int(settings["port"])), family=family, backlog=BACKLOG)
+        self._http = HttpServer(listener, self._route, LIMITS, refuse=_refusal, tls=self._context)
+        self.port = self._http.port
+        self._http.start()
 
     def close(self) -> None:
-        """Stop accepting connections."""
-        shut_down(self._listener)
-        self._listener.close()
+        """Stop serving."""
+        self._http.stop()
 
     def served(self) -> dict[str, str]:
         """Return the console's URL and its certificate fingerprint."""
@@ -105,28 +97,29 @@ class Console:
         load_keys(context, Path(keys, "ca.pem"), self._certificate, key, for_people=True)
         return context
 
-    def _accept(self) -> None:
-        while True:
-            try:
-                threading.Thread(target=self._serve_connection, args=self._listener.accept(), daemon=True).start()
-            except (OSError, RuntimeError):
-                if self._listener.fileno() < 0:
-                    return
-                time.sleep(0.1)
+    def _route(self, request: Request) -> Response:
+        if request.method == "GET":
+            page = self.pages.get(request.target)
+            return (
+                _response(200, KINDS[page.suffix], page.read_bytes())
+                if page
+                else _response(404, "text/plain", b"Not found.")
+            )
+        if request.method != "POST":
+            return _refusal(501, "Only GET and POST are supported.")
+        try:
+            return _json(*self._post(request))
+        except (ValueError, TypeError, KeyError, RecursionError):
+            return _refusal(400, "The request is malformed.")
 
-    def _serve_connection(self, plain: socket.socket, client: Any) -> None:
-        # The second handle is needed because TLS takes the descriptor away from the first.
-        with plain, contextlib.suppress(OSError), plain.dup() as handle:
-            slot = self.connections.admit(client[0], lambda: shut_down(handle))
-            if slot is None:
-                return
-            try:
-                plain.settimeout(IDLE_TIMEOUT_S)
-                if plain.recv(1, socket.MSG_PEEK):
-                    with self._context().wrap_socket(plain, server_side=True) as secure:
-                        _Request(secure, client, self, slot)
-            finally:
-                self.connections.release(slot)
+    def _post(self, request: Request) -> Answer:
+        body = {**json.loads(request.body)}
+        if request.headers.get("origin") != f"https://{request.headers['host']}":
+            return 403, {"error": "Only the console's own pages may send requests."}
+        if request.target == "/enter":
+            return self.sign_in(body, cast(ssl.SSLSocket, request.connection), request.client)
+        token = request.headers.get("authorization", "").removeprefix("Bearer ")
+        return self.handle_request(token, request.client, body)
 
     def sign_in(self, body: Mapping[str, Any], connection: ssl.SSLSocket, address: str) -> Answer:
         """Open a session with a link, a password or a client certificate."""
@@ -232,55 +225,18 @@ class Console:
                 self._asking_changed.notify_all()
 
 
-class _Request(BaseHTTPRequestHandler):
-    server: Any
-    protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
+def _response(status: int, content_type: str, body: bytes, *, close: bool = False) -> Response:
+    return Response(
+        status=status, body=body, content_type=f"{content_type}; charset=utf-8", headers=HEADERS, close=close
+    )
 
-    def __init__(self, connection: ssl.SSLSocket, client: Any, console: Console, slot: ConnectionSlot) -> None:
-        self._slot = slot
-        super().__init__(connection, client, console)  # type: ignore[arg-type]  # it is no socketserver
 
-    def do_GET(self) -> None:
-        page = self.server.pages.get(self.path)
-        self._send(*((200, KINDS[page.suffix], page.read_bytes()) if page else (404, "text/plain", b"Not here.")))
+def _json(status: int, answer: Mapping[str, Any]) -> Response:
+    return _response(status, "application/json", json.dumps(answer).encode(), close=status != 200)
 
-    def do_POST(self) -> None:
-        try:
-            status, answer = self._answer()
-        except (ValueError, TypeError, KeyError, RecursionError):
-            status, answer = 400, {"error": "The request is malformed."}
-        self.close_connection |= status != 200
-        self._send(status, "application/json", json.dumps(answer).encode())
 
-    def _answer(self) -> Answer:
-        length = int(self.headers["Content-Length"])
-        if not 0 <= length <= BODY_BYTES_MAX:
-            return 413, {"error": "The request is too long."}
-        console: Console = self.server
-        body = {**json.loads(self.rfile.read(length))}
-        if self.headers["Origin"] != f"https://{self.headers['Host']}":
-            return 403, {"error": "Only the console's own pages may send requests."}
-        address, token = self.client_address[0], self.headers.get("Authorization", "").removeprefix("Bearer ")
-        with console.connections.busy(self._slot):
-            if self.path == "/enter":
-                return console.sign_in(body, self.connection, address)
-            return console.handle_request(token, address, body)
-
-    def _send(self, status: int, kind: str, body: bytes) -> None:
-        self.send_response_only(status)
-        ends = {"Connection": "close"} if self.close_connection else {}
-        for header in {
-            **HEADERS,
-            **ends,
-            "Content-Type": f"{kind}; charset=utf-8",
-            "Content-Length": str(len(body)),
-        }.items():
-            self.send_header(*header)
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, format: str, *args: Any) -> None:
-        """Log nothing: changes are in the event history, and refusals in the service log."""
+def _refusal(status: int, message: str) -> Response:
+    return _json(status, {"error": message})
 
 
 def main() -> None:

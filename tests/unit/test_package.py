@@ -52,12 +52,17 @@ def test_wheel_contains_scripts_unit_and_manual(wheel):
 def test_programs_run_without_the_clone(wheel, tmp_path):
     zipfile.ZipFile(wheel).extractall(tmp_path)
     program = (
-        f"import sys; sys.path.insert(0, {str(tmp_path)!r}); import clussvc.native, cluster_cli;"
+        f"import clussvc.native, cluster_cli;"
         f" assert cluster_cli.__file__.startswith({str(tmp_path)!r}), cluster_cli.__file__;"
         " from clussvc.service.main import main; main(['demo', '--help'])"
     )
     run = subprocess.run(
-        [sys.executable, "-c", program], cwd="/", env=os.environ, capture_output=True, text=True, timeout=60
+        [sys.executable, "-c", program],
+        cwd="/",
+        env=os.environ | {"PYTHONPATH": str(tmp_path)},
+        capture_output=True,
+        text=True,
+        timeout=60,
     )
 
     assert "Three virtual machines" in run.stdout, run.stderr

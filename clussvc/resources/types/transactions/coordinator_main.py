@@ -5,27 +5,28 @@ It reads the resource's properties from CLUSSVC_SETTINGS. docs/how-to/distribute
 
 from __future__ import annotations
 
-import contextlib
 import hmac
 import json
 import os
 import socket
 import sqlite3
 import sys
-import threading
 import time
 from collections.abc import Mapping
-from http.server import BaseHTTPRequestHandler
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any, Final, cast
+from typing import Any, Final
 from urllib.parse import parse_qs
 
 import psycopg
 
+from clussvc import http_server
 from clussvc.resources.types.transactions.two_phase_commit import Coordinator, PartsOmitted
 
 WORKER_THREADS: Final = 32
-"""Further clients wait in the kernel's queue."""
+"""Requests that are handled at once. Further requests wait."""
+LIMITS: Final = http_server.Limits(connections=400, receive_s=5, send_s=5)
+"""Each connection takes two descriptors, and a process often has only 1,024."""
 SWEEP_EVERY_S: Final = 1.0
 
 Response = tuple[int, dict[str, object]]
@@ -81,32 +82,15 @@ class CoordinatorApi:
         return (200, {"id": transaction, "state": state, **more}) if state else (404, {"error": "no such transaction"})
 
 
-class _Request(BaseHTTPRequestHandler):
-    timeout = 5
-
-    def do_GET(self) -> None:
-        try:
-            api = cast(CoordinatorApi, self.server)
-            status, answer = api.handle(self.command, self.path, self.headers.get("Authorization", ""))
-        except sqlite3.Error as error:
-            print(f"the transaction log cannot be written: {error}", flush=True)
-            os._exit(1)
-        body = json.dumps(answer).encode() + b"\n"
-        self.send_response_only(status)
-        self.send_header("Content-Type", "application/json")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    do_POST = do_GET
-
-
-def _accept_loop(listener: socket.socket, api: Any) -> None:
-    while True:
-        with contextlib.suppress(OSError):
-            connection, client = listener.accept()
-            with connection:
-                _Request(connection, client, api)
+def _respond(api: CoordinatorApi, request: http_server.Request) -> http_server.Response:
+    try:
+        status, answer = api.handle(request.method, request.target, request.headers.get("authorization", ""))
+    except sqlite3.Error as error:
+        print(f"the transaction log cannot be written: {error}", flush=True)
+        os._exit(1)
+    return http_server.Response(
+        status=status, body=json.dumps(answer).encode() + b"\n", content_type="application/json"
+    )
 
 
 def serve(settings: Mapping[str, Any]) -> None:
@@ -115,8 +99,8 @@ def serve(settings: Mapping[str, Any]) -> None:
     api = CoordinatorApi(coordinator, settings["Token"])
     family = socket.AF_INET6 if ":" in settings["Address"] else socket.AF_INET
     listener = socket.create_server((settings["Address"], settings["Port"]), family=family, backlog=1_024)
-    for _ in range(WORKER_THREADS):
-        threading.Thread(target=_accept_loop, args=(listener, api), daemon=True).start()
+    workers = ThreadPoolExecutor(WORKER_THREADS)
+    http_server.HttpServer(listener, lambda request: workers.submit(_respond, api, request).result(), LIMITS).start()
     while True:
         api.database_errors = coordinator.sweep()
         time.sleep(SWEEP_EVERY_S)
