@@ -87,7 +87,7 @@ def of_group(config: Config, view: LiveView, group: Group, operation: Operation)
         return Progress(stage=stage, why=f"Group '{group.name}' on {status.node} is {status.state.value}.")
     failed = [f"{one.name} ({why})" if (why := detail_of(one, view)) else one.name for one in status.failed]
     if failed:
-        why = f"In group '{group.name}' on {status.node} failed: {', '.join(failed)}."
+        why = f"Group '{group.name}' on {status.node} has failed resources: {', '.join(failed)}."
     elif status.moving:
         target = f" to {config.node_name(group.move.to)}" if group.move and group.move.to is not None else ""
         why = f"Group '{group.name}' is still moving{target} ({status.because or 'waiting for its owner'})."
@@ -125,7 +125,7 @@ def of_resource(config: Config, view: LiveView, resource: Resource, operation: O
         return Progress(stage=Stage.FAILED, why=why)
     group = config.groups[resource.group].name
     waits_for = (
-        f"group {group} to have a node" if status.moving else f"{status.node} to report that it is {wanted.value}"
+        f"group {group} to get an owner" if status.moving else f"{status.node} to report that it is {wanted.value}"
     )
     return Progress(stage=Stage.PENDING, why=why, waits_for=waits_for)
 
@@ -134,7 +134,7 @@ def of_node(config: Config, name: str, node: Node | None, operation: Operation) 
     """Return the progress of an operation on the named node. ``node`` is None if it is not in the configuration."""
     if node is None:
         stage = Stage.FAILED if operation in (Operation.NODE_PAUSE, Operation.NODE_DRAIN) else Stage.DONE
-        return Progress(stage=stage, why=f"No node '{name}' belongs to the cluster.")
+        return Progress(stage=stage, why=f"Node '{name}' is not in the cluster.")
     why = f"Node '{node.name}' is {node.state.value}."
     match operation:
         case Operation.NODE_PAUSE:
@@ -146,11 +146,11 @@ def of_node(config: Config, name: str, node: Node | None, operation: Operation) 
                 if node.up and each.owner == node.id and each.move and not _is_parked(config, each)
             ]
             if node.paused and leaving:
-                return Progress(stage=Stage.PENDING, why=why, waits_for=f"its groups to leave it: {', '.join(leaving)}")
+                return Progress(stage=Stage.PENDING, why=why, waits_for=f"its groups to move: {', '.join(leaving)}")
             return Progress(stage=Stage.DONE if node.paused else Stage.FAILED, why=why)
         case Operation.NODE_STOP if node.up and node.stopping:
             left = ", ".join(group.name for group in config.groups_owned_by(node.id))
-            waits_for = f"its groups to leave it: {left}" if left else "its service to end"
+            waits_for = f"its groups to move: {left}" if left else "its service to stop"
             return Progress(stage=Stage.PENDING, why=why, waits_for=waits_for)
         case Operation.NODE_STOP:
             return Progress(stage=Stage.FAILED if node.up else Stage.DONE, why=why)
@@ -170,8 +170,8 @@ def of_quorum(config: Config, view: LiveView) -> Progress:
     unsettled = ", ".join(node.name for node in config.nodes.values() if node.unsettled)
     name = config.quorum.kind.value
     if unsettled:
-        why = f"The quorum is a {name}, and {unsettled} may still act by the former one."
-        return Progress(stage=Stage.PENDING, why=why, waits_for=f"{unsettled} to act by the present quorum alone")
+        why = f"The quorum is a {name}, but {unsettled} may still use the previous quorum."
+        return Progress(stage=Stage.PENDING, why=why, waits_for=f"{unsettled} to switch to the new quorum")
     if not view.holds_quorum:
         why = f"The quorum is a {name}, and {config.node_name(view.node)} does not hold it."
         return Progress(stage=Stage.PENDING, why=why, waits_for=view.note or "a lease")

@@ -47,7 +47,9 @@ def not_a_candidate(config: Config, leadership: Resource, node: NodeId) -> str |
     score = next((each.fitness for each in leadership.standings if each.node == name), 0)
     if score >= 0 or not uses_scores(config, leadership):
         return None
-    return f"the copy on {name} is not a candidate for {leadership.name}, because its agent has {describe_score(score)}"
+    return (
+        f"the replica on {name} is not a candidate for {leadership.name}, because its agent has {describe_score(score)}"
+    )
 
 
 def owner_obstacle(config: Config, resources: Iterable[Resource], owner: NodeId) -> str | None:
@@ -83,8 +85,8 @@ def worse_candidates(config: Config, resources: Iterable[Resource], able: Collec
         ranks = {node: (node in running, scores.get(config.node_name(node), 0)) for node in able if node not in reasons}
         best = max(ranks.values())
         for node in sorted(node for node, rank in ranks.items() if rank < best):
-            how = "is less fit to lead than another" if node in running else "does not run"
-            reasons[node] = f"the copy on {config.node_name(node)} {how}"
+            how = "has a lower promotion score than another" if node in running else "is not running"
+            reasons[node] = f"the replica on {config.node_name(node)} {how}"
     return reasons
 
 

@@ -88,7 +88,7 @@ class ProbeHealth:
         each = self._watched.get(title)
         if each is None or each.answering:
             return ""
-        return each.why or "no probe has ended yet"
+        return each.why or "no probe has finished yet"
 
     @property
     def deadline_ms(self) -> int | None:

@@ -402,7 +402,7 @@ class OwnedGroups:
         return wanted
 
     def _release(self, group: Group) -> GroupReleased:
-        because = group.move.because if group.move else "nothing of it runs any more"
+        because = group.move.because if group.move else "all its resources have stopped"
         return GroupReleased(group=group.id, epoch=group.epoch, node=self._node, because=because)
 
     def report(self, incarnation: int, now_ms: int) -> ReportStates | None:

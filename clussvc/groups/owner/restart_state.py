@@ -36,5 +36,5 @@ class RestartState:
 def why_unsupported(config: Config) -> str:
     """Return why no node of this cluster can restart in place, or an empty string if they can."""
     if not config.quorum.replicated or config.witness.configured:
-        return "what a node has won on a quorum disk or a witness does not outlive its process"
+        return "a lease on a quorum disk or a witness does not survive the restart of the process"
     return ""

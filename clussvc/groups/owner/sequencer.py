@@ -173,7 +173,7 @@ class Sequencer:
             if local.fail_ticket != resource.fail_ticket:
                 local.fail_ticket = resource.fail_ticket
                 if local.state is ResourceState.ONLINE:
-                    local.fail("made to fail by an administrator", resource, now_ms, terminated=False)
+                    local.fail("an administrator forced it to fail", resource, now_ms, terminated=False)
             if (local.stays_failed or local.start_at_ms is not None) and not resource.persistent_state:
                 # The resource is no longer wanted online, so clear its failure. It becomes Offline and stays so.
                 local.reset_failures()

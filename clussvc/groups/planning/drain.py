@@ -58,7 +58,7 @@ def drain(config: Config, node: Node) -> Drain:
                 group=group.id,
                 to=choice.node,
                 cause=MoveCause.NODE_STOPPING,
-                because=f"{node.name} is emptied for maintenance",
+                because=f"{node.name} is being drained for maintenance",
                 epoch=group.epoch,
             )
         )
@@ -81,7 +81,7 @@ def resume(config: Config, node: Node) -> Batch:
             group=group.id,
             to=node.id,
             cause=MoveCause.FAILBACK,
-            because=f"the maintenance of {node.name} is over, which had it before",
+            because=f"{node.name} owned it before the drain and has been resumed",
             epoch=group.epoch,
         )
         for each in node.drained

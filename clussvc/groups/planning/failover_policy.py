@@ -144,8 +144,8 @@ def failback(
             because = f"{better}, but failback waits until {group.failback_window_start_h:02}:00"
             return Failback(node=node, because=because, opens_ms=opens_ms)
         if uptime is not None and wait_ms:
-            lost = f" and was lost {uptime.losses} times lately" if uptime.losses > 1 else ""
-            because = f"{better}, but has been up for {uptime.up_ms // 1000} s only{lost}; failback waits for"
-            return Failback(node=node, because=f"{because} {-(-wait_ms // 1000)} s more", opens_ms=now_ms + wait_ms)
+            lost = f" and has failed {uptime.losses} times recently" if uptime.losses > 1 else ""
+            because = f"{better}, but has been up for only {uptime.up_ms // 1000} s{lost}; failback waits"
+            return Failback(node=node, because=f"{because} another {-(-wait_ms // 1000)} s", opens_ms=now_ms + wait_ms)
         return Failback(node=node, because=f"failback: {better}")
     return None

@@ -34,6 +34,7 @@ from clussvc.groups.readiness import unready_nodes
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.states import MoveCause
+from clussvc.model.wording import plain_wording
 from clussvc.resources.known_types import is_type_missing
 from clussvc.resources.replicas.sync_set import out_of_sync_reason
 
@@ -140,7 +141,7 @@ def rejection(config: Config, resources: Iterable[Resource], node: NodeId, *, al
     """
     member = config.nodes.get(node)
     if member is None:
-        return f"{config.node_name(node)} is no member of the cluster"
+        return f"{config.node_name(node)} is not a member of the cluster"
     if not member.up:
         return f"{member.name} is joining" if member.joining else f"{member.name} is down"
     if member.stopping:
@@ -149,9 +150,9 @@ def rejection(config: Config, resources: Iterable[Resource], node: NodeId, *, al
         return f"{member.name} is paused"
     for resource in resources:
         if resource.possible_owners is not None and node not in resource.possible_owners:
-            return f"{member.name} is no possible owner of {resource.name}"
+            return f"{member.name} is not a possible owner of {resource.name}"
         if (behind := out_of_sync_reason(config, resource, node)) is not None:
-            return behind
+            return plain_wording(behind)
         if is_type_missing(config, node, resource):
             return f"the type {resource.type} of {resource.name} is not installed on {member.name}"
         if is_leadership(config, resource) and (why := promotion_obstacle(config, resource, node)) is not None:
@@ -186,7 +187,7 @@ def obstacle(
     reason = rejection(config, resources, node, allow_paused=allow_paused) or hosting.unhealthy.get(node)
     if reason is not None or other is None:
         return reason
-    return f"{config.node_name(node)} has {config.groups[other].name} already"
+    return f"{config.node_name(node)} already has {config.groups[other].name}"
 
 
 def choose_target(
@@ -232,12 +233,12 @@ def choose_target(
         for other, hosted in conflicts.items():
             if hosted is not None:
                 name = config.groups[hosted].name
-                reasons[other] = f"{config.node_name(other)} hosts {name}, which {group.name} keeps apart from"
+                reasons[other] = f"{config.node_name(other)} hosts {name}, which has anti-affinity with {group.name}"
     what = f"{config.node_name(node)} is {_choice_text(config, group, cause, node, eligible, exclude)}"
     if not free:
-        what += f"; every such node hosts a group that {group.name} keeps apart from"
+        what += f"; every candidate hosts a group that has anti-affinity with {group.name}"
     if node in network_failed:
-        what += f"; every such node has lost a network that {group.name} needs"
+        what += f"; every candidate has lost a network that {group.name} needs"
     if node in not_ready:
         what += f"; but {not_ready[node]}"
     earlier = ranked[: ranked.index(node)] if len(eligible) > 1 or node in group.preferred_owners else list(reasons)

@@ -191,7 +191,7 @@ def _previous_owner(draft: _Draft, group: Group) -> Choice | None:
         # The placement rules may find a better node, or choose this one again.
         return None
     name = draft.config.node_name(group.owner)
-    because = f"{name} had it before and can take it again"
+    because = f"{name} owned it before and can take it again"
     if group.move is not None and group.move.cause is MoveCause.FAILBACK and group.move.to is not None:
         because = f"{_lost_target(draft, group, group.move)}; it returns to {name}"
     return Choice(node=group.owner, because=because)
@@ -275,14 +275,14 @@ def _answer_failover(draft: _Draft, group: Group) -> None:
     assert request is not None
     failed = draft.config.resources.get(request.resource)
     if failed is None or failed.group != group.id or not failed.persistent_state:
-        _deny(draft, group, f"{request.because}; but it is not wanted online any more")
+        _deny(draft, group, f"{request.because}; but it is no longer wanted online")
         return
     if why := maintenance_reason(draft.config, group):
         _deny(draft, group, f"{request.because}; but the {why}")
         return
     allowance = failover_allowance(group, draft.now_ms)
     if allowance.threshold_reached and not (allowance.allows(draft.now_ms) and _is_idle(draft, group, failed)):
-        _deny(draft, group, f"{request.because}; but {allowance.because}; it is tried again there")
+        _deny(draft, group, f"{request.because}; but {allowance.because}; it will be retried there")
         return
     choice = choose_target(
         draft.config,

@@ -92,7 +92,7 @@ def move_unstarted(
             continue
         hosting.put(group, choice.node)
         because = (
-            f"{config.node_name(group.owned)} has not begun it within {START_TIMEOUT_MS // 1000} s; {choice.because}"
+            f"{config.node_name(group.owned)} did not start it within {START_TIMEOUT_MS // 1000} s; {choice.because}"
         )
         move = MoveGroup(
             group=group.id,

@@ -78,13 +78,13 @@ def explain_group(
 
 def _owner(config: Config, group: Group) -> str:
     if group.owned is None:
-        last = f"; {config.node_name(group.owner)} had it last" if group.owner is not None else ""
-        return f"Nobody owns {group.name}{last}."
+        last = f"; its last owner was {config.node_name(group.owner)}" if group.owner is not None else ""
+        return f"{group.name} has no owner{last}."
     owner = config.node_name(group.owned)
     if group.move is None:
         return f"{owner} owns {group.name}."
-    to = config.node_name(group.move.to) if group.move.to is not None else "a node that is chosen when it is released"
-    return f"{owner} owns {group.name}, which is on its way to {to}: {group.move.because}."
+    to = config.node_name(group.move.to) if group.move.to is not None else "a node that is chosen after its release"
+    return f"{owner} owns {group.name}, which is moving to {to}: {group.move.because}."
 
 
 def _because(group: Group) -> str:
@@ -108,10 +108,10 @@ def _candidates(config: Config, group: Group, resources: list[Resource], hosting
         other = hosting.anti_affinity_conflict(group, node)
         if node in avoided:
             yield Candidate(
-                node=name, able=True, words=f"{name} can take it as the last resort: {avoided[node]}{preference}"
+                node=name, able=True, words=f"{name} can take it as a last resort: {avoided[node]}{preference}"
             )
         elif other is not None:
-            apart = f"{name} can take it, but hosts {config.groups[other].name}, which it keeps apart from"
+            apart = f"{name} can take it, but hosts {config.groups[other].name} (anti-affinity)"
             yield Candidate(node=name, able=True, words=f"{apart}{preference}")
         else:
             yield Candidate(node=name, able=True, words=f"{name} can take it{preference}")
@@ -132,10 +132,10 @@ def _next_owner_text(config: Config, group: Group, resources: list[Resource], ho
                 return f"It goes to {config.node_name(update.to)}: {update.because}."
         for blocked in planned.blocked:
             if blocked.group == group.id:
-                return f"It waits: {blocked.because}."
+                return f"It is blocked: {blocked.because}."
         raise AssertionError(group.id)
     if why := maintenance_reason(config, group):
-        return f"If a resource fails, nothing is done: the {why}."
+        return f"If a resource fails, no action is taken: the {why}."
     choice = choose_target(
         config,
         group,
@@ -147,20 +147,23 @@ def _next_owner_text(config: Config, group: Group, resources: list[Resource], ho
     allowance = failover_allowance(group, now_ms)
     if choice.node is not None and allowance.threshold_reached and not allowance.allows(now_ms):
         return (
-            "If a resource fails for good, the group stays and tries it again: "
+            "If a resource exhausts its restarts, the group stays and retries it: "
             f"{_threshold_reached_text(config, allowance)}."
         )
     if choice.node is None:
-        return f"If a resource fails for good, the group stays: {choice.because}."
-    idle = " and nothing else of the group runs" if allowance.threshold_reached else ""
-    return f"If a resource fails for good{idle}, the group goes to {config.node_name(choice.node)}: {choice.because}."
+        return f"If a resource exhausts its restarts, the group stays: {choice.because}."
+    idle = " and nothing else in the group is running" if allowance.threshold_reached else ""
+    return (
+        f"If a resource exhausts its restarts{idle}, the group fails over to {config.node_name(choice.node)}: "
+        f"{choice.because}."
+    )
 
 
 def _threshold_reached_text(config: Config, allowance: FailoverAllowance) -> str:
     """Describe that the failover threshold is reached, and when the next failover is allowed."""
     if allowance.due_ms is None:
         return f"{allowance.because} (FailoverThreshold is 0)"
-    return f"{allowance.because}; the next one is possible from {clock_text(config, allowance.due_ms)} on"
+    return f"{allowance.because}; the next one is allowed at {clock_text(config, allowance.due_ms)}"
 
 
 def _policies(
@@ -174,18 +177,21 @@ def _policies(
     allowance = failover_allowance(group, now_ms)
     due = allowance.allows(now_ms)
     yield (
-        f"Failover: not now, {_threshold_reached_text(config, allowance)}."
+        f"Failover: not allowed now; {_threshold_reached_text(config, allowance)}."
         if allowance.threshold_reached and not due
         else _failovers_used_text(allowance)
     )
     if left := len(failovers_in_period(group, now_ms, of_networks=True)):
         times = "once" if left == 1 else f"{left} times"
-        yield f"It left a node {times} for a lost network in the last {group.failover_period_h} h, which counts apart."
+        yield (
+            f"It moved {times} in the last {group.failover_period_h} h because of a network failure, which is "
+            "counted separately."
+        )
     if group.halted:
         yield f"It failed over too often and is kept offline; {_retry_text(config, allowance, now_ms)}."
     if group.failover is not None:
-        waits = "" if due or allowance.due_ms is None else f"; it waits for {_seconds(allowance.due_ms - now_ms)}"
-        yield f"A failover is asked for: {group.failover.because}{waits}."
+        waits = "" if due or allowance.due_ms is None else f"; it is delayed for {_seconds(allowance.due_ms - now_ms)}"
+        yield f"A failover was requested: {group.failover.because}{waits}."
     yield _failback_text(group)
     waiting = failback(config, group, resources=resources, hosting=hosting, now_ms=now_ms, uptimes=uptimes)
     if waiting is not None:
@@ -199,7 +205,7 @@ def _policies(
         and not anti_affinity_classes(group).isdisjoint(anti_affinity_classes(other))
     ]
     if apart:
-        yield f"Keeps apart, where it can, from {', '.join(apart)}."
+        yield f"Anti-affinity: avoids the nodes of {', '.join(apart)} if possible."
 
 
 def _failovers_used_text(allowance: FailoverAllowance) -> str:
@@ -209,8 +215,8 @@ def _failovers_used_text(allowance: FailoverAllowance) -> str:
 def _retry_text(config: Config, allowance: FailoverAllowance, now_ms: int) -> str:
     """Describe when a halted group is retried."""
     if allowance.due_ms is None or allowance.due_ms <= now_ms:
-        return "it is about to be tried again"
-    return f"it is tried again at {clock_text(config, allowance.due_ms)}"
+        return "it is about to be retried"
+    return f"it will be retried at {clock_text(config, allowance.due_ms)}"
 
 
 def _seconds(ms: int) -> str:
@@ -221,13 +227,13 @@ def _failback_text(group: Group) -> str:
     if not group.auto_failback:
         return "Failback: off (AutoFailbackType is 0)."
     if not group.preferred_owners:
-        return "Failback: never, since the group has no preferred owners."
+        return "Failback: never, because the group has no preferred owners."
     start, end = group.failback_window_start_h, group.failback_window_end_h
     always = start < 0 or end < 0 or start == end
-    at_once = f"after {group.failback_delay_s} s" if group.failback_delay_s else "at once"
+    at_once = f"after {group.failback_delay_s} s" if group.failback_delay_s else "immediately"
     when = at_once if always else f"between {start:02}:00 and {end:02}:00"
-    manual = "; not now, since an administrator put the group where it is" if group.moved_by_hand else ""
-    return f"Failback: {when}, when a node comes up that it prefers to its owner{manual}."
+    manual = "; suspended, because an administrator moved the group" if group.moved_by_hand else ""
+    return f"Failback: {when}, when a more preferred owner comes up{manual}."
 
 
 # --- a parallel group as a whole ------------------------------------------------------------------------------------
@@ -269,11 +275,13 @@ def _explain_parallel(
 
 def _instances(config: Config, group: Group, instances: list[Group]) -> str:
     if group.owned is not None:
-        return f"{config.node_name(group.owned)} still owns {group.name}, which has instances when it has let it go."
+        return (
+            f"{config.node_name(group.owned)} still owns {group.name}; its instances are created after it is released."
+        )
     if not instances:
-        return f"{group.name} is parallel and has no instances, since it has no resources."
+        return f"{group.name} is parallel and has no instances, because it has no resources."
     locations = [
-        f"{each.name} on {config.node_name(each.owned)}" if each.owned is not None else f"{each.name} nowhere"
+        f"{each.name} on {config.node_name(each.owned)}" if each.owned is not None else f"{each.name} without an owner"
         for each in instances
     ]
     return f"{group.name} runs in {len(instances)} instances: {', '.join(locations)}."
@@ -281,16 +289,19 @@ def _instances(config: Config, group: Group, instances: list[Group]) -> str:
 
 def _instance_count_text(config: Config, group: Group, resources: list[Resource]) -> str:
     if not group.parallel:
-        return "It is to run on one node from now on; its instances end first."
+        return "It is changing to a failover group; its instances are stopped first."
     count = len(possible_nodes(config, group.id)) if resources else 0
     limit = f"at most {group.max_instances} (MaxInstances)" if group.max_instances else "no limit (MaxInstances is 0)"
-    return f"One instance on a node: {count} possible owners, {limit}."
+    return f"One instance per node: {count} possible owners, {limit}."
 
 
 def _spare_nodes_text(spare: list[str]) -> str:
     if not spare:
-        return "There is no spare node: an instance that fails for good stays, and that of a node that dies waits."
-    return f"An instance that fails for good, or whose node dies, goes to a spare node: {', '.join(spare)}."
+        return (
+            "There is no spare node: an instance that exhausts its restarts stays, and one whose node fails has "
+            "to wait."
+        )
+    return f"An instance that exhausts its restarts, or whose node fails, moves to a spare node: {', '.join(spare)}."
 
 
 def _policies_of_instances(

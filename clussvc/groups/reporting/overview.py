@@ -77,7 +77,7 @@ def _sentence(ranked: list[tuple[Group, GroupSummary]]) -> str:
     wanted = [(group, status) for group, status in ranked if status.wanted]
     troubled = [(group, status) for group, status in wanted if _has_problem(status)]
     if not wanted:
-        return "No group is to be online."
+        return "No group is set to be online."
     if not troubled:
         return "The only group is online." if len(wanted) == 1 else f"All {len(wanted)} groups are online."
     group, status = troubled[0]

@@ -12,7 +12,7 @@ from clussvc.model.config import Config, Group, Network, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.states import InterfaceState
 
-NO_SITES = "No node says where it stands: cluster node NAME /priv Site=NAME"
+NO_SITES = "No node has a site. Set one with: cluster node NAME /priv Site=NAME"
 VALID_S = 60.0
 """Lifetime of a cached result. Failover periods and failback windows can change it without a configuration change."""
 QUICK_S = 0.1
@@ -133,8 +133,10 @@ def problems_after(config: Config, loss: NodesDie, now_ms: int) -> Iterator[str]
     for group in config.groups.values():
         if group.name in ownerless and _serves(config, group):
             why = next((each for each in outcome.blocked if each.startswith(f"{group.name}: ")), f"{group.name}.")
-            yield f"Without {loss.what}, nobody could take {why}"
-    yield from (f"Without {loss.what}, a node would get what it is not ready for: {each}" for each in outcome.doubts)
+            yield f"Without {loss.what}, no node could take {why}"
+    yield from (
+        f"Without {loss.what}, a group would move to a node that is not ready for it: {each}" for each in outcome.doubts
+    )
 
 
 def _serves(config: Config, group: Group) -> bool:

@@ -182,7 +182,7 @@ def simulate(config: Config, hypothesis: Hypothesis, *, now_ms: int) -> WhatIf:
         return WhatIf(
             event=event,
             quorum=quorum,
-            steps=("No node could decide anything; the nodes that are left would stop their groups.",),
+            steps=("No node could make decisions, and the remaining nodes would stop their groups.",),
             changes=tuple(
                 OwnerChange(group=group.name, before=config.node_name(group.owned), after=None)
                 for group in config.groups.values()
@@ -212,15 +212,15 @@ def simulate(config: Config, hypothesis: Hypothesis, *, now_ms: int) -> WhatIf:
 def _event_text(config: Config, hypothesis: Hypothesis) -> str:
     match hypothesis:
         case NodeDies():
-            return f"Node {config.node_name(hypothesis.node)} dies."
+            return f"Node {config.node_name(hypothesis.node)} fails."
         case NodesDie():
             nodes, groups = ", ".join(map(config.node_name, hypothesis.nodes)), ", ".join(hypothesis.unreached)
-            clients = f" Clients do not reach {groups} on any node." if groups else ""
+            clients = f" Clients cannot reach {groups} on any node." if groups else ""
             return f"{hypothesis.what} fails, and with it {nodes or 'no node'}.{clients}"
         case NodePaused():
             return f"Node {config.node_name(hypothesis.node)} is paused."
         case NodeResumed():
-            return f"The pause of node {config.node_name(hypothesis.node)} ends."
+            return f"Node {config.node_name(hypothesis.node)} is resumed."
         case NodeReturns():
             return f"Node {config.node_name(hypothesis.node)} starts and joins."
         case GroupMoved():
@@ -228,7 +228,7 @@ def _event_text(config: Config, hypothesis: Hypothesis) -> str:
             to = config.node_name(hypothesis.to) if hypothesis.to is not None else "the best possible node"
             return f"Group {name} is moved to {to}."
         case ResourceFails():
-            return f"Resource {config.resources[hypothesis.resource].name} fails again and again."
+            return f"Resource {config.resources[hypothesis.resource].name} fails repeatedly."
         case Changed():
             return "This change is made."
         case _:
@@ -248,7 +248,7 @@ def _apply_event(simulation: _Simulation, hypothesis: Hypothesis) -> str | None:
         case NodePaused():
             node = config.nodes[hypothesis.node]
             if node.paused:
-                return f"{node.name} is paused already."
+                return f"{node.name} is already paused."
             return _refused(simulation.do(PauseNode(node=node.id)))
         case NodeResumed():
             return _refused(simulation.do(ResumeNode(node=hypothesis.node)))
@@ -267,7 +267,7 @@ def _apply_event(simulation: _Simulation, hypothesis: Hypothesis) -> str | None:
 
 def _fail_node(simulation: _Simulation, node: Node) -> str | None:
     if not node.up:
-        return f"{node.name} is {node.state.value.lower()} already."
+        return f"{node.name} is already {node.state.value.lower()}."
     return _refused(
         simulation.do(
             NodeDown(
@@ -282,13 +282,13 @@ def _fail_node(simulation: _Simulation, node: Node) -> str | None:
 
 def _join_node(simulation: _Simulation, node: Node) -> str | None:
     if node.up:
-        return f"{node.name} is {node.state.value.lower()} already."
+        return f"{node.name} is already {node.state.value.lower()}."
     return _refused(simulation.do(NodeUp(node=node.id, incarnation=node.incarnation, boot=node.boot + 1, attempt=1)))
 
 
 def _move(simulation: _Simulation, group: Group, to: NodeId | None) -> str | None:
     if to is not None and to == group.owned and group.move is None:
-        return f"{simulation.config.node_name(to)} owns {group.name} already."
+        return f"{simulation.config.node_name(to)} already owns {group.name}."
     because = "an administrator moved it"
     return _refused(simulation.do(MoveGroup(group=group.id, to=to, cause=MoveCause.ADMIN, because=because)))
 
@@ -298,11 +298,11 @@ def _fail(simulation: _Simulation, resource: Resource) -> str | None:
     group = simulation.config.groups[resource.group]
     if group.parallel:
         copies = ", ".join(copy.name for copy in resource_instances(simulation.config, resource))
-        return f"{resource.name} runs in instances; name one of them: {copies or 'there is none now'}."
+        return f"{resource.name} runs in instances; name one of them: {copies or 'there are none now'}."
     if group.owned is None:
-        return f"Nobody owns group {group.name} now, so nothing of it can fail."
+        return f"Group {group.name} has no owner, so none of its resources can fail."
     if not resource.persistent_state:
-        return f"{resource.name} is to be offline, so it cannot fail."
+        return f"{resource.name} is set to be offline, so it cannot fail."
     owner = simulation.config.node_name(group.owned)
     decision = decide(
         action=resource.restart_action,
@@ -342,16 +342,19 @@ def _quorum(config: Config) -> tuple[bool, str]:
             return False, "no node would be up, and every group would stop."
         if all(node.quorum_trouble for node in up):
             return False, f"{_names(up)} cannot use the quorum disk, and every group would stop."
-        return True, f"{len(up)} of {len(config.nodes)} nodes would be up; the cluster goes on with the quorum disk."
+        return (
+            True,
+            f"{len(up)} of {len(config.nodes)} nodes would be up; the cluster keeps quorum with the quorum disk.",
+        )
     voters = config.voters
     present = [node for node in config.nodes.values() if node.up and node.id in voters]
     votes = f"{len(present)} of {len(voters)} voters would be up, {votes_needed(len(voters))} are needed"
     if is_majority([node.id for node in present], voters):
-        return True, f"{votes}: the cluster goes on."
+        return True, f"{votes}: the cluster keeps quorum."
     if config.witness_open and 2 * len(present) == len(voters) and present:
         if all(node.quorum_trouble for node in present):
             return False, f"{votes}: {_names(present)} cannot use the witness, and every group would stop."
-        return True, f"{votes}: the cluster goes on if the witness is reached, which decides for this half."
+        return True, f"{votes}: the cluster keeps quorum if this half reaches the witness."
     return False, f"{votes}: no node would hold quorum, and every group would stop."
 
 
@@ -367,14 +370,14 @@ def _settle(simulation: _Simulation) -> None:
         waits = any(group.failover is not None and group.move is None for group in simulation.config.groups.values())
         if not updates and waits and planned.next_ms is not None:
             simulation.steps.append(
-                f"The next failover waits for {-(-(planned.next_ms - simulation.now_ms) // 1000)} s."
+                f"The next failover is delayed for {-(-(planned.next_ms - simulation.now_ms) // 1000)} s."
             )
             simulation.now_ms = planned.next_ms
         elif not updates:
             return
         for update in updates:
             simulation.do(update)
-    simulation.steps.append(f"The groups would not come to rest within {ROUNDS_MAX} moves each.")
+    simulation.steps.append(f"The groups would still be moving after {ROUNDS_MAX} rounds of planning.")
 
 
 def _releases(config: Config) -> Iterator[GroupReleased]:

@@ -263,7 +263,7 @@ class XdpFilter:
         this, so that each knows the connections that the other saw opening. Their tables must have the same seed.
         """
         if not 1024 <= flows_max <= FLOWS_MAX:
-            raise ClusterError("filter-unavailable", f"The filter can keep track of 1024 to {FLOWS_MAX} connections.")
+            raise ClusterError("filter-unavailable", f"The filter can track 1024 to {FLOWS_MAX} connections.")
         self._table: FilterTable | None = None
         self._built: NlbTable | None = None
         self._counters = RuleCounters()
@@ -326,17 +326,16 @@ class XdpFilter:
             index = socket.if_nametoindex(interface)
         except OSError as error:
             raise ClusterError(
-                "interface-missing", f"There is no interface {interface} on this host; 'ip link' lists those that are."
+                "interface-missing", f"There is no interface {interface} on this host; 'ip link' lists the interfaces."
             ) from error
         if native and self._table.own_mac is not None:
-            with _kernel_errors(f"ask what {interface} is"):
+            with _kernel_errors(f"query the type of {interface}"):
                 kind, _ = rtnetlink.kind_of_link(index)
             if kind == "veth":
                 raise ClusterError(
                     "filter-unavailable",
-                    f"{interface} is a virtual Ethernet pair, which decides whom a frame is for before a program in its"
-                    " driver can replace the link address, so that no client would be served; use the generic mode"
-                    " (FilterMode=generic).",
+                    f"{interface} is a virtual Ethernet pair (veth), on which a native XDP program cannot rewrite the "
+                    "MAC address, so no client would be served. Use FilterMode=generic.",
                 )
         try:
             with _kernel_errors(f"attach the packet filter to {interface}"):
@@ -353,7 +352,7 @@ class XdpFilter:
     def attached(self) -> bool:
         """Return whether the filter is attached to an interface that still exists."""
         self._require_open()
-        with _kernel_errors("ask for the packet filter's interface"):
+        with _kernel_errors("query the packet filter's interface"):
             return self._program.interface() != 0
 
     @property
@@ -399,7 +398,7 @@ class XdpFilter:
     def occupied(self) -> Mapping[int, frozenset[int]]:
         """Return, by rule index or DEFAULT_RULE, the buckets of the loaded table in which this host has connections."""
         self._require_open()
-        assert self._built is not None, "asked before a table was loaded"
+        assert self._built is not None, "queried before a table was loaded"
         if time.monotonic() >= self._next_cleanup_s:
             self.forget_stale_flows()
         with _kernel_errors("read the packet filter's flows"):
@@ -416,7 +415,7 @@ class XdpFilter:
         most every ten seconds.
         """
         self._require_open()
-        assert self._built is not None, "asked before a table was loaded"
+        assert self._built is not None, "queried before a table was loaded"
         assert self._table is not None
         self._next_cleanup_s = time.monotonic() + _CLEANUP_INTERVAL_S
         if self._table.transit:
@@ -453,7 +452,7 @@ class XdpFilter:
         ``opens`` selects the first packet of a connection (a SYN) rather than a later one.
         """
         self._require_open()
-        assert self._built is not None, "asked before a table was loaded"
+        assert self._built is not None, "queried before a table was loaded"
         assert self._table is not None
         frame = example_frame(self._table, client, server, protocol, client_port, server_port, opens)
         flows = NlbFlows(16)
@@ -485,7 +484,7 @@ class XdpFilter:
     def identity(self) -> tuple[int, str]:
         """Return the id and name of the kernel program, as ``bpftool prog`` lists them."""
         self._require_open()
-        with _kernel_errors("ask for the packet filter's number"):
+        with _kernel_errors("query the packet filter's program id"):
             number, name, _ = self._program.identity()
         return number, name
 
@@ -528,9 +527,9 @@ class XdpFilter:
             names = ", ".join(f"{_name(each.program)} on {each.name}" for each in above)
             return ClusterError(
                 "interface-covered",
-                f"An interface that lies on {interface} has an XDP program ({names}), and the kernel attaches none"
-                f" below it. Take it off ('ip link set dev {above[0].name} xdp off'), bring this resource online, and"
-                " put it back: in this order both are possible.",
+                f"An interface stacked on {interface} has an XDP program ({names}), so the kernel refuses one on "
+                f"{interface}. Detach it ('ip link set dev {above[0].name} xdp off'), bring this resource online, and "
+                "then attach it again.",
                 retryable=True,
             )
         if number in (errno.EBUSY, errno.EEXIST):
@@ -541,15 +540,15 @@ class XdpFilter:
             ]
             return ClusterError(
                 "interface-taken",
-                f"Another XDP program is on {interface}: {', '.join(there) or 'its name is not known'}. Stop what put"
-                f" it there, or remove it with 'ip link set dev {interface} xdp off' (a program that is held by a link"
-                " ends with the process that holds it), or load-balance on another interface.",
+                f"Another XDP program is attached to {interface}: {', '.join(there) or 'name unknown'}. Stop the "
+                f"process that attached it, remove it with 'ip link set dev {interface} xdp off' (unless a process "
+                "holds it by a BPF link), or use another interface.",
             )
         if native and number in (errno.EOPNOTSUPP, errno.EINVAL):
             return ClusterError(
                 "filter-unavailable",
-                f"The driver of {interface} does not run XDP programs itself with its present settings; use the generic"
-                " mode (FilterMode=generic).",
+                f"The driver of {interface} does not support native XDP with its current settings. Use "
+                "FilterMode=generic.",
             )
         return error
 
@@ -575,9 +574,9 @@ def _with_kept(table: FilterTable, kept: Sequence[frozenset[int]]) -> FilterTabl
 
 def _name(program: int) -> str:
     try:
-        return NlbProgram.identity_of(program)[1] or "without a name"
+        return NlbProgram.identity_of(program)[1] or "unnamed"
     except OSError:
-        return "gone meanwhile"
+        return "already unloaded"
 
 
 class _kernel_errors:
@@ -613,14 +612,14 @@ def example_frame(
     elif protocol == GRE:
         transport = struct.pack(">HH", 0x3001, 0x880B)
     else:
-        raise ValueError(f"no packets of protocol {protocol} are made here")
+        raise ValueError(f"cannot build a packet of protocol {protocol}")
     source, destination = client, server
     if table.reverse:
         source, destination = server, client
         if protocol != GRE:
             transport = transport[2:4] + transport[:2] + transport[4:]
     if client.version != server.version:
-        raise ValueError("client and server must be of one family")
+        raise ValueError("client and server must have the same address family")
     if server.version == 4:
         head = struct.pack(">BBHHHBBH", 0x45, 0, 20 + len(transport), 0, 0, 64, protocol, 0)
         packet = b"\x08\x00" + head + source.packed + destination.packed

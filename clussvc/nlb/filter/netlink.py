@@ -15,7 +15,7 @@ from clussvc.linux.net import netlink, rtnetlink
 _RTM_NEWLINK, _RTM_GETLINK = 16, 18
 _IFLA_IFNAME, _IFLA_LINK, _IFLA_MASTER, _IFLA_XDP = 3, 5, 10, 43
 _LINK: Final = struct.Struct("=BxHiII")
-_MODES: Final = {5: "native", 6: "generic", 7: "in the adapter"}
+_MODES: Final = {5: "native", 6: "generic", 7: "offloaded"}
 """The attributes inside IFLA_XDP that hold a program id, by attach mode."""
 
 _SOCK_DIAG_BY_FAMILY: Final = 20

@@ -193,7 +193,7 @@ class HostProcess:
         except ValueError:
             known = None
         if known is None:
-            return {"refused": "this is not a question that a host understands"}
+            return {"refused": "the host does not understand this request"}
         try:
             return known(request)
         except ClusterError as error:
@@ -213,7 +213,7 @@ class HostProcess:
 
     def _health(self, request: dict[str, Any]) -> dict[str, Any]:
         if self._host is None:
-            why = self._facts_error or "the service has not told what the host must know"
+            why = self._facts_error or "the service has not sent the host its configuration yet"
             return {"ready": False, "waits_for": why, "trouble": why}
         # Parameters that cannot be applied now leave the host unchanged, which is not a failure.
         return self._host.health() | {"parameters_trouble": self._facts_error}
@@ -256,7 +256,7 @@ class HostProcess:
 
     def _require_host(self) -> NlbHost:
         if self._host is None:
-            why = self._facts_error or "the service has not told what the host must know"
+            why = self._facts_error or "the service has not sent the host its configuration yet"
             raise ClusterError("no-facts", why, retryable=True)
         return self._host
 

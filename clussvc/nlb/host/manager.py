@@ -56,7 +56,7 @@ def facts_of(config: Config, resource: Resource, node: NodeId) -> dict[str, Any]
         with_profile(_base_of(config, resource).private, config.timing.profile),
         find_type(config, TYPE_NAME),
     )
-    assert info is not None, "it comes with the product, and cannot be deleted"
+    assert info is not None, "the type is built in and cannot be deleted"
     return {
         "ask": "facts",
         "node": config.node_name(node),
@@ -165,7 +165,7 @@ class NlbHostManager:
         with self._lock:
             self._secrets = secret, other
             if self._thread.is_alive() and not self._push_all(self._access.config()):
-                raise ClusterError("balancer-mute", "a host of load balancing does not answer yet", retryable=True)
+                raise ClusterError("balancer-mute", "a load-balancing host does not answer yet", retryable=True)
 
     def ask(self, resource: ResourceId, question: Mapping[str, object]) -> Mapping[str, Any]:
         """Send a request to the local host process of an NLB resource, and return its reply. Raises ClusterError."""

@@ -93,11 +93,13 @@ class ProbeConnection:
         if newline:
             found = _STATUS.match(line)
             status = int(found[1]) if found is not None else 0
-            self._end("" if 200 <= status < 400 else f"the status is {status}" if status else "its answer is not HTTP")
+            self._end(
+                "" if 200 <= status < 400 else f"the status is {status}" if status else "the response is not HTTP"
+            )
         elif not chunk:
-            self._end("it hung up before it answered")
+            self._end("the server closed the connection without a response")
         elif len(self._received) > STATUS_BYTES_MAX:
-            self._end("its answer is not HTTP")
+            self._end("the response is not HTTP")
 
     def _end(self, why: str) -> None:
         self._close()

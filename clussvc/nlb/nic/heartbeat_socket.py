@@ -89,7 +89,9 @@ class HeartbeatSocket:
         self._socket.bind((self.interface, ETHERTYPE))
         kind = self._socket.getsockname()[3]
         if kind != 1:
-            raise ClusterError("not-ethernet", f"{self.interface} is not an Ethernet adapter; heartbeats need one.")
+            raise ClusterError(
+                "not-ethernet", f"{self.interface} is not an Ethernet interface, which heartbeats require."
+            )
 
     def __enter__(self) -> Self:
         return self
@@ -138,9 +140,9 @@ class HeartbeatSocket:
 
 def _failed(what: str, interface: str, error: OSError) -> ClusterError:
     if error.errno == errno.EPERM:
-        why = "the system does not permit it; run as root or give CAP_NET_RAW"
+        why = "permission denied; run as root or grant CAP_NET_RAW"
     elif error.errno in (errno.ENODEV, errno.ENXIO):
-        why = "there is no such adapter; 'ip link' lists them"
+        why = "there is no such interface; 'ip link' lists the interfaces"
     else:
         why = error.strerror or str(error)
     return ClusterError("segment-failed", f"Cannot {what} on {interface} for load-balancing heartbeats: {why}.")

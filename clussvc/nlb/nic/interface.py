@@ -65,13 +65,14 @@ def find_link(name: str, address: Address, mode: OperationMode | None = None) ->
             )
     if not link.uses_arp:
         raise ClusterError(
-            "link-unfit", f"{link.name} is no Ethernet adapter, which load balancing needs; name another"
+            "link-unfit",
+            f"{link.name} is not an Ethernet interface, which load balancing requires; name another interface",
         )
     if mode is OperationMode.UNICAST and (kind := _filtering_link_kind(link)):
         raise ClusterError(
             "link-unfit",
-            f"{link.name} is a {kind} interface, which hears only what is sent to its own link address; in the mode"
-            " unicast no client would be heard: set OperationMode=multicast or igmp, or name the interface below it",
+            f"{link.name} is a {kind} interface, which receives only frames for its own MAC address and so no client "
+            "traffic in unicast mode; set OperationMode=multicast or igmp, or name its parent interface",
         )
     if not link.works:
         raise ClusterError("link-down", f"the network interface {link.name} is down", retryable=True)

@@ -134,7 +134,7 @@ class RuleBuckets:
         if len(self.owners) != buckets:
             problems.append(f"{title} has owners for {len(self.owners)} buckets; there are {buckets}.")
         if not all(NOBODY <= owner <= HOSTS_MAX for owner in self.owners):
-            problems.append(f"{title} has an owner that is no host; hosts are 1..{HOSTS_MAX}, and 0 is nobody.")
+            problems.append(f"{title} has an invalid owner; host ids are 1..{HOSTS_MAX}, and 0 means none.")
         if not all(0 <= bucket < buckets for bucket in self.dirty | (self.kept or frozenset())):
             problems.append(f"{title} marks a bucket that does not exist; there are {buckets}.")
         return tuple(problems)
@@ -204,7 +204,7 @@ class FilterTable:
             f"The address {each} is given twice." for each in sorted({str(e) for e in every if every.count(e) > 1})
         ]
         if any(len(mac) != MAC_BYTES for mac in (self.cluster_mac, self.own_mac or bytes(MAC_BYTES))):
-            problems.append(f"A link address must have {MAC_BYTES} bytes.")
+            problems.append(f"A MAC address must have {MAC_BYTES} bytes.")
         if len(self.rule_buckets) != len(self.rules) or len(self.rules) > RULES_MAX:
             problems.append(f"There are {len(self.rules)} rules, and buckets for {len(self.rule_buckets)} of them.")
             return tuple(problems)
@@ -255,27 +255,28 @@ class FrameDecision:
 
 
 _EXPLANATIONS = {
-    Reason.NOT_IP: "The frame is not IP, so the filter has no say in it.",
-    Reason.OTHER_ADDRESS: "The address is none of the cluster's, so the filter has no say in it.",
-    Reason.DEDICATED: "The address is this host's own.",
+    Reason.NOT_IP: "The frame is not IP, so it is not filtered.",
+    Reason.OTHER_ADDRESS: "The address is not a virtual address of the cluster, so the frame is not filtered.",
+    Reason.DEDICATED: "The address is this host's dedicated address.",
     Reason.BUCKET_OWNER: "This host owns the client's bucket.",
-    Reason.SINGLE_HOST: "This host takes everything of the rule.",
+    Reason.SINGLE_HOST: "This host takes all traffic of the rule.",
     Reason.DEFAULT_HOST: "No port rule covers it, and this is the default host.",
     Reason.KNOWN_CONNECTION: "The connection is open on this host.",
     Reason.KNOWN_SESSION: "The session is open on this host.",
-    Reason.ICMP_EVERYWHERE: "Every host takes ICMP, since FilterICMP is off.",
-    Reason.NEIGHBOUR: "Neighbour discovery concerns every host.",
+    Reason.ICMP_EVERYWHERE: "Every host accepts ICMP, because FilterICMP is off.",
+    Reason.NEIGHBOUR: "Every host accepts neighbour discovery.",
     Reason.FRAGMENT_FOLLOWS: "The first fragment of the datagram was accepted here.",
     Reason.FRAGMENT_UNPLACED: "The first fragment has not been seen; every host takes it, and reassembly decides.",
-    Reason.MALFORMED: "The headers are damaged or cut off.",
-    Reason.TOO_MANY_HEADERS: "There are more extension headers than the filter walks through.",
-    Reason.STOPPED: "This host takes no traffic of the cluster: it is stopped, suspended, or without quorum.",
-    Reason.RULE_DISABLED: "The rule is disabled; no host takes anything of it.",
+    Reason.MALFORMED: "The headers are damaged or truncated.",
+    Reason.TOO_MANY_HEADERS: "The packet has more extension headers than the filter parses.",
+    Reason.STOPPED: "This host takes no cluster traffic: it is stopped, suspended, or without quorum.",
+    Reason.RULE_DISABLED: "The rule is disabled, so no host takes its traffic.",
     Reason.RULE_CUT: "The rule is disabled on this host.",
     Reason.OTHER_BUCKET: "Another host owns the client's bucket.",
-    Reason.NOT_SINGLE_HOST: "Another host takes everything of the rule.",
+    Reason.NOT_SINGLE_HOST: "Another host takes all traffic of the rule.",
     Reason.NOT_DEFAULT_HOST: "No port rule covers it, and another host is the default host.",
-    Reason.NOBODY: "No host that lives has a share of the rule.",
-    Reason.DIRTY: "This host owns the bucket, but another one still has connections of it, and this is none of ours.",
+    Reason.NOBODY: "No running host has a share of the rule.",
+    Reason.DIRTY: "This host owns the bucket, but another host still has connections in it, and this connection is not "
+    "open here.",
     Reason.OTHER_FRAGMENT: "The first fragment of the datagram was dropped here.",
 }

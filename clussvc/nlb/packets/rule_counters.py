@@ -51,8 +51,8 @@ class RuleCounters:
         ``titles`` are unique, include the default rule, and number at most half the counters. ``counted`` holds the
         current value of each counter.
         """
-        assert len(set(titles)) == len(titles) <= COUNTERS // 2, "rules are named once each"
-        assert len(counted) == COUNTERS, "every counter says something"
+        assert len(set(titles)) == len(titles) <= COUNTERS // 2, "rule titles must be unique"
+        assert len(counted) == COUNTERS, "every counter needs a value"
         lanes = dict(self.assignments)
         free = [
             number for number in range(COUNTERS) if number not in {assignment.counter for assignment in lanes.values()}

@@ -38,28 +38,30 @@ def cause_of(
         return ConvergenceCause.MODIFIED_RULES, "the rules or parameters have changed"
     if selection.blocked and selection.findings:
         others = [host for host in selection.findings[0].hosts if host != me] or [me]
-        return selection.findings[0].cause, f"{name_hosts(others)} must not balance with the others as configured"
+        return selection.findings[
+            0
+        ].cause, f"the configuration of {name_hosts(others)} conflicts with that of the others"
     before, now = agreement.members, {me, *selection.others}
     if before - now:
-        return ConvergenceCause.MEMBER_LOST, f"{name_hosts(before - now)} left or cannot be heard"
+        return ConvergenceCause.MEMBER_LOST, f"{name_hosts(before - now)} left or became unreachable"
     if now - before:
-        return ConvergenceCause.NEW_MEMBER, f"{name_hosts(now - before)} joins"
+        return ConvergenceCause.NEW_MEMBER, f"{name_hosts(now - before)} joined"
     if mine.weights != agreement.statements[me].weights:
         return ConvergenceCause.MODIFIED_PARAMETERS, "the weights of this host have changed"
     for host, peer in selection.others.items():
         if peer.statement.boot != agreement.statements[host].boot:
-            return ConvergenceCause.NEW_MEMBER, f"host {host} has been started anew"
+            return ConvergenceCause.NEW_MEMBER, f"host {host} has restarted"
         if peer.statement.weights != agreement.statements[host].weights:
             return ConvergenceCause.MODIFIED_PARAMETERS, f"the weights of host {host} have changed"
-    return ConvergenceCause.UNKNOWN, "another host sees other members"
+    return ConvergenceCause.UNKNOWN, "another host sees different members"
 
 
 def stall_reports(members_by_host: Mapping[HostId, frozenset[HostId]], lasting_ms: int) -> tuple[str, ...]:
     """Describe each pair of hosts of which one does not list the other among the members that it announces."""
     return tuple(
-        f"Host {one} does not hear host {other}, or does not admit it, and so no change has been agreed upon for"
-        f" {lasting_ms // 1000} s; everybody goes on with the former map. Look at what is"
-        " between the two, or stop one of them."
+        f"Host {one} receives no heartbeats from host {other}, or does not admit it. Convergence has been stalled for "
+        f"{lasting_ms // 1000} s, and the previous map stays in use. Check the network between the two, or stop one "
+        "of them."
         for one in sorted(members_by_host)
         for other in sorted(members_by_host)
         if one != other and other not in members_by_host[one]

@@ -80,6 +80,7 @@ class EventRecorder:
             self.log_event(
                 0,
                 "nlb.refused",
-                f"Host {me} refuses load-balancing frames ({reason.value}); more of the kind are counted only.",
+                f"Host {me} refuses load-balancing frames ({reason.value}). Further frames of this kind are only "
+                "counted.",
                 Severity.WARNING,
             )

@@ -122,8 +122,8 @@ def duplicate_handling(
                         cause=ConvergenceCause.BAD_CONFIGURATION,
                         event_id=20,
                         hosts=(one, other),
-                        message=f"Hosts {one} and {other} have the same handling priority {priority} in port rule"
-                        f" '{rule.title}'; give each host one of its own.",
+                        message=f"Hosts {one} and {other} have the same handling priority {priority} in port rule "
+                        f"'{rule.title}'; give each host a different one.",
                     )
                 )
     return found
@@ -138,8 +138,8 @@ def inactive_team(heartbeat: MembershipHeartbeat) -> list[Misconfiguration]:
             cause=ConvergenceCause.BAD_CONFIGURATION,
             event_id=67,
             hosts=(heartbeat.host,),
-            message=f"The bi-directional affinity team of host {heartbeat.host} is inactive; every participant has to"
-            " balance, and exactly one must be the master.",
+            message=f"The bi-directional affinity team of host {heartbeat.host} is inactive; every member must be "
+            "running, and exactly one must be the master.",
         )
     ]
 
@@ -150,5 +150,5 @@ def duplicate_host(host: HostId, one: str, other: str) -> Misconfiguration:
         cause=ConvergenceCause.DUPLICATE_HOST,
         event_id=17,
         hosts=(host,),
-        message=f"Host id {host} is used by two hosts, {one} and {other}; give one of them another priority.",
+        message=f"Host id {host} is used by two hosts, {one} and {other}; give one of them a different priority.",
     )

@@ -63,7 +63,7 @@ def test_invalid_table_is_refused_and_the_previous_one_stays(subject: Subject) -
     with pytest.raises(ClusterError) as refused:
         subject_filter.load(bad)
     assert refused.value.code == "filter-table-invalid"
-    for word in ("owner that is no host", "seed of the hash has 5 bytes", "192.0.2.10 is given twice"):
+    for word in ("has an invalid owner", "seed of the hash has 5 bytes", "192.0.2.10 is given twice"):
         assert word in refused.value.message
     assert receive(Packet().frame())
 

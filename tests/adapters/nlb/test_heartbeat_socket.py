@@ -98,10 +98,10 @@ def test_socket_receives_only_heartbeats(spaces: list[str]) -> None:
 
 def test_unsuitable_interface_is_refused_with_a_remedy(spaces: list[str]) -> None:
     with inside(spaces[1]):
-        with pytest.raises(ClusterError, match="there is no such adapter; 'ip link' lists them"):
+        with pytest.raises(ClusterError, match="there is no such interface; 'ip link' lists the interfaces"):
             HeartbeatSocket("eth7")
         ip("-n", spaces[1], "link", "set", "eth0", "mtu", "1279")
         with pytest.raises(ClusterError, match=r"The MTU of eth0 is 1279, and load balancing needs at least 1280"):
             HeartbeatSocket("eth0")
-        with pytest.raises(ClusterError, match="is not an Ethernet adapter"):
+        with pytest.raises(ClusterError, match="is not an Ethernet interface"):
             HeartbeatSocket("lo")

@@ -137,8 +137,8 @@ def test_host_takes_no_traffic_before_it_has_facts(process: Process) -> None:
     health = process.ask(ask="health")
 
     assert not health["ready"]
-    assert "has not told" in health["waits_for"]
-    assert "has not told" in process.ask(ask="status")["refused"]
+    assert "has not sent" in health["waits_for"]
+    assert "has not sent" in process.ask(ask="status")["refused"]
     assert "xdp" not in process.cable.ip("link", "show", "eth0")
 
 

@@ -90,11 +90,11 @@ def answer(selector: selectors.BaseSelector, port: int, path: str, address: Addr
         (b"HTTP/1.1 302 Found\r\n\r\n", ""),
         (b"HTTP/1.1 404 Not Found\r\n\r\n", "the status is 404"),
         (b"HTTP/1.1 503 Service Unavailable\r\n\r\n", "the status is 503"),
-        (b"SSH-2.0-OpenSSH\r\n", "its answer is not HTTP"),
-        (b"HTTP/1.1 2000 OK\r\n", "its answer is not HTTP"),
-        (b"x" * (STATUS_BYTES_MAX + 1), "its answer is not HTTP"),
-        (b"HTTP/1.1 200", "it hung up before it answered"),
-        (b"", "it hung up before it answered"),
+        (b"SSH-2.0-OpenSSH\r\n", "the response is not HTTP"),
+        (b"HTTP/1.1 2000 OK\r\n", "the response is not HTTP"),
+        (b"x" * (STATUS_BYTES_MAX + 1), "the response is not HTTP"),
+        (b"HTTP/1.1 200", "the server closed the connection without a response"),
+        (b"", "the server closed the connection without a response"),
     ],
 )
 def test_http_probe_accepts_only_status_200_to_399(
@@ -140,7 +140,7 @@ def test_hung_server_passes_tcp_and_times_out_http(selector: selectors.BaseSelec
         for key, _ in selector.select(1):
             key.data()
     assert [HealthChange(title=f"All {server.port}-{server.port} TCP", answering=True, why="")] == changes
-    assert "no probe has ended yet" == probes.failure("All 80-80 TCP")
+    assert "no probe has finished yet" == probes.failure("All 80-80 TCP")
     assert 100 == probes.deadline_ms
     probes.tick(100)
     assert "no answer within 100 ms" == probes.failure("All 80-80 TCP")

@@ -407,7 +407,7 @@ def test_missing_interface_invalid_table_and_closed_filter_are_refused(kernel_fi
     kernel_filter.load(table())
     with pytest.raises(ClusterError, match="There is no interface nowhere0"):
         kernel_filter.attach("nowhere0")
-    with pytest.raises(ClusterError, match=r"An? .*owner that is no host|has an owner that is no host"):
+    with pytest.raises(ClusterError, match="has an invalid owner"):
         kernel_filter.load(table(default=all_to(33, 60)))
     with pytest.raises(ClusterError, match="1024 to"):
         XdpFilter(flows_max=1)

@@ -7,8 +7,8 @@ event:
   - 50 ms pass
 plan:
   - '0 ms, host 3: Cluster mode started with host id 3.'
-  - '0 ms, host 1: Host 1 is converging (new member): host 3 joins. The previous map stays in use meanwhile.'
-  - '0 ms, host 2: Host 2 is converging (new member): host 3 joins. The previous map stays in use meanwhile.'
+  - '0 ms, host 1: Host 1 is converging (new member): host 3 joined. The previous map stays in use meanwhile.'
+  - '0 ms, host 2: Host 2 is converging (new member): host 3 joined. The previous map stays in use meanwhile.'
   - '5 ms, host 1: Host 1 converged as DEFAULT host with hosts 2, 3 as part of the cluster.'
   - '10 ms, host 2: Host 2 converged with hosts 1, 3.'
   - '10 ms, host 3: Host 3 converged with hosts 1, 2.'

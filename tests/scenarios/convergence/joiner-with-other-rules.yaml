@@ -14,7 +14,7 @@ plan:
   - '500 ms, host 2: Hosts 2 and 3 differ in port rule ''All 80-80 TCP'': in its address, ports, protocol, mode, affinity or timeout; give both the same rule.'
   - '505 ms, host 3: Hosts 3 and 1 differ in port rule ''All 80-80 TCP'': in its address, ports, protocol, mode, affinity or timeout; give both the same rule.'
   - '505 ms, host 3: Hosts 3 and 2 differ in port rule ''All 80-80 TCP'': in its address, ports, protocol, mode, affinity or timeout; give both the same rule.'
-  - '1005 ms, host 1: Host 1 is converging (member lost): host 2 left or cannot be heard. The previous map stays in use meanwhile.'
+  - '1005 ms, host 1: Host 1 is converging (member lost): host 2 left or became unreachable. The previous map stays in use meanwhile.'
   - '1005 ms, host 1: Host 1 converged as DEFAULT host alone as part of the cluster.'
 then:
   host 1: 'converged as DEFAULT; All 25-25 TCP: 60; All 80-80 TCP: 60; the rest: 60'

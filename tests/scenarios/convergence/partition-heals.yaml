@@ -10,17 +10,17 @@ event:
   - the segment is whole
   - 200 ms pass
 plan:
-  - '405 ms, host 1: Host 1 is converging (member lost): host 3 left or cannot be heard. The previous map stays in use meanwhile.'
-  - '405 ms, host 2: Host 2 is converging (member lost): host 3 left or cannot be heard. The previous map stays in use meanwhile.'
+  - '405 ms, host 1: Host 1 is converging (member lost): host 3 left or became unreachable. The previous map stays in use meanwhile.'
+  - '405 ms, host 2: Host 2 is converging (member lost): host 3 left or became unreachable. The previous map stays in use meanwhile.'
   - '405 ms, host 1: Host 1 converged as DEFAULT host with host 2 as part of the cluster.'
-  - '405 ms, host 3: Host 3 is converging (member lost): hosts 1, 2 left or cannot be heard. The previous map stays in use meanwhile.'
+  - '405 ms, host 3: Host 3 is converging (member lost): hosts 1, 2 left or became unreachable. The previous map stays in use meanwhile.'
   - '405 ms, host 3: Host 3 converged as DEFAULT host alone as part of the cluster.'
   - '410 ms, host 2: Host 2 converged with host 1.'
-  - '605 ms, host 1: Host 1 is converging (new member): host 3 joins. The previous map stays in use meanwhile.'
+  - '605 ms, host 1: Host 1 is converging (new member): host 3 joined. The previous map stays in use meanwhile.'
   - '605 ms, host 1: Duplicate cluster subnets: host 3 and host 1 have been serving independently; the network may have been partitioned.'
-  - '605 ms, host 2: Host 2 is converging (new member): host 3 joins. The previous map stays in use meanwhile.'
+  - '605 ms, host 2: Host 2 is converging (new member): host 3 joined. The previous map stays in use meanwhile.'
   - '605 ms, host 2: Duplicate cluster subnets: host 3 and host 2 have been serving independently; the network may have been partitioned.'
-  - '605 ms, host 3: Host 3 is converging (new member): host 1 joins. The previous map stays in use meanwhile.'
+  - '605 ms, host 3: Host 3 is converging (new member): host 1 joined. The previous map stays in use meanwhile.'
   - '605 ms, host 3: Duplicate cluster subnets: host 1 and host 3 have been serving independently; the network may have been partitioned.'
   - '610 ms, host 1: Host 1 converged as DEFAULT host with hosts 2, 3 as part of the cluster.'
   - '615 ms, host 2: Host 2 converged with hosts 1, 3.'

@@ -8,8 +8,8 @@ event:
   - 600 ms pass
 plan:
   - '0 ms, host 3: Cluster mode stopped on host 3: the node has no quorum.'
-  - '405 ms, host 1: Host 1 is converging (member lost): host 3 left or cannot be heard. The previous map stays in use meanwhile.'
-  - '405 ms, host 2: Host 2 is converging (member lost): host 3 left or cannot be heard. The previous map stays in use meanwhile.'
+  - '405 ms, host 1: Host 1 is converging (member lost): host 3 left or became unreachable. The previous map stays in use meanwhile.'
+  - '405 ms, host 2: Host 2 is converging (member lost): host 3 left or became unreachable. The previous map stays in use meanwhile.'
   - '405 ms, host 1: Host 1 converged as DEFAULT host with host 2 as part of the cluster.'
   - '410 ms, host 2: Host 2 converged with host 1.'
 then:

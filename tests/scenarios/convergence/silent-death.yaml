@@ -7,8 +7,8 @@ event:
   - 390 ms pass
   - 210 ms pass
 plan:
-  - '405 ms, host 1: Host 1 is converging (member lost): host 3 left or cannot be heard. The previous map stays in use meanwhile.'
-  - '405 ms, host 2: Host 2 is converging (member lost): host 3 left or cannot be heard. The previous map stays in use meanwhile.'
+  - '405 ms, host 1: Host 1 is converging (member lost): host 3 left or became unreachable. The previous map stays in use meanwhile.'
+  - '405 ms, host 2: Host 2 is converging (member lost): host 3 left or became unreachable. The previous map stays in use meanwhile.'
   - '405 ms, host 1: Host 1 converged as DEFAULT host with host 2 as part of the cluster.'
   - '410 ms, host 2: Host 2 converged with host 1.'
 then:

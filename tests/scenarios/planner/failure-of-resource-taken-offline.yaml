@@ -7,5 +7,5 @@ event: [APP fails, APP is wanted offline]
 plan:
   - deny SQL
 because:
-  - APP failed; but it is not wanted online any more
+  - APP failed; but it is no longer wanted online
 then: {SQL: NODE1}

@@ -8,5 +8,5 @@ event: [NODE1 loses PUBLIC, NODE2 loses PUBLIC, WEB moves to NODE2, WEB is relea
 plan:
   - assign WEB to NODE2
 because:
-  - ada moved it, but NODE2 has lost PUBLIC (the link eth1 is down); NODE2 is the first other preferred owner that can take it; every such node has lost a network that WEB needs
+  - ada moved it, but NODE2 has lost PUBLIC (the link eth1 is down); NODE2 is the first other preferred owner that can take it; every candidate has lost a network that WEB needs
 then: {WEB: NODE2}

@@ -8,5 +8,5 @@ event: [NODE2 loses PUBLIC, WEB moves to NODE2, WEB is released]
 plan:
   - assign WEB to NODE1
 because:
-  - ada moved it, but NODE2 has lost PUBLIC (the link eth1 is down); NODE2 is the first other preferred owner that can take it; every such node has lost a network that WEB needs; it returns to NODE1
+  - ada moved it, but NODE2 has lost PUBLIC (the link eth1 is down); NODE2 is the first other preferred owner that can take it; every candidate has lost a network that WEB needs; it returns to NODE1
 then: {WEB: NODE1}

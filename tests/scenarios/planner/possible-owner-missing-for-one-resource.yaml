@@ -7,5 +7,5 @@ event: [NODE1 dies]
 plan:
   - assign SQL to NODE3
 because:
-  - NODE1 went down; NODE3 is the next preferred owner that can take it; NODE2 is no possible owner of APP
+  - NODE1 went down; NODE3 is the next preferred owner that can take it; NODE2 is not a possible owner of APP
 then: {SQL: NODE3}

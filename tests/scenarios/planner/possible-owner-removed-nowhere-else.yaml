@@ -7,5 +7,5 @@ event: [APP must not run on NODE1, SQL is released]
 plan:
   - nobody takes SQL
 because:
-  - 'no other node can take it: NODE2 is down; NODE3 is no possible owner of APP'
+  - 'no other node can take it: NODE2 is down; NODE3 is not a possible owner of APP'
 then: {SQL: null}

@@ -7,5 +7,5 @@ event: [APP fails]
 plan:
   - deny SQL
 because:
-  - 'APP failed; but no other node can take it: NODE2 is no possible owner of APP; NODE3 is no possible owner of DISK'
+  - 'APP failed; but no other node can take it: NODE2 is not a possible owner of APP; NODE3 is not a possible owner of DISK'
 then: {SQL: NODE1}

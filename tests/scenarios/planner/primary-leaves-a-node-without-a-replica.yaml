@@ -8,5 +8,5 @@ given:
 plan:
   - move MAIN NODE3 -> NODE2 (its possible owners changed)
 because:
-  - NODE3 has no instance of DB, which LEAD promotes; NODE2 is the only other node that can take it; the copy on NODE1 is less fit to lead than another
+  - NODE3 has no instance of DB, which LEAD promotes; NODE2 is the only other node that can take it; the replica on NODE1 has a lower promotion score than another
 then: {MAIN: NODE2, COPIES#1: NODE1, COPIES#2: NODE2}

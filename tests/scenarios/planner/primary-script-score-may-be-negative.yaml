@@ -10,6 +10,6 @@ plan:
   - assign MAIN to NODE3
   - nobody takes COPIES#1
 because:
-  - NODE1 went down; NODE3 is the only node that can take it; the copy on NODE2 is less fit to lead than another
-  - 'no node can take it: NODE1 is down; NODE2 has COPIES#2 already; NODE3 has COPIES#3 already'
+  - NODE1 went down; NODE3 is the only node that can take it; the replica on NODE2 has a lower promotion score than another
+  - 'no node can take it: NODE1 is down; NODE2 already has COPIES#2; NODE3 already has COPIES#3'
 then: {MAIN: NODE3, COPIES#1: null, COPIES#2: NODE2, COPIES#3: NODE3}

@@ -7,5 +7,5 @@ event: [NODE1 dies, NODE1 returns]
 plan:
   - assign SQL to NODE1
 because:
-  - NODE1 had it before and can take it again
+  - NODE1 owned it before and can take it again
 then: {SQL: NODE1}

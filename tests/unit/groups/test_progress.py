@@ -50,8 +50,20 @@ def app(state="Online", **fields):
             "Group 'SQL' is still moving to NODE2 (ann moved it; NODE1 has to take APP offline first).",
         ),
         (group("SQL"), [app("Offline")], ONLINE, PENDING, "Group 'SQL' is still moving (the group was created)."),
-        (group("SQL", 1), [app("Failed", detail="x")], ONLINE, FAILED, "In group 'SQL' on NODE1 failed: APP (x)."),
-        (group("SQL", 1, failover=WISH), [app("Failed")], MOVE, PENDING, "In group 'SQL' on NODE1 failed: APP."),
+        (
+            group("SQL", 1),
+            [app("Failed", detail="x")],
+            ONLINE,
+            FAILED,
+            "Group 'SQL' on NODE1 has failed resources: APP (x).",
+        ),
+        (
+            group("SQL", 1, failover=WISH),
+            [app("Failed")],
+            MOVE,
+            PENDING,
+            "Group 'SQL' on NODE1 has failed resources: APP.",
+        ),
         (group("SQL", 1), [app("Offline")], OFFLINE, DONE, "Group 'SQL' on NODE1 is Offline."),
         (group("SQL", 1), [app("Offline Pending")], OFFLINE, PENDING, "Group 'SQL' on NODE1 is still Pending."),
     ],
@@ -141,13 +153,13 @@ def test_a_node_that_stops_waits_for_its_groups():
     stopping = node(1, stopping=True)
     config = cluster(stopping, node(2), group("SQL", 1), group("WEB", 2))
 
-    assert of_node(config, "NODE1", stopping, Operation.NODE_STOP).waits_for == "its groups to leave it: SQL"
+    assert of_node(config, "NODE1", stopping, Operation.NODE_STOP).waits_for == "its groups to move: SQL"
 
 
 def test_quorum_change_is_done_when_no_node_uses_the_old_quorum():
     assert of_quorum(cluster(), VIEW).stage is DONE
     unsettled = of_quorum(cluster(node(1), node(2, unsettled=True)), VIEW)
-    assert (unsettled.stage, unsettled.waits_for) == (PENDING, "NODE2 to act by the present quorum alone")
+    assert (unsettled.stage, unsettled.waits_for) == (PENDING, "NODE2 to switch to the new quorum")
 
 
 def test_combined_stage_is_pending_while_any_operation_is_pending():

@@ -31,7 +31,7 @@ def test_unready_node_is_the_last_choice():
     assert owners == {"SQL": "NODE3"}, "a group that may not start is better off than one that nobody has"
     assert answer.doubts == ("SQL: NODE3 is not ready for APP: there is no program sqld.",)
     said = [each.words for each in explain_group(doubting(HEALTHY, N3), SQL, now_ms=NOW_MS).candidates]
-    assert any("NODE3 can take it as the last resort: NODE3 is not ready for APP" in words for words in said), said
+    assert any("NODE3 can take it as a last resort: NODE3 is not ready for APP" in words for words in said), said
 
 
 def test_healthy_cluster_tolerates_a_node_failure():
@@ -47,7 +47,7 @@ def test_problems_name_the_node_whose_failure_is_not_tolerated():
 
     bound = cluster(group("SQL", 1), resource("APP", "SQL", possible_owners=(N1,)))
     said = tolerates_node_failure(bound, now_ms=NOW_MS)
-    assert len(said.because) == 1 and said.because[0].startswith("Without NODE1, nobody could take SQL: "), said
+    assert len(said.because) == 1 and said.because[0].startswith("Without NODE1, no node could take SQL: "), said
 
     said = tolerates_node_failure(doubting(HEALTHY, N2, N3), now_ms=NOW_MS)
     assert len(said.because) == 1 and "NODE3 is not ready for APP" in said.because[0], said

@@ -48,15 +48,15 @@ def test_rejection_names_the_first_reason_that_applies(fields: dict[str, bool], 
 
 
 def test_evicted_node_is_rejected_by_number() -> None:
-    assert rejection(cluster(), [], NodeId(9)) == "node 9 is no member of the cluster"
+    assert rejection(cluster(), [], NodeId(9)) == "node 9 is not a member of the cluster"
 
 
 def test_rejection_names_the_first_resource_that_excludes_the_node() -> None:
     resources = [resource("DISK", "SQL"), resource("APP", "SQL", 1, 3), resource("IP", "SQL", 1)]
 
     assert rejection(cluster(), resources, N1) is None
-    assert rejection(cluster(), resources, N2) == "NODE2 is no possible owner of APP"
-    assert rejection(cluster(), resources, N3) == "NODE3 is no possible owner of IP"
+    assert rejection(cluster(), resources, N2) == "NODE2 is not a possible owner of APP"
+    assert rejection(cluster(), resources, N3) == "NODE3 is not a possible owner of IP"
 
 
 def test_paused_node_can_be_allowed() -> None:

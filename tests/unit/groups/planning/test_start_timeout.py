@@ -67,7 +67,7 @@ def test_overdue_group_moves_to_the_next_healthy_node_as_a_failover() -> None:
     (move,) = move_unstarted(config, [SQL], unfit={N2: "NODE2 cannot act"}, wall_ms=NOW_MS)
 
     assert (move.to, move.cause, move.epoch) == (N3, MoveCause.RESOURCE_FAILURE, 1)
-    assert "NODE1 has not begun it" in move.because
+    assert "NODE1 did not start it" in move.because
     often = waiting(failovers=(NOW_MS - 1_000,), failover_threshold=1)
     assert move_unstarted(often, [SQL], unfit={}, wall_ms=NOW_MS) == ()
     assert move_unstarted(config, [SQL], unfit={N2: "x", N3: "y"}, wall_ms=NOW_MS) == ()

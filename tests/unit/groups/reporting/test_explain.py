@@ -39,17 +39,17 @@ def test_owned_group_shows_owner_candidates_next_owner_and_policies() -> None:
     assert [(each.node, each.able, each.words) for each in answer.candidates] == [
         ("NODE3", True, "NODE3 owns it (preferred owner 1 of 2)"),
         ("NODE4", False, "NODE4 is paused (preferred owner 2 of 2)"),
-        ("NODE1", True, "NODE1 can take it, but hosts ERP, which it keeps apart from"),
+        ("NODE1", True, "NODE1 can take it, but hosts ERP (anti-affinity)"),
         ("NODE2", True, "NODE2 can take it"),
     ]
     assert answer.next == (
-        "If a resource fails for good, the group goes to NODE2: NODE2 is the next node that can take it; NODE4 is"
-        " paused; NODE1 hosts ERP, which SQL keeps apart from."
+        "If a resource exhausts its restarts, the group fails over to NODE2: NODE2 is the next node that can take"
+        " it; NODE4 is paused; NODE1 hosts ERP, which has anti-affinity with SQL."
     )
     assert answer.policies == (
         "Failover: 0 of 10 failovers used in the last 6 h.",
         "Failback: off (AutoFailbackType is 0).",
-        "Keeps apart, where it can, from ERP (NODE1).",
+        "Anti-affinity: avoids the nodes of ERP (NODE1) if possible.",
     )
 
 
@@ -60,15 +60,15 @@ def test_blocked_group_shows_the_planners_reason() -> None:
 
     answer = explained(config)
 
-    assert answer.owner == "Nobody owns SQL; NODE1 had it last."
+    assert answer.owner == "SQL has no owner; its last owner was NODE1."
     assert answer.because == "NODE1 went down: it is silent."
-    assert answer.next == "It waits: no node can take it: NODE1 is down."
+    assert answer.next == "It is blocked: no node can take it: NODE1 is down."
 
 
 def test_unowned_group_shows_its_next_owner() -> None:
     answer = explained(cluster(group("SQL", None, 2)))
 
-    assert answer.owner == "Nobody owns SQL."
+    assert answer.owner == "SQL has no owner."
     assert answer.next == (
         "It goes to NODE2: the group was created; NODE2 is the first preferred owner that can take it."
     )
@@ -78,71 +78,76 @@ def test_moving_group_shows_target_and_reason() -> None:
     moving = Move(to=N3, cause=MoveCause.ADMIN, because="ada moved it")
 
     assert explained(cluster(group("SQL", 1, move=moving))).owner == (
-        "NODE1 owns SQL, which is on its way to NODE3: ada moved it."
+        "NODE1 owns SQL, which is moving to NODE3: ada moved it."
     )
 
 
 def test_group_without_another_node_stays_after_a_failure() -> None:
     assert explained(cluster(node(1), group("SQL", 1))).next == (
-        "If a resource fails for good, the group stays: there is no other node."
+        "If a resource exhausts its restarts, the group stays: there is no other node."
     )
 
 
 def test_reached_failover_threshold_matches_the_simulation() -> None:
     config = cluster(group("SQL", 1, failover_threshold=1, failovers=(NOW_MS,)), resource("APP", "SQL"))
     answer = explained(config)
-    used = "1 of 1 failovers used in the last 6 h; the next one is possible from 12:05 on"
+    used = "1 of 1 failovers used in the last 6 h; the next one is allowed at 12:05"
 
-    assert answer.next == f"If a resource fails for good, the group stays and tries it again: {used}."
-    assert answer.policies[0] == f"Failover: not now, {used}."
+    assert answer.next == f"If a resource exhausts its restarts, the group stays and retries it: {used}."
+    assert answer.policies[0] == f"Failover: not allowed now; {used}."
     assert not simulate(config, ResourceFails(resource=APP), now_ms=NOW_MS).changes
 
 
 def test_failover_beyond_the_threshold_is_allowed_after_a_long_delay() -> None:
     answer = explained(cluster(group("SQL", 1, failover_threshold=1, failovers=(NOW_MS - 3_000_000,))))
 
-    assert answer.next.startswith("If a resource fails for good and nothing else of the group runs, the group goes to ")
+    assert answer.next.startswith(
+        "If a resource exhausts its restarts and nothing else in the group is running, the group fails over to "
+    )
     assert answer.policies[0] == "Failover: 1 of 1 failovers used in the last 6 h."
 
 
 def test_threshold_zero_allows_no_failover() -> None:
     answer = explained(cluster(group("SQL", 1, failover_threshold=0)))
 
-    assert answer.policies[0] == "Failover: not now, 0 of 0 failovers used in the last 6 h (FailoverThreshold is 0)."
+    assert (
+        answer.policies[0]
+        == "Failover: not allowed now; 0 of 0 failovers used in the last 6 h (FailoverThreshold is 0)."
+    )
 
 
 def test_halted_group_shows_its_retry_time() -> None:
     """Only earlier releases halt a group."""
     answer = explained(cluster(group("SQL", 1, halted=True, failover_threshold=1, failovers=(NOW_MS,))))
 
-    assert answer.policies[1] == "It failed over too often and is kept offline; it is tried again at 12:05."
+    assert answer.policies[1] == "It failed over too often and is kept offline; it will be retried at 12:05."
 
 
 def test_pending_failover_request_is_shown() -> None:
     wish = FailoverRequest(resource=APP, because="APP failed", at_ms=NOW_MS)
 
-    assert "A failover is asked for: APP failed." in explained(cluster(group("SQL", 1, failover=wish))).policies
+    assert "A failover was requested: APP failed." in explained(cluster(group("SQL", 1, failover=wish))).policies
     waits = group("SQL", 1, failover=wish, failovers=(NOW_MS - 600, NOW_MS - 500))
-    assert "A failover is asked for: APP failed; it waits for 2 s." in explained(cluster(waits)).policies
+    assert "A failover was requested: APP failed; it is delayed for 2 s." in explained(cluster(waits)).policies
 
 
 @pytest.mark.parametrize(
     ("fields", "words"),
     [
-        ({}, "Failback: never, since the group has no preferred owners."),
-        ({"preferred_owners": (N3,)}, "Failback: after 10 s, when a node comes up that it prefers to its owner."),
+        ({}, "Failback: never, because the group has no preferred owners."),
+        ({"preferred_owners": (N3,)}, "Failback: after 10 s, when a more preferred owner comes up."),
         (
             {"preferred_owners": (N3,), "failback_delay_s": 0},
-            "Failback: at once, when a node comes up that it prefers to its owner.",
+            "Failback: immediately, when a more preferred owner comes up.",
         ),
         (
             {"preferred_owners": (N3,), "failback_window_start_h": 22, "failback_window_end_h": 6},
-            "Failback: between 22:00 and 06:00, when a node comes up that it prefers to its owner.",
+            "Failback: between 22:00 and 06:00, when a more preferred owner comes up.",
         ),
         (
             {"preferred_owners": (N3,), "moved_by_hand": True},
-            "Failback: after 10 s, when a node comes up that it prefers to its owner; not now, since an administrator"
-            " put the group where it is.",
+            "Failback: after 10 s, when a more preferred owner comes up; suspended, because an administrator moved "
+            "the group.",
         ),
     ],
     ids=["no list", "delay", "at once", "window", "by hand"],
@@ -155,8 +160,8 @@ def test_failback_delay_shows_uptime_failures_and_remaining_time() -> None:
     config = cluster(group("SQL", 1, 3, auto_failback=True, homecoming=True))
 
     assert explain_group(config, SQL, now_ms=NOW_MS, uptimes={N3: NodeUptime(up_ms=9_900, losses=2)}).policies[-1] == (
-        "NODE3 can take it again and is preferred to NODE1, but has been up for 9 s only and was lost 2 times lately;"
-        " failback waits for 31 s more."
+        "NODE3 can take it again and is preferred to NODE1, but has been up for only 9 s and has failed 2 times "
+        "recently; failback waits another 31 s."
     )
 
 
@@ -188,14 +193,14 @@ def test_parallel_group_shows_instances_spare_nodes_and_failover_counts() -> Non
     answer = explain_group(parallel(1, 3), WEB, now_ms=NOW_MS)
 
     assert answer.owner == "WEB runs in 2 instances: WEB#1 on NODE1, WEB#2 on NODE3."
-    assert answer.because == "One instance on a node: 4 possible owners, at most 2 (MaxInstances)."
+    assert answer.because == "One instance per node: 4 possible owners, at most 2 (MaxInstances)."
     assert [(each.able, each.words) for each in answer.candidates] == [
         (True, "NODE1 has WEB#1"),
         (True, "NODE2 can take an instance"),
         (True, "NODE3 has WEB#2"),
         (False, "NODE4 is paused"),
     ]
-    assert answer.next == "An instance that fails for good, or whose node dies, goes to a spare node: NODE2."
+    assert answer.next == "An instance that exhausts its restarts, or whose node fails, moves to a spare node: NODE2."
     assert answer.policies == (
         "WEB#1: 0 of 10 failovers used in the last 6 h.",
         "WEB#2: 0 of 10 failovers used in the last 6 h.",
@@ -208,32 +213,32 @@ def test_instance_is_explained_like_a_group() -> None:
     config = parallel(1, 3, anti_affinity=("web",))
     answer = explain_group(config, config.instances_of(WEB)[0].id, now_ms=NOW_MS)
 
-    assert (False, "NODE3 has WEB#2 already") in [(each.able, each.words) for each in answer.candidates]
+    assert (False, "NODE3 already has WEB#2") in [(each.able, each.words) for each in answer.candidates]
     assert answer.next == (
-        "If a resource fails for good, the group goes to NODE2: NODE2 is the only other node that can take it; NODE3"
-        " has WEB#2 already; NODE4 is paused."
+        "If a resource exhausts its restarts, the group fails over to NODE2: NODE2 is the only other node that "
+        "can take it; NODE3 already has WEB#2; NODE4 is paused."
     )
-    assert not any("Keeps apart" in each for each in answer.policies)
+    assert not any("Anti-affinity" in each for each in answer.policies)
 
 
 def test_parallel_group_without_a_spare_node_shows_the_waiting_instance() -> None:
     answer = explain_group(parallel(1, 2, 3, None), WEB, now_ms=NOW_MS)
 
-    assert answer.owner.endswith("WEB#3 on NODE3, WEB#4 nowhere.")
+    assert answer.owner.endswith("WEB#3 on NODE3, WEB#4 without an owner.")
     assert answer.next == (
-        "There is no spare node: an instance that fails for good stays, and that of a node that dies waits."
+        "There is no spare node: an instance that exhausts its restarts stays, and one whose node fails has to wait."
     )
 
 
 def test_group_changing_to_or_from_parallel_is_explained() -> None:
     owned = cluster(group("WEB", 2, group_type="parallel"), resource("SITE", "WEB"))
     assert explain_group(owned, WEB, now_ms=NOW_MS).owner == (
-        "NODE2 still owns WEB, which has instances when it has let it go."
+        "NODE2 still owns WEB; its instances are created after it is released."
     )
     empty = cluster(group("WEB", group_type="parallel"))
     assert "has no resources" in explain_group(empty, WEB, now_ms=NOW_MS).owner
     running = parallel(1, 2)
     former = with_groups(running, [replace(running.groups[WEB], group_type="failover")])
     assert explain_group(former, WEB, now_ms=NOW_MS).because == (
-        "It is to run on one node from now on; its instances end first."
+        "It is changing to a failover group; its instances are stopped first."
     )

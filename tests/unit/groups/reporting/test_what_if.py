@@ -40,8 +40,8 @@ def ask(hypothesis: Hypothesis, config: Config = HEALTHY) -> WhatIf:
 def test_node_failure_moves_only_its_groups() -> None:
     answer = ask(NodeDies(node=N1))
 
-    assert answer.event == "Node NODE1 dies."
-    assert answer.quorum == "2 of 3 voters would be up, 2 are needed: the cluster goes on."
+    assert answer.event == "Node NODE1 fails."
+    assert answer.quorum == "2 of 3 voters would be up, 2 are needed: the cluster keeps quorum."
     assert answer.steps == (
         "Node NODE1 went down: it was switched off.",
         "Group SQL moved from NODE1 to NODE3: NODE1 went down; NODE3 is the next preferred owner that can take it.",
@@ -57,7 +57,7 @@ def test_with_a_quorum_disk_one_node_is_enough() -> None:
 
     answer = ask(NodeDies(node=N1), config)
 
-    assert answer.quorum == "1 of 3 nodes would be up; the cluster goes on with the quorum disk."
+    assert answer.quorum == "1 of 3 nodes would be up; the cluster keeps quorum with the quorum disk."
     assert [(each.group, each.after) for each in answer.changes] == [("SQL", "NODE2")]
 
 
@@ -84,8 +84,8 @@ def test_blocked_group_is_reported_with_all_reasons() -> None:
 
     assert answer.changes == (OwnerChange(group="SQL", before="NODE1", after=None),)
     assert answer.blocked == (
-        "SQL: no node can take it: NODE1 is down; NODE2 is no possible owner of APP; NODE3 is no possible owner of"
-        " APP.",
+        "SQL: no node can take it: NODE1 is down; NODE2 is not a possible owner of APP; NODE3 is not a possible "
+        "owner of APP.",
     )
 
 
@@ -156,7 +156,7 @@ def test_denied_failover_is_reported_with_its_reason() -> None:
 
     assert answer.changes == ()
     assert answer.steps[-1] == (
-        "Group SQL stays on NODE1: APP failed; but 1 of 1 failovers used in the last 6 h; it is tried again there."
+        "Group SQL stays on NODE1: APP failed; but 1 of 1 failovers used in the last 6 h; it will be retried there."
     )
 
 
@@ -165,20 +165,20 @@ def test_simulation_continues_after_a_delayed_failover() -> None:
 
     answer = ask(ResourceFails(resource=APP), config)
 
-    assert answer.steps[1] == "The next failover waits for 4 s."
+    assert answer.steps[1] == "The next failover is delayed for 4 s."
     assert [change.before for change in answer.changes] == ["NODE1"]
 
 
 @pytest.mark.parametrize(
     ("hypothesis", "obstacle"),
     [
-        (NodeDies(node=N3), "NODE3 is down already."),
-        (NodeReturns(node=N1), "NODE1 is up already."),
-        (NodeReturns(node=N2), "NODE2 is paused already."),
-        (NodePaused(node=N2), "NODE2 is paused already."),
-        (GroupMoved(group=SQL, to=N1), "NODE1 owns SQL already."),
-        (ResourceFails(resource=SITE), "Nobody owns group WEB now, so nothing of it can fail."),
-        (ResourceFails(resource=APP), "APP is to be offline, so it cannot fail."),
+        (NodeDies(node=N3), "NODE3 is already down."),
+        (NodeReturns(node=N1), "NODE1 is already up."),
+        (NodeReturns(node=N2), "NODE2 is already paused."),
+        (NodePaused(node=N2), "NODE2 is already paused."),
+        (GroupMoved(group=SQL, to=N1), "NODE1 already owns SQL."),
+        (ResourceFails(resource=SITE), "Group WEB has no owner, so none of its resources can fail."),
+        (ResourceFails(resource=APP), "APP is set to be offline, so it cannot fail."),
     ],
     ids=lambda each: type(each).__name__ if not isinstance(each, str) else "",
 )
@@ -215,6 +215,6 @@ def test_half_of_the_voters_hold_quorum_with_an_open_witness() -> None:
     witness = Witness(path="/mnt/witness", token="0" * 16, opened=3)
 
     assert "no node would hold quorum" in ask(NodeDies(node=N1), config).quorum
-    assert "if the witness is reached" in ask(NodeDies(node=N1), replace(config, witness=witness)).quorum
+    assert "if this half reaches the witness" in ask(NodeDies(node=N1), replace(config, witness=witness)).quorum
     closed = replace(witness, opened=2)
     assert "no node would hold quorum" in ask(NodeDies(node=N1), replace(config, witness=closed)).quorum

@@ -189,7 +189,7 @@ def test_state_is_kept_when_rules_change() -> None:
     """An unchanged probe keeps its state. A changed probe restarts from the rule's current state."""
     health = ProbeHealth()
     health.watch([rule("probe=tcp")], 0)
-    assert "no probe has ended yet" == health.failure(WEB)
+    assert "no probe has finished yet" == health.failure(WEB)
     health.begin(0)
     health.finish(WEB, "")
 

@@ -231,7 +231,7 @@ def test_one_way_heartbeat_loss_is_reported() -> None:
     wire.run(2_000)
     for number in (2, 3):
         (sentence,) = wire.hosts[number].view(wire.now_ms).stall_reports
-        assert sentence.startswith("Host 1 does not hear host 3")
+        assert sentence.startswith("Host 1 receives no heartbeats from host 3")
     assert (wire.owned(1), wire.owned(2), wire.owned(3)) == (20, 20, 20)
     wire.lost = None
     wire.run(200)
@@ -456,6 +456,6 @@ def test_history_records_states_and_reasons() -> None:
     view = wire.hosts[1].view(wire.now_ms)
 
     assert [line.state for line in view.history] == ["converging", "converged", "converging", "converged"]
-    assert view.history[2].because == "host 2 left or cannot be heard"
+    assert view.history[2].because == "host 2 left or became unreachable"
     assert view.history[3].hosts == (1,)
     assert view.convergences == 2
