@@ -73,7 +73,7 @@ class Progress:
     why: str
     """A sentence that describes the object's state."""
     waits_for: str = ""
-    """What a pending operation is waiting for."""
+    """The condition that a pending operation is waiting for."""
 
 
 def of_group(config: Config, view: LiveView, group: Group, operation: Operation) -> Progress:

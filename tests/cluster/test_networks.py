@@ -135,7 +135,7 @@ def test_the_history_says_why(cluster: Cluster) -> None:
     assert f"NODE1 has lost {PUBLIC} (NODE1 reaches nobody on {PUBLIC}, where others reach each other)" in told
     assert f"The interface of node NODE1 on network {PUBLIC} failed" in told
     explained = cluster.command("explain", "WEB", on=second)
-    assert f"NODE1 can take it as the last resort: NODE1 has lost {PUBLIC}" in explained
+    assert f"NODE1 can take it as a last resort: NODE1 has lost {PUBLIC}" in explained
 
     first.heal(0)
     everything_works(cluster)

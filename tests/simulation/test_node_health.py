@@ -138,7 +138,7 @@ def test_a_group_that_its_owner_does_not_begin_is_taken_back(world: World) -> No
     world.run_until(lambda: world.config.groups[group].owned == world.node(name).id)
     world.run_until(lambda: world.online_on(group) not in (None, name), limit_ms=60_000)
 
-    assert "has not begun it" in world.config.groups[group].placed_because
+    assert "did not start it" in world.config.groups[group].placed_because
 
 
 @with_the_real_log

@@ -42,7 +42,7 @@ OPTIONS: Final = ("probe", "interval", "limit", "fall", "rise")
 
 @unique
 class ProbeKind(Enum):
-    """What a probe checks."""
+    """The kind of check that a probe makes."""
 
     TCP = "tcp"
     """The connection is accepted. Note that the kernel also accepts connections for a hung server."""

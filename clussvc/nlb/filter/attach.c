@@ -192,12 +192,12 @@ load_program_or_say(const int maps[MAP_COUNT])
         number = errno;
         if (program < 0) {
             size_t length = strlen(log), from = length > 1500 ? length - 1500 : 0;
-            PyErr_Format(PyExc_OSError, "the kernel refuses the filter's program: %s; its verifier says: %s",
+            PyErr_Format(PyExc_OSError, "the kernel refuses the filter's program: %s; verifier output: %s",
                          strerror(number), log + from);
         }
     } else {
         errno = number;
-        refuse("the kernel does not load the filter's program");
+        refuse("cannot load the filter program");
     }
     free(log);
     return program;
@@ -244,7 +244,7 @@ program_init(PyObject *object, PyObject *args, PyObject *kwargs)
     if (!PyArg_ParseTupleAndKeywords(args, kwargs, "I|O", names, &open_sets, &sharing))
         return -1;
     if (self->program >= 0) {
-        PyErr_SetString(PyExc_ValueError, "the program is loaded already");
+        PyErr_SetString(PyExc_ValueError, "the program is already loaded");
         return -1;
     }
     if (sharing != Py_None &&
@@ -254,7 +254,7 @@ program_init(PyObject *object, PyObject *args, PyObject *kwargs)
     }
     if (open_sets < 1 || open_sets > NLB_OPEN_SETS_MAX ||
         (sharing != Py_None && ((Program *)sharing)->set_counts[NLB_FLOWS_OPEN] != open_sets)) {
-        PyErr_SetString(PyExc_ValueError, "open_sets must be in 1..131072, and those of what is shared");
+        PyErr_SetString(PyExc_ValueError, "open_sets must be in 1..131072, and equal that of the shared program");
         return -1;
     }
 #if __BYTE_ORDER__ != __ORDER_LITTLE_ENDIAN__
@@ -300,7 +300,7 @@ program_init(PyObject *object, PyObject *args, PyObject *kwargs)
         failed |= maps[which] < 0;
     self->table = template;
     if (failed) {
-        refuse("the kernel makes no maps for the filter");
+        refuse("cannot create the BPF maps");
         program_close_all(self);
         return -1;
     }
@@ -345,7 +345,7 @@ program_load(PyObject *object, PyObject *value)
         result = update_map(self->maps[MAP_TABLES], &zero, &made);
     Py_END_ALLOW_THREADS
     if (result < 0) {
-        refuse("the kernel does not take the filter's new table");
+        refuse("cannot load the new filter table");
         close_fd(&made);
         return NULL;
     }
@@ -367,7 +367,7 @@ program_keep_until(PyObject *object, PyObject *args)
     uint32_t zero = 0;
     uint64_t until = ticks;
     if (update_map(self->maps[MAP_UNTIL], &zero, &until) < 0)
-        return refuse("the kernel does not take the filter's deadman");
+        return refuse("cannot set the deadman timer");
     Py_RETURN_NONE;
 }
 
@@ -380,7 +380,7 @@ program_attach(PyObject *object, PyObject *args)
     if (!PyArg_ParseTuple(args, "Ip", &interface, &native) || !is_open(self))
         return NULL;
     if (self->link >= 0) {
-        PyErr_SetString(PyExc_ValueError, "the program is attached already");
+        PyErr_SetString(PyExc_ValueError, "the program is already attached");
         return NULL;
     }
     union bpf_attr attributes;
@@ -391,7 +391,7 @@ program_attach(PyObject *object, PyObject *args)
     attributes.link_create.flags = native ? XDP_NATIVE : XDP_GENERIC;
     self->link = bpf(BPF_LINK_CREATE, &attributes);
     if (self->link < 0)
-        return refuse("the kernel does not attach the filter");
+        return refuse("cannot attach the filter");
     Py_RETURN_NONE;
 }
 
@@ -426,7 +426,7 @@ program_interface(PyObject *object, PyObject *unused)
         attributes.info.info_len = sizeof info;
         attributes.info.info = address_of(&info);
         if (bpf(BPF_OBJ_GET_INFO_BY_FD, &attributes) < 0)
-            return refuse("the kernel does not tell of the filter's link");
+            return refuse("cannot query the BPF link");
     }
     return PyLong_FromUnsignedLong(self->link < 0 ? 0 : info.xdp.ifindex);
 }
@@ -442,7 +442,7 @@ program_info(int program)
     attributes.info.info_len = sizeof info;
     attributes.info.info = address_of(&info);
     if (bpf(BPF_OBJ_GET_INFO_BY_FD, &attributes) < 0)
-        return refuse("the kernel does not tell of a program");
+        return refuse("cannot query the BPF program");
     info.name[sizeof info.name - 1] = '\0';
     return Py_BuildValue("Isb", info.id, info.name, (unsigned char)(info.jited_prog_len != 0));
 }
@@ -466,7 +466,7 @@ program_name_of(PyObject *object, PyObject *args)
     attributes.prog_id = id;
     int program = bpf(BPF_PROG_GET_FD_BY_ID, &attributes);
     if (program < 0)
-        return refuse("the kernel does not tell of a program");
+        return refuse("cannot query the BPF program");
     PyObject *result = program_info(program);
     close_fd(&program);
     return result;
@@ -676,7 +676,7 @@ program_test_run(PyObject *object, PyObject *args)
     Py_END_ALLOW_THREADS
     PyBuffer_Release(&frame);
     if (result < 0)
-        return refuse("the kernel does not run the filter for a test");
+        return refuse("cannot test-run the filter");
     uint32_t length = attributes.test.data_size_out < sizeof out ? attributes.test.data_size_out : sizeof out;
     return Py_BuildValue("IIy#", attributes.test.retval, attributes.test.duration, (const char *)out,
                          (Py_ssize_t)length);
@@ -737,10 +737,10 @@ program_ticks(PyObject *object, PyObject *unused)
 }
 
 static PyMethodDef program_methods[] = {
-    {"load", program_load, METH_O, "load(table): replace the table; afterwards no packet meets the old one."},
+    {"load", program_load, METH_O, "load(table): replace the table; afterwards no packet sees the old one."},
     {"attach", program_attach, METH_VARARGS, "attach(interface's index, native)"},
     {"detach", program_detach, METH_NOARGS, "detach(): harmless when not attached."},
-    {"close", program_close, METH_NOARGS, "close(): detach, and give everything back."},
+    {"close", program_close, METH_NOARGS, "close(): detach, and free all kernel objects."},
     {"interface", program_interface, METH_NOARGS, "interface() -> index it is attached to; 0: none."},
     {"identity", program_identity, METH_NOARGS, "identity() -> (id, name, compiled to machine code) in the kernel."},
     {"identity_of", program_name_of, METH_VARARGS | METH_STATIC,

@@ -121,7 +121,7 @@ class Handover:
         self._contested: list[int] = []
         """Own buckets that another host also serves with a weaker claim. It yields them on receiving a heartbeat."""
         self._taken: Claims | None = None
-        """The buckets in which the filter was last told to accept new connections, under the adopted rules."""
+        """The buckets in which the filter's last table accepts new connections, under the adopted rules."""
         self._reports_from = 0
         """A connection report is valid only if it was made under the table with this number or a later one."""
 

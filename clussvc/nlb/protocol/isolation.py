@@ -16,7 +16,7 @@ periods before the others can declare it dead.
 
 
 class IsolationDetector:
-    """What one host knows about its own connectivity. Times are those of its convergence machine."""
+    """One host's knowledge of its own connectivity. Times are those of its convergence machine."""
 
     def __init__(self) -> None:
         self.nodes_up: frozenset[HostId] | None = None

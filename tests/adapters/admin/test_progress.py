@@ -58,7 +58,7 @@ def test_a_failure_is_final_only_after_it_persists(place, local, group):
     assert (looks["progress"], looks["final"]) == ("failed", False)
     assert (stands["progress"], stands["final"]) == ("failed", True)
     assert time.monotonic() - begun_s >= FAILURE_STANDS_MS / 1_000
-    assert stands["why"] == "In group 'G' on NODE1 failed: R (it was told to fail)."
+    assert stands["why"] == "Group 'G' on NODE1 has failed resources: R (it was told to fail)."
 
 
 def test_a_deleted_group_is_skipped_unless_it_is_the_only_one(place, local, group):

@@ -149,7 +149,7 @@ def test_a_host_that_the_switch_lets_nothing_through_to_leaves(farm: Farm) -> No
         eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "the others take all")
         assert {"NODE1", "NODE2"} == set(farm.answers(200))
         (here,) = (host for host in farm.status(farm.lab[3])["hosts"] if host["node"] == "NODE3")
-        assert "it may be deaf" in here["because"], here
+        assert "it may be isolated" in here["because"], here
     finally:
         let_through("on")
     farm.wait_converged(*HOSTS)
