@@ -90,16 +90,14 @@ def parse_yaml(text: str) -> dict[str, Any]:
     except yaml.MarkedYAMLError as problem:
         raise ValueError(_describe_error(problem, text.splitlines())) from None
     except (yaml.YAMLError, RecursionError) as problem:
-        raise ValueError(" ".join(str(problem).split())[:200] or "it is nested too deep") from None
+        raise ValueError(" ".join(str(problem).split())[:200] or "it is nested too deeply") from None
     if not isinstance(node, yaml.MappingNode):
-        raise ValueError(
-            _odd_space(text.splitlines(), 0) or "it has no sections; 'cluster /export' shows how such a file looks"
-        )
+        raise ValueError(_odd_space(text.splitlines(), 0) or "it has no sections; 'cluster /export' shows the format")
     reader = _Reader(max(VALUES_MAX, len(text)))
     try:
         found = reader.value(node)
     except RecursionError:
-        raise ValueError("it refers to itself, or is nested too deep") from None
+        raise ValueError("it refers to itself, or is nested too deeply") from None
     assert isinstance(found, dict)
     return found
 
@@ -112,7 +110,7 @@ def _describe_error(problem: yaml.MarkedYAMLError, lines: list[str]) -> str:
     around = lines[first : line + 1]
     why = problem.problem or problem.context or ""
     if any("\t" in each[: len(each) - len(each.lstrip())] for each in around):
-        why = "a tab stands where YAML wants blanks; put blanks in its place"
+        why = "it is indented with a tab; YAML requires spaces"
     elif odd := _odd_space(around, first):
         return odd
     elif any(re.search(r"[:-] +\*\s*(#.*)?$", each) for each in around):
@@ -150,7 +148,7 @@ class _Reader:
         if isinstance(node, yaml.SequenceNode):
             items = [self.value(each) for each in node.value]
             if any(isinstance(each, (dict, list)) for each in items):
-                raise ValueError(f"line {line}: a list holds single values here")
+                raise ValueError(f"line {line}: list items must be single values")
             return ["" if each is None else str(each) for each in items]
         assert isinstance(node, yaml.ScalarNode)
         text = str(node.value)
@@ -172,9 +170,9 @@ class _Reader:
             if not isinstance(key, yaml.ScalarNode):
                 raise ValueError(f"line {line}: a name is expected before the colon")
             if key.value == "<<" and key.style not in _QUOTED:
-                raise ValueError(f"line {line}: '<<' is not understood here; write the lines out")
+                raise ValueError(f"line {line}: merge keys ('<<') are not supported; write the entries out")
             if key.value.casefold() in folded:
-                raise ValueError(f"line {line}: {key.value!r} stands there a second time")
+                raise ValueError(f"line {line}: {key.value!r} appears twice")
             if key.style not in _QUOTED and (odd := _odd_space([key.value], line - 1)):
                 raise ValueError(odd)
             folded.add(key.value.casefold())

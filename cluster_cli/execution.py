@@ -149,7 +149,9 @@ def _outcome(invocation: Invocation, session: Session) -> render.Screen | Report
     except ClusterError as error:
         report = report_of_error(error)
     if session.request and report.code in ("outcome-unknown", "connection-lost"):
-        return replace(report, message=f"{report.message}\nAny node can tell: cluster /outcome:{session.request}")
+        return replace(
+            report, message=f"{report.message}\nCheck the outcome on any node with: cluster /outcome:{session.request}"
+        )
     if report.code == "unknown-cluster" and (near := suggestion(session.target or "", OBJECT_WORDS)):
         return replace(report, message=f"{report.message}\nOr {near}")
     return report
@@ -158,7 +160,7 @@ def _outcome(invocation: Invocation, session: Session) -> render.Screen | Report
 def _run_on_several(invocation: Invocation, sessions: Sequence[Session]) -> render.Screen | Report:
     """Run the command on each cluster in turn, even after a failure. The status is that of the first failure."""
     if invocation.object == "monitor" or any(map(invocation.has, _SINGLE_CLUSTER_OPTIONS)):
-        return Report(code="bad-syntax", status=BAD_SYNTAX, message="Give this command to one cluster at a time.")
+        return Report(code="bad-syntax", status=BAD_SYNTAX, message="Run this command on one cluster at a time.")
     data, status = {}, 0
     for session in sessions:
         if not session.json:

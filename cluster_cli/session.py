@@ -86,7 +86,9 @@ class Session:
 
     def _require(self, object_: str) -> None:
         if object_ in ("Insight", "Upkeep") and not self.has_insight:
-            raise Failed(50, "The node that was asked has an earlier release, which cannot say that.", "not-supported")
+            raise Failed(
+                50, "The answering node runs an earlier release, which does not support this command.", "not-supported"
+            )
 
     @property
     def has_insight(self) -> bool:
@@ -123,7 +125,7 @@ class Session:
         except CommandRefused as refused:
             if not self.reason or "unexpected keyword argument 'reason'" not in refused.report.message:
                 raise
-            self.note("The node that was asked has an earlier release, which keeps no reason.")
+            self.note("The answering node runs an earlier release, which does not record reasons.")
             self.reason = ""
             change(*args, **kwargs)
 

@@ -56,7 +56,7 @@ def open_survey(host: str) -> Iterator[SurveyQuery]:
 @contextlib.contextmanager
 def _started(host: str, words: tuple[str, ...]) -> Iterator[subprocess.Popen[str]]:
     if host.startswith("-"):
-        raise Failed(87, f"{host!r} is no name of a machine.", "bad-argument")
+        raise Failed(87, f"{host!r} is not a valid host name.", "bad-argument")
     try:
         process = subprocess.Popen(
             [*shlex.split(os.environ.get("CLUSSVC_SSH") or SSH), host, shlex.join(words)],

@@ -53,7 +53,7 @@ class Transfers:
     def download(self, offset: object) -> Answer:
         """Return one chunk of the last large answer. Raises ClusterError."""
         if not isinstance(offset, int) or not 0 <= offset < len(self._answer):
-            raise ClusterError("bad-argument", "There is no such piece of an answer; repeat the request.")
+            raise ClusterError("bad-argument", "There is no such chunk of an answer; repeat the request.")
         chunk = self._answer[offset : offset + CHUNK_BYTES]
         if offset + CHUNK_BYTES >= len(self._answer):
             self._answer = b""
@@ -65,12 +65,14 @@ class Transfers:
             offset, text = given
             chunk = base64.b64decode(text, validate=True)
         except (TypeError, ValueError) as error:
-            raise ClusterError("bad-argument", "'upload' takes an offset and a piece in base64.") from error
+            raise ClusterError("bad-argument", "'upload' takes an offset and a base64 chunk.") from error
         if offset == 0:
             self._request.clear()
         if offset != len(self._request) or offset + len(chunk) > TRANSFER_BYTES_MAX:
             self._request.clear()
-            raise ClusterError("bad-argument", f"Send the pieces in order, {TRANSFER_BYTES_MAX} bytes at most in all.")
+            raise ClusterError(
+                "bad-argument", f"Send the chunks in order, at most {TRANSFER_BYTES_MAX} bytes in total."
+            )
         self._request += chunk
         return {"ok": None}
 

@@ -131,7 +131,7 @@ def _read_endpoints(path: Path) -> list[tuple[str, int]]:
         raise ClusterError("no-certificate", f"{path} cannot be read: {problem}.") from problem
     found = [target.rpartition(":") for target in targets if target]
     if not found:
-        raise ClusterError("no-certificate", f"{path} names no node; write one HOST:PORT in a line.")
+        raise ClusterError("no-certificate", f"{path} lists no nodes; write one HOST:PORT per line.")
     return [(host.strip("[]"), int(port)) for host, _, port in found]
 
 
@@ -153,12 +153,12 @@ def _require_name(client: ClusterClient, name: str, directory: Path) -> None:
         client.close()
         raise ClusterError(
             "unknown-cluster",
-            f"{directory}, which CLUSSVC_CERTS names, is for cluster {known!r}, not for {name!r}; nothing was done.",
+            f"{directory} (CLUSSVC_CERTS) is for cluster {known!r}, not for {name!r}; nothing was done.",
         )
 
 
 def _local_by_name(name: str, here: _UnixEndpoint, directory: Path, call_timeout_s: float) -> ClusterClient:
-    local = "no cluster service answers on this machine"
+    local = "the local cluster service is not running"
     try:
         client = ClusterClient([here], call_timeout_s)
     except ClusterError as problem:
@@ -169,11 +169,11 @@ def _local_by_name(name: str, here: _UnixEndpoint, directory: Path, call_timeout
         if known.casefold() == name.casefold():
             return client
         client.close()
-        local = f"the cluster of this machine is {known!r}"
+        local = f"this machine belongs to cluster {known!r}"
     raise ClusterError(
         "unknown-cluster",
-        f"Cluster {name!r} is not known here: {local}, and there is no certificate folder {directory}"
-        f" ('cluster admincert' on a member makes one).",
+        f"Cluster {name!r} is unknown: {local}, and there is no certificate directory {directory}. Run 'cluster "
+        "admincert' on a node to create one.",
     )
 
 
@@ -185,11 +185,11 @@ def _only_certificate_directory() -> Path:
     found = sorted(path for path in base.iterdir() if path.is_dir()) if base.is_dir() else []
     if len(found) == 1:
         return found[0]
-    how_many = "there is none" if not found else f"there are {len(found)}"
+    how_many = "no" if not found else f"{len(found)}"
     raise ClusterError(
         "no-certificate",
-        f"Which certificate is to be used? {how_many} in {base}; set CLUSSVC_CERTS to the folder that holds"
-        " certificate.pem, key.pem and ca.pem, or name the cluster instead of the address.",
+        f"Cannot choose a certificate: {base} has {how_many} certificate directories. Set CLUSSVC_CERTS to the "
+        "directory with certificate.pem, key.pem and ca.pem, or give the cluster's name instead of an address.",
     )
 
 
@@ -210,15 +210,15 @@ class _UnixEndpoint:
             connected.close()
             raise ClusterError(
                 "access-denied",
-                f"You may not use {self.path}; ask to become a member of the group clussvc, or use root.",
+                f"Permission denied for {self.path}. Run the command as root or as a member of the group clussvc.",
             ) from problem
         except OSError as problem:
             connected.close()
             raise ClusterError(
                 "service-not-running",
-                f"The cluster service of this machine does not answer at {self.path} ({problem.strerror or problem});"
-                " start it ('clussvc run', or 'systemctl start clussvc' where that is set up), or name a cluster to ask"
-                " another machine.",
+                f"The local cluster service does not answer at {self.path} ({problem.strerror or problem}). Start it "
+                "with 'systemctl start clussvc' or 'clussvc run', or give a cluster name to connect to another "
+                "machine.",
                 retryable=True,
             ) from problem
         return connected
@@ -251,8 +251,8 @@ class _TlsEndpoint:
         except (OSError, ssl.SSLError) as problem:
             raise ClusterError(
                 "no-certificate",
-                f"The certificate in {self.directory} cannot be used ({problem});"
-                " 'cluster admincert' on a member makes one.",
+                f"The certificate in {self.directory} cannot be used ({problem}). Run 'cluster admincert' on a node "
+                "to create a new one.",
             ) from problem
         where = f"{self.host}:{self.port}"
         try:
@@ -264,12 +264,14 @@ class _TlsEndpoint:
             wrapped = context.wrap_socket(plain)
         except OSError as problem:
             plain.close()
-            message = f"{where} did not prove to be a node of the cluster: {problem}."
+            message = f"{where} could not be verified as a node of the cluster: {problem}."
             raise ClusterError("cannot-connect", message, remote=True) from problem
         uris = subject_uris(wrapped.getpeercert())
         if not any(uri.startswith("clussvc://") and uri.split("/")[3:4] == ["node"] for uri in uris):
             wrapped.close()
-            message = f"{where} shows a certificate that is not a node's ({', '.join(uris) or 'no name'})."
+            message = (
+                f"{where} presented a certificate that is not a node certificate ({', '.join(uris) or 'no name'})."
+            )
             raise ClusterError("cannot-connect", message, remote=True)
         self.peer_certificate = wrapped.getpeercert(binary_form=True) or b""
         return wrapped
@@ -354,7 +356,7 @@ class ClusterClient:
                     raise
                 lost = True
                 if attempt == ATTEMPTS_MAX or time.monotonic() >= until_s:
-                    report = outcome_unknown(f"at last the answer was: {refused}") if undecided else refused.report
+                    report = outcome_unknown(f"the last answer was: {refused}") if undecided else refused.report
                     raise CommandRefused(report) from refused
             except ClusterError as problem:
                 if problem.code not in ("connection-lost", *(UNREACHABLE if lost else ())):
@@ -390,7 +392,7 @@ class ClusterClient:
             try:
                 answer = self.call("Cluster", "progress", operation, [*names], int(wait_s * 1_000))
             except AttributeError as problem:
-                raise ClusterError("older-release", f"The node has an earlier release: {problem}.") from problem
+                raise ClusterError("older-release", f"The node runs an earlier release: {problem}.") from problem
             if answer["final"] or time.monotonic() >= until_s:
                 return cast("Mapping[str, Any]", answer)
             # A service that is shutting down answers at once; do not spin.
@@ -404,7 +406,7 @@ class ClusterClient:
         """
         answer = self.call("EventStream", "poll", cursor, limit, wait_ms, **({"only": dict(only)} if only else {}))
         if answer.get("lost"):
-            self.notes.append(f"Some events after {cursor} are in no history any more.")
+            self.notes.append(f"Some events after {cursor} are no longer in the history of any node.")
         return answer["events"], answer["cursor"]
 
     def follow(
@@ -428,7 +430,7 @@ class ClusterClient:
 
     def _result(self, answer: Any) -> Any:
         if not isinstance(answer, dict):
-            raise ClusterError("bad-answer", "The cluster service gave an answer of an unknown form.", remote=True)
+            raise ClusterError("bad-answer", "The cluster service sent an answer in an unknown format.", remote=True)
         report = answer.get("report")
         if report is not None:
             raise CommandRefused(
@@ -489,7 +491,7 @@ class ClusterClient:
                 continue
             return self._wrap(object_, connected)
         if not problems:
-            raise ClusterError("no-certificate", "The certificate folder names no addresses of nodes.")
+            raise ClusterError("no-certificate", "The certificate directory lists no node addresses.")
         if len(problems) == 1:
             raise problems[0]
         message = "No node of the cluster answers: " + " ".join(problem.message for problem in problems)
@@ -503,8 +505,8 @@ class ClusterClient:
             connected.close()
             raise ClusterError(
                 "cannot-connect",
-                f"The cluster service closed the connection ({problem}): your certificate may be of another cluster,"
-                " or too many administrators are connected.",
+                f"The cluster service closed the connection ({problem}). Your certificate may belong to another "
+                "cluster, or too many administrators are connected.",
                 remote=True,
             ) from problem
         except BaseException:

@@ -154,9 +154,9 @@ def checked(document: Plain) -> Plain:
     found = _with_canonical_keys(document, known)
     for section, objects in found.items():
         if section not in known:
-            raise BadDocument(f"it has a section {section!r}; the sections are: {', '.join(known)}")
+            raise BadDocument(f"it has an unknown section {section!r}; the sections are: {', '.join(known)}")
         if objects is not None and not isinstance(objects, dict):
-            raise BadDocument(f"the section {section!r} names no objects; write one in a line, with a colon")
+            raise BadDocument(f"the section {section!r} must list objects, one per line, each name followed by a colon")
         if section == CLUSTER:
             found[section] = _with_canonical_keys(objects or {}, _KEYWORDS)
         else:
@@ -247,7 +247,8 @@ class _Planner:
             item = find(name)
             if item is None:
                 raise BadDocument(
-                    f"there is no {name!r} among the {section}, and a document cannot make one; remove it from the file"
+                    f"there is no {name!r} among the {section}, and a document cannot create one; remove it from the "
+                    "file"
                 )
             yield from self._values(SECTIONS[section], (name,), item, entry)
 
@@ -320,7 +321,7 @@ class _Planner:
             yield from (("Resource", "set_private", [name, given, []], {}) for given in later)
             return
         if entry.get(TYPE) and self._type(entry[TYPE]).casefold() != resource.type.casefold():
-            why = f"is of type {resource.type}; delete it before it can be made as {entry[TYPE]}"
+            why = f"is of type {resource.type}; delete it before creating it as {entry[TYPE]}"
             raise BadDocument(f"resource {name!r} {why}")
         home = self._config.groups[resource.group].name
         if home.casefold() != group.casefold():
@@ -386,7 +387,7 @@ class _Planner:
         for name, node in found:
             if node is None:
                 known = ", ".join(each.name for each in self._config.nodes.values())
-                raise BadDocument(f"{owner} names the node {name!r}; there are: {known}")
+                raise BadDocument(f"{owner} refers to the unknown node {name!r}; the nodes are: {known}")
         return tuple(node.id for _, node in found if node is not None)
 
     # --- values -------------------------------------------------------------------------------------------------------
@@ -512,7 +513,7 @@ def _assigned(name: str, value: object, *, private: bool = False) -> Assigned | 
     if value is None:
         return None
     if isinstance(value, dict):
-        raise BadDocument(f"{name} has lines of its own below it, where one value is expected")
+        raise BadDocument(f"{name} has nested entries where a single value is expected")
     parts = tuple(_texts(value) if private else _listed(value))
     text = ",".join(parts) if isinstance(value, (list, tuple)) else str(int(value) if value in (True, False) else value)
     kind = "multistring" if isinstance(value, (list, tuple)) else "dword" if isinstance(value, int) else "string"

@@ -55,10 +55,10 @@ def canonical_parameters(
             return bad_property(owner, typed[:255], _why_unknown(known, agent, node, typed, value))
         if isinstance(value, tuple) or any(mark in str(value) for mark in "\n\r\0"):
             # The agent would read a second parameter.
-            return bad_property(owner, typed[:255], "a parameter of an agent is one line")
+            return bad_property(owner, typed[:255], "an agent parameter must be a single line")
         same = {known.former.get(other, other): other for other in spelled}
         if value is not None and (twice := same.get(known.former.get(name, name))) and spelled[twice] is not None:
-            return bad_property(owner, typed[:255], f"{agent} takes it for the same as {twice}; give one of them")
+            return bad_property(owner, typed[:255], f"it is a synonym of {twice} for {agent}; give only one of them")
         spelled[name] = value
     return spelled
 
@@ -74,11 +74,14 @@ def _why_unknown(known: AgentParameters, agent: str, node: str, name: str, value
         return f"{agent} has no such parameter; it has {listed}"
     parameter = known.machine_parameter
     if not parameter:
-        return f"it is for Pacemaker; here a device belongs to one node, and {agent} needs nothing to find {node}"
+        return (
+            f"it is a Pacemaker parameter; here each device fences one node, and {agent} needs no parameter to "
+            f"find {node}"
+        )
     plugs = dict(entry.split(":", 1) for entry in str(value).replace(" ", ";").split(";") if ":" in entry)
     machine = next((plug for host, plug in plugs.items() if host.casefold() == node.casefold()), "")
-    machine = machine or f"what {node} is called there"
-    return f"it is for Pacemaker; here a device belongs to one node: give {parameter}={machine}"
+    machine = machine or f"the device's name for {node}"
+    return f"it is a Pacemaker parameter; here each device fences one node, so use {parameter}={machine}"
 
 
 def complete_parameters(
@@ -101,7 +104,7 @@ def check_parameters(
     parameters = {name: value for name, value in given.items() if value is not None}
     missing = known.required - {known.former.get(name, name) for name in parameters} - {*RESERVED, "nodename"}
     if missing:
-        return bad_property(owner, ", ".join(sorted(missing)), f"{device.agent} needs it; give it with /priv")
+        return bad_property(owner, ", ".join(sorted(missing)), f"{device.agent} requires it; set it with /priv")
     if "validate-all" not in known.actions:
         return None
     try:
@@ -122,14 +125,14 @@ def check_verification(known: AgentParameters, device: FenceDevice, verify: bool
     owner = f"fence device {device.name!r}"
     if device.agent.rpartition("/")[2] in NOT_FENCE_AGENTS:
         return bad_property(
-            owner, "Agent", f"{device.agent} switches nothing off; Pacemaker asks it before another agent"
+            owner, "Agent", f"{device.agent} does not fence; Pacemaker uses it only as a check before another agent"
         )
     if not verify or not known.actions or {"off", "status"} <= known.actions:
         return None
     limitation = (
-        "cannot switch off, only reset" if "off" not in known.actions else "cannot tell whether a machine is off"
+        "can only reset, not power off" if "off" not in known.actions else "cannot report whether a machine is off"
     )
-    return bad_property(owner, "Verify", f"{device.agent} {limitation}; with /prop Verify=0 its word is believed")
+    return bad_property(owner, "Verify", f"{device.agent} {limitation}; set /prop Verify=0 to trust its exit code")
 
 
 def level_notes(config: Config, device: FenceDevice) -> list[str]:
@@ -157,14 +160,14 @@ class Fenced:
         return Report(
             code="fenced-unconfirmed",
             status=5050 if code == "no-quorum" else 1460,
-            message=f"Fence device {self.level} switched node {self.node} off, but the cluster could not confirm that"
-            f" afterwards ({code}). Check 'cluster node'; if quorum depended on {self.node}, start it again.",
+            message=f"Fence device {self.level} powered off node {self.node}, but the cluster could not confirm that "
+            f"afterwards ({code}). Check 'cluster node'; if quorum depended on {self.node}, start it again.",
         )
 
 
 def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Author) -> Report | Fenced:
     """Power off a node with the first fencing level that succeeds, or report why all failed."""
-    why = f"{author.who} asked for it"
+    why = f"{author.who} requested it"
     failures: list[str] = []
     for level in fence_levels(config, node.id):
         name = level_name(level)
@@ -184,14 +187,14 @@ def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Au
             failures.append(f"{name}: {error.message}")
             continue
         if node.up and not _becomes_unreachable(access, config, node):
-            failures.append(f"{name}: it said that {node.name} is off, but {node.name} is still heard")
+            failures.append(f"{name}: it reported {node.name} as off, but {node.name} still sends heartbeats")
             continue
-        because = f"fence device {name} switched it off, as an administrator asked"
+        because = f"fence device {name} powered it off at an administrator's request"
         down = NodeFenced(node=node.id, incarnation=node.incarnation, because=because)
         return Fenced(node=node.name, level=name, update=down if node.up else Batch(updates=()))
     message = (
-        f"Node {node.name} could not be fenced: {'; '.join(failures)}. Switch it off yourself and confirm it with"
-        f" 'cluster node {node.name} /confirmdown'."
+        f"Node {node.name} could not be fenced: {'; '.join(failures)}. Power it off yourself and confirm that with "
+        f"'cluster node {node.name} /confirmdown'."
     )
     return Report(code="fencing-failed", status=1, message=message)
 
@@ -201,7 +204,11 @@ def _not_started(node: Node, refusal: Report) -> Report:
     if refusal.code != "outcome-unknown":
         return refusal
     message = f"Node {node.name} was not fenced, because this node could not confirm its quorum."
-    return Report(code="no-quorum", status=5050, message=f"{message} Ask a node of the majority. Nothing was changed.")
+    return Report(
+        code="no-quorum",
+        status=5050,
+        message=f"{message} Run the command on a node of the majority. Nothing was changed.",
+    )
 
 
 def _becomes_unreachable(access: ClusterAccess, config: Config, node: Node) -> bool:
@@ -221,12 +228,12 @@ def node_notes(config: Config, node: Node, wall_ms: int) -> list[str]:
     if node.quarantined_until_ms > wall_ms:
         left_s = (node.quarantined_until_ms - wall_ms) // 1_000 + 1
         notes.append(
-            f"Node {node.name} is in quarantine for {left_s} s more, since it was lost {len(node.losses)} times within"
-            f" {config.quarantine_period_s} s; 'cluster node {node.name} /clearquarantine' ends it"
+            f"Node {node.name} is in quarantine for another {left_s} s, because it was lost {len(node.losses)} times "
+            f"within {config.quarantine_period_s} s; end it with 'cluster node {node.name} /clearquarantine'"
         )
     if node.up and node.fence_failure:
         notes.append(
-            f"Node {node.name} could not be fenced: {node.fence_failure}; if it does not run, confirm that with"
-            f" 'cluster node {node.name} /confirmdown'"
+            f"Node {node.name} could not be fenced: {node.fence_failure}; if it is powered off, confirm that with "
+            f"'cluster node {node.name} /confirmdown'"
         )
     return notes

@@ -61,8 +61,8 @@ def renew(directory: Path, request_renewal: Callable[[], Mapping[str, str]], nod
         if left >= WARN_BELOW:
             return ""
         return (
-            f"The certificate in {directory} ends on {end:%Y-%m-%d} and could not be renewed ({problem});"
-            " 'cluster admincert' on a member makes a new one."
+            f"The certificate in {directory} expires on {end:%Y-%m-%d} and could not be renewed ({problem}). Run "
+            "'cluster admincert' on a node to create a new one."
         )
 
 

@@ -522,7 +522,7 @@ def _listen_unix(path: Path) -> socket.socket:
     except OSError as problem:
         listening.close()
         raise ClusterError(
-            "admin-listen", f"the administration socket {path} cannot be made: {problem}; see its folder"
+            "admin-listen", f"the administration socket {path} cannot be created: {problem}; check its directory"
         ) from problem
     except BaseException:
         listening.close()

@@ -107,7 +107,7 @@ class PlainChannel:
             self._socket.sendall(data)
             name, kind, serializer, flags, number, size, annotations, magic = _HEADER.unpack(self._read(_HEADER.size))
             if (name, kind, serializer, number, magic) != (_NAME, _RESULT, SERIALIZER_ID, self._number, _MAGIC):
-                raise ChannelLost("what came is not the answer")
+                raise ChannelLost("unexpected message header")
             _require_size(annotations + size)
             answer = json.loads(self._read(annotations + size)[annotations:])
         except (OSError, ValueError) as problem:
@@ -121,7 +121,7 @@ class PlainChannel:
         while len(data) < size:
             part = self._socket.recv(size - len(data))
             if not part:
-                raise ChannelLost("the other end has closed it")
+                raise ChannelLost("the service closed the connection")
             data += part
         return data
 

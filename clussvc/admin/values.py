@@ -90,11 +90,15 @@ def private_changes(
             known = ", ".join(_KINDS)
             return reports.bad_property(owner, name, f"the format {one.format} is not supported; use one of {known}")
         if one.format == "security" and not (info and info.property_named(name)):
-            return reports.bad_property(owner, name, "it gives no rights here; the Security of a File Share does")
+            return reports.bad_property(
+                owner, name, "the format grants no permissions here; use the Security property of a File Share"
+            )
         if one.format == "binary":
             numbers = [as_number(part) for part in one.parts]
             if not all(each is not None and 0 <= each <= 255 for each in numbers):
-                return reports.bad_property(owner, name, "bytes are numbers from 0 to 255, with commas between")
+                return reports.bad_property(
+                    owner, name, "a binary value is a comma-separated list of numbers from 0 to 255"
+                )
             one = replace(one, text=" ".join(f"{each:02x}" for each in numbers))
         declared = info.property_named(name) if info else None
         kind: str
@@ -114,10 +118,10 @@ def private_changes(
             return reports.bad_property(owner, name, f"{MASK} stands for a secret that is not stored; give the secret")
         quoted = "the value" if secret else repr(one.text)
         if declared is not None and isinstance(value, str) and _WINDOWS_PATH.match(value):
-            why = f"{quoted} is a path of another system; give one of this system, such as /usr/local/lib/x"
+            why = f"{quoted} is a Windows path; give a Linux path, such as /usr/local/lib/x"
             return reports.bad_property(owner, name, why)
         if kind == "D" and not isinstance(value, int):
-            return reports.bad_property(owner, name, f"it holds a number, and {quoted} is none")
+            return reports.bad_property(owner, name, f"it must be a number, and {quoted} is not")
         changes[name] = value
     return changes
 

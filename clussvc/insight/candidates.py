@@ -38,21 +38,25 @@ def candidate_findings(facts: Answers, networks: Networks, listening: Answers, t
         yield from machine_findings(name, machine, timing)
         if not machine["watchdog"]:
             yield Finding(
-                WARNING, "fencing", f"{name} has no watchdog.", "Give it one, or create a fence device later."
+                WARNING, "fencing", f"{name} has no watchdog.", "Add a watchdog, or create a fence device later."
             )
         for address in (address for address, port in listening[name]["ports"].items() if not port):
             yield Finding(
-                FAIL, "networks", f"The port is taken on {address}.", "Free it, or choose another with /port."
+                FAIL, "networks", f"The port is already in use on {address}.", "Free it, or choose another with /port."
             )
     if len({machine["version"] for machine in facts.values()}) > 1:
-        yield Finding(FAIL, "system", "The machines have different releases.", "Install the same on all.")
+        yield Finding(
+            FAIL, "system", "The machines have different releases.", "Install the same release on all of them."
+        )
     if not networks:
         yield Finding(
-            FAIL, "networks", "They have no subnet in common.", "Use /create and /join on each, with /ipaddr."
+            FAIL, "networks", "The machines have no subnet in common.", "Use /create and /join on each, with /ipaddr."
         )
     yield from reservation_findings(facts)
     for disk in sorted({disk for machine in facts.values() for disk in machine["disks"]}):
         if missing := [name for name, machine in facts.items() if disk not in machine["disks"]]:
-            yield Finding(WARNING, "storage", f"{disk} is not seen by {', '.join(missing)}.", "Present it to all.")
+            yield Finding(
+                WARNING, "storage", f"{disk} is not visible on {', '.join(missing)}.", "Attach it to all machines."
+            )
         else:
-            yield Finding(PASS, "storage", f"All see the empty disk {disk}.")
+            yield Finding(PASS, "storage", f"The empty disk {disk} is visible on all machines.")

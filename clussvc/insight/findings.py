@@ -39,23 +39,25 @@ def group_findings(answers: Answers) -> Iterator[Finding]:
     fingerprints: dict[str, dict[str, list[str]]] = {}
     for node, answer in answers.items():
         if "silent" in answer:
-            yield Finding(WARNING, "groups", f"{node} was not checked: {answer['silent']}.", "Check when it is up.")
+            yield Finding(
+                WARNING, "groups", f"{node} was not checked: {answer['silent']}.", "Validate again when it is up."
+            )
             continue
         for name, problems in answer["problems"].items():
-            remedy = f'Mend that, or keep it away: cluster res "{name}" /removeowner:{node}'
+            remedy = f'Fix that, or remove the node from the possible owners: cluster res "{name}" /removeowner:{node}'
             yield Finding(FAIL, "groups", f"{name} cannot run on {node}: {'; '.join(problems).rstrip('.')}.", remedy)
         if late := answer.get("unchecked"):
-            text = f"{node} had no time to run the configuration checkers of {', '.join(late[:10])}."
+            text = f"{node} ran out of time for the configuration checkers of {', '.join(late[:10])}."
             yield Finding(WARNING, "groups", text, "Validate their groups one at a time.")
         if not answer["problems"]:
-            yield Finding(PASS, "groups", f"{node} lacks nothing.")
+            yield Finding(PASS, "groups", f"{node} passed all checks.")
         for name, value in answer["fingerprints"].items():
             fingerprints.setdefault(name, {}).setdefault(value, []).append(node)
     for name, kinds in fingerprints.items():
         if len(kinds) > 1:
-            sides = " than on ".join(", ".join(nodes) for nodes in kinds.values())
+            sides = " and ".join(", ".join(nodes) for nodes in kinds.values())
             remedy = "Give all nodes the same script or container image."
-            yield Finding(WARNING, "groups", f"{name} is another one on {sides}.", remedy)
+            yield Finding(WARNING, "groups", f"{name} differs between {sides}.", remedy)
 
 
 def worst_first(found: Iterable[Finding]) -> list[Finding]:
@@ -68,13 +70,16 @@ def machine_findings(node: str, facts: Mapping[str, Any], timing: Timing) -> Ite
     yield Finding(PASS, "inventory", f"{node}: clussvc {facts['version']}, {facts['machine']}.")
     if abs(facts["ahead_ms"]) > CLOCK_MS_MAX:
         text = (
-            f"The clock of {node} is off by {format_duration(abs(facts['ahead_ms']))}, and so are the times of events."
+            f"The clock of {node} is off by {format_duration(abs(facts['ahead_ms']))}, which affects the times of "
+            "events."
         )
-        yield Finding(WARNING, "system", text, "Let all nodes ask a time server.")
+        yield Finding(WARNING, "system", text, "Synchronize all nodes with a time server (NTP).")
     if facts["free_mb"] < FREE_MB_MIN:
-        yield Finding(WARNING, "storage", f"{node} has {facts['free_mb']} MB left for its log.", "Make room.")
+        yield Finding(
+            WARNING, "storage", f"{node} has only {facts['free_mb']} MB free in its data directory.", "Free disk space."
+        )
     slow = facts["sync_ms"] > timing.raft_election_ms / 3
-    remedy = "Give its data folder a quicker disk, or choose a slower timing profile." if slow else ""
+    remedy = "Put its data directory on a faster disk, or choose a slower timing profile." if slow else ""
     yield Finding(WARNING if slow else PASS, "storage", f"{node} syncs a write in {facts['sync_ms']} ms.", remedy)
 
 
@@ -83,8 +88,10 @@ def reservation_findings(answers: Answers) -> Iterator[Finding]:
     disks = {node: facts.get("disks", {}) for node, facts in answers.items()}
     for disk in sorted({disk for seen in disks.values() for disk, supported in seen.items() if supported is not None}):
         if without := ", ".join(node for node, seen in disks.items() if seen.get(disk) is False):
-            text = f"{disk} shows no persistent reservations to {without}: it would not refuse a former owner."
-            yield Finding(WARNING, "storage", text, "Use a whole disk that has them, or set FencingRequired=1.")
+            text = (
+                f"{disk} offers no persistent reservations to {without}, so it cannot block writes of a former owner."
+            )
+            yield Finding(WARNING, "storage", text, "Use a whole disk that supports them, or set FencingRequired=1.")
         else:
             yield Finding(PASS, "storage", f"{disk} has persistent reservations.")
 
@@ -104,10 +111,14 @@ def node_findings(config: Config, answers: Answers) -> Iterator[Finding]:
     yield from reservation_findings(reachable)
     fenced = {config.node_name(each.node) for each in config.fence_devices.values()}
     if unfenced := [node for node, facts in reachable.items() if not facts["self_fence"] and node not in fenced]:
-        text = f"Nothing can end {', '.join(unfenced)} when a resource there does not stop."
-        yield Finding(WARNING, "fencing", text, "Set self_fence in the node file, or create a fence device.")
+        text = f"No fencing is configured for {', '.join(unfenced)}, so nothing can enforce a failed stop there."
+        yield Finding(
+            WARNING, "fencing", text, "Set self_fence in the node configuration file, or create a fence device."
+        )
     if len({facts["version"] for facts in reachable.values()}) > 1 or config.level < LEVEL_MAX:
-        yield Finding(WARNING, "system", "An update is not finished.", "Update all nodes, then: cluster /upgrade")
+        yield Finding(
+            WARNING, "system", "A rolling upgrade is incomplete.", "Upgrade all nodes, then run: cluster /upgrade"
+        )
 
 
 def configuration_findings(config: Config, certificates: Mapping[str, str], now_ms: int) -> Iterator[Finding]:
@@ -117,30 +128,34 @@ def configuration_findings(config: Config, certificates: Mapping[str, str], now_
         if bad := [
             f"{config.node_name(node)} ({one.value})" for node, one in states.items() if _bad(config, node, one)
         ]:
-            yield Finding(FAIL, "networks", f"{network.name} fails {', '.join(bad)}.", "Look at cables and firewalls.")
+            yield Finding(
+                FAIL, "networks", f"{network.name} does not work on {', '.join(bad)}.", "Check cables and firewalls."
+            )
         else:
             yield Finding(PASS, "networks", f"{network.name} works on all nodes that are up.")
     remedies = {
         "node": "Add a node, a witness or possible owners.",
-        "network": "Give the nodes a second network, or two cards and switches for this one.",
+        "network": "Add a second network, or give this one redundant interfaces and switches.",
         "site": "Spread the voters evenly, with a witness at a third site.",
     }
     for kind in ("node", "network", *(["site"] if sites(config) else [])):
         outlook = tolerates_failure(config, kind, now_ms=now_ms)
         if outlook.safe:
-            yield Finding(PASS, "configuration", f"Any one {kind} may fail.")
+            yield Finding(PASS, "configuration", f"The cluster tolerates the failure of any one {kind}.")
         yield from (Finding(WARNING, "configuration", each, remedies[kind]) for each in outlook.because[:10])
     for node in (each.name for each in config.nodes.values() if each.paused):
         yield Finding(WARNING, "configuration", f"{node} is paused.", f"cluster node {node} /resume")
     for name in (each.name for each in config.resources.values() if each.maintenance):
         yield Finding(WARNING, "configuration", f"Failures of {name} are ignored.", f'cluster res "{name}" /maint:off')
     yield from (
-        Finding(WARNING, "configuration", each, "/hold:off ends that.") for each in describe_all_maintenance(config)
+        Finding(WARNING, "configuration", each, "End it with /hold:off.") for each in describe_all_maintenance(config)
     )
     for holder, end in certificates.items():
         soon = end < stamp(now_ms + CERTIFICATE_MS_MIN)
-        remedy = "It should have renewed itself; the log of that node says why not." if soon else ""
-        yield Finding(WARNING if soon else PASS, "certificates", f"The certificate of {holder} ends on {end}.", remedy)
+        remedy = "Automatic renewal has failed; see the service log of that node." if soon else ""
+        yield Finding(
+            WARNING if soon else PASS, "certificates", f"The certificate of {holder} expires on {end}.", remedy
+        )
 
 
 def _bad(config: Config, node: Any, state: InterfaceState) -> bool:

@@ -29,35 +29,35 @@ def path_findings(paths: Sequence[NetworkPath], lease_ms: int) -> Iterator[Findi
         measured = [each for each in own if "ms" in each]
         closed = [each for each in own if each.get("stream") is False]
         for level, which, text, remedy in (
-            (FAIL, closed, "the port is closed", f"Let UDP and TCP {own[0]['port']} pass."),
+            (FAIL, closed, "the port is closed", f"Allow UDP and TCP port {own[0]['port']} in the firewall."),
             (
                 WARNING,
                 [each for each in own if "ms" not in each and "stream" not in each],
                 "nothing could be measured",
-                "No fault if a firewall lets only the ports of the cluster pass.",
+                "This is expected if a firewall allows only the cluster's ports.",
             ),
             (
                 WARNING,
                 [each for each in measured if each["lost"]],
                 "packets are lost",
-                "Look at cables, cards and load.",
+                "Check cables, network interfaces and load.",
             ),
             (
                 FAIL,
                 [each for each in measured if not each["whole"]],
                 "large packets do not arrive",
-                "Give all cards and switches the same MTU.",
+                "Give all interfaces and switches the same MTU.",
             ),
             (
                 WARNING,
                 [each for each in measured if each["ms"] > lease_ms / 10],
-                "answers are slow",
+                "latency is high",
                 "Choose a slower timing profile.",
             ),
         ):
             if which:
                 named = ", ".join(f"from {each['from']} to {each['to']}" for each in which[:6])
-                more = f" and on {len(which) - 6} more ways" if which[6:] else ""
+                more = f" and on {len(which) - 6} more paths" if which[6:] else ""
                 yield Finding(level, "networks", f"On {network} {text} {named}{more}.", remedy)
         if measured:
             casts = [each["multicast"] for each in measured if "multicast" in each]
@@ -67,5 +67,5 @@ def path_findings(paths: Sequence[NetworkPath], lease_ms: int) -> Iterator[Findi
                 f"{network}: {sum(each['lost'] for each in measured)} of {sum(each['sent'] for each in measured)} "
                 f"packets lost, {max(each['ms'] for each in measured)} ms on the slowest path, MTU "
                 f"{min(each['mtu'] for each in measured)}"
-                + (f", multicast on {sum(casts)} of {len(casts)} ways." if casts else "."),
+                + (f", multicast on {sum(casts)} of {len(casts)} paths." if casts else "."),
             )

@@ -32,15 +32,15 @@ def describe_resource(config: Config, resource: Resource, history: Iterable[Hist
         yield f"{name} is online on {config.node_name(group.owned)}."
         yield from resource.warning_messages
     elif not resource.persistent_state:
-        yield f"{name} is not wanted online. Else: cluster res {shlex.quote(name)} /online"
+        yield f"{name} is set to offline. To start it: cluster res {shlex.quote(name)} /online"
     elif group.owned is None and not failures:
-        yield f"{name} waits, since no node has its group {group.name}."
+        yield f"{name} is waiting, because its group {group.name} has no owner."
     elif waits and group.owned is not None:
-        yield f"{name} waits for {', '.join(waits)}."
+        yield f"{name} is waiting for {', '.join(waits)}."
     elif failures or resource.state is ResourceState.FAILED:
         nodes = " and ".join(dict.fromkeys(each.node for each in failures)) or config.node_name(group.owned)
         yield f"{name} has failed on {nodes}: {(failures[-1].because if failures else resource.detail).rstrip('.')}."
-        yield f"Mend that; to have it tried at once then: cluster group {shlex.quote(group.name)} /online"
+        yield f"Fix the cause, then retry at once with: cluster group {shlex.quote(group.name)} /online"
     else:
         yield f"{name} is {resource.state.value} on {config.node_name(group.owned)}."
 
@@ -77,11 +77,11 @@ def describe_shutdown(config: Config, node: Node, now_ms: int) -> Iterator[str]:
     """Explain whether a node that is up can be shut down safely."""
     loss = NodesDie(nodes=(node.id,), what=node.name)
     if reasons := list(problems_after(config, loss, now_ms)):
-        yield from (f"{node.name} may not be switched off.", *reasons)
+        yield from (f"{node.name} cannot be shut down safely.", *reasons)
         return
     moves = [f"{one.group} to {one.after}" for one in simulate(config, loss, now_ms=now_ms).changes if one.after]
     more = f" and {len(moves) - 10} more" if moves[10:] else ""
-    yield f"{node.name} may be switched off. What would move: {', '.join(moves[:10]) or 'nothing'}{more}."
+    yield f"{node.name} can be shut down safely. Groups that would move: {', '.join(moves[:10]) or 'none'}{more}."
     if needed := next(second_failure_problems(config, node, now_ms), ""):
-        yield f"Until it is back, not every other node may fail. {needed}"
-    yield f"Empty it first: cluster node {shlex.quote(node.name)} /pause /drain"
+        yield f"Until it is back, the cluster does not tolerate every further node failure. {needed}"
+    yield f"Drain it first: cluster node {shlex.quote(node.name)} /pause /drain"

@@ -15,13 +15,13 @@ def next_steps(config: Config, answers: Answers, now_ms: int) -> list[str]:
     """Return instructions and commands; none if the upgrade is complete. A node that does not answer counts as old."""
     nodes = [each for each in config.nodes.values() if each.name in answers]
     if down := [each.name for each in nodes if not each.up]:
-        return [f"First bring {', '.join(down)} up: only one node should be away at a time."]
+        return [f"First bring {', '.join(down)} up: only one node should be down at a time."]
     newest = max((reply.get("installed", "") for reply in answers.values()), key=_version_key)
     behind = [each for each in nodes if answers[each.name].get("runs") != newest]
     if done := [each.name for each in nodes if each.paused and each not in behind]:
         return [f"cluster node {name} /resume" for name in done]
     if not behind:
-        return ["cluster /upgrade (after that there is no way back)"] if config.level < LEVEL_MAX else []
+        return ["cluster /upgrade (this cannot be undone)"] if config.level < LEVEL_MAX else []
     node = min(behind, key=lambda each: (not each.paused, answers[each.name].get("installed") != newest))
     stays = dict(drain(config, node).stay)
     moves = [each for each in config.groups_owned_by(node.id) if each.id not in stays and each.instance_of is None]

@@ -71,37 +71,39 @@ class _FamilyBuilder:
 def _own(data: MetricsInput) -> Iterator[Metric]:
     view, build = data.view, _FamilyBuilder(data.config.name)
     yield build.gauge("build_info", "The release that the node runs.", "version", [(__version__, 1)])
-    yield build.gauge("quorate", "Whether the node holds quorum.", "", [(view.holds_quorum,)])
+    yield build.gauge("quorate", "Whether the node has quorum.", "", [(view.holds_quorum,)])
     yield build.gauge("member", "Whether the node is a member that can act.", "", [(can_act(view),)])
     votes = [("held", view.votes_held), ("needed", view.votes_needed), ("total", len(data.config.voters))]
-    yield build.gauge("votes", "Votes that the node holds, needs, and that there are.", "type", votes)
+    yield build.gauge("votes", "Votes that the node holds, votes needed for quorum, and total votes.", "type", votes)
     lease_s = view.quorum_lease_ms / 1000
     yield build.gauge(
-        "quorum_lease_seconds", "For how long the node may act if it hears nothing more.", "", [(lease_s,)]
+        "quorum_lease_seconds", "How long the node may keep acting without further heartbeats.", "", [(lease_s,)]
     )
     problem = view.disk_trouble if data.config.quorum.on_disk else view.witness_trouble
     usable = [] if problem is None else [(not problem,)]
     yield build.gauge("quorum_device_usable", "Whether the node can use the quorum disk or the witness.", "", usable)
-    yield build.gauge("log_index", "The newest entry of the log that the node has applied.", "", [(view.index,)])
+    yield build.gauge(
+        "log_index", "Index of the last replicated log entry that the node has applied.", "", [(view.index,)]
+    )
     ends = [
         (holder, datetime.datetime.fromisoformat(day).replace(tzinfo=datetime.UTC).timestamp())
         for holder, day in data.certificates.items()
     ]
-    yield build.gauge("certificate_expiry_timestamp_seconds", "When certificates end.", "certificate", ends)
+    yield build.gauge("certificate_expiry_timestamp_seconds", "Expiry time of the certificate.", "certificate", ends)
 
 
 def _nodes(data: MetricsInput) -> Iterator[Metric]:
     config, view, build = data.config, data.view, _FamilyBuilder(data.config.name)
     nodes = list(config.nodes.values())
     states = [(node.name, state.value, node.state is state) for node in nodes for state in NodeState]
-    yield build.gauge("node_state", "1 for the state that the node has.", "node state", states)
+    yield build.gauge("node_state", "1 for the current state of the node.", "node state", states)
     coordinates = [(node.name, view.coordinator == node.id) for node in nodes]
-    yield build.gauge("coordinator", "1 for the node that coordinates.", "node", coordinates)
+    yield build.gauge("coordinator", "1 for the node that is the coordinator.", "node", coordinates)
     peers = [(config.node_name(node), peer) for node, peer in view.peers.items() if node in config.nodes]
     silence = [(name, float("inf") if peer.silent_ms is None else peer.silent_ms / 1000) for name, peer in peers]
-    yield build.gauge("heartbeat_silence_seconds", "Since the last heartbeat of another node came.", "node", silence)
+    yield build.gauge("heartbeat_silence_seconds", "Time since the last heartbeat from another node.", "node", silence)
     leases = [(name, peer.lease_ms / 1000) for name, peer in peers]
-    yield build.gauge("lease_seconds", "For how long the lease from another node still runs.", "node", leases)
+    yield build.gauge("lease_seconds", "Time left on the lease from another node.", "node", leases)
     bearable = [(node.name, can_act(view) and not data.losses.get(node.id, ())) for node in nodes]
     text = "Whether everything would be online again if the node failed now."
     yield build.gauge("node_loss_bearable", text, "node", bearable)
@@ -112,7 +114,7 @@ def _nodes(data: MetricsInput) -> Iterator[Metric]:
         for network in config.all_networks
         for node, state in interface_states(config, network).items()
     ]
-    yield build.gauge("interface_up", "Whether the address of a node works on a network.", "node network", interfaces)
+    yield build.gauge("interface_up", "Whether the node's interface on the network is up.", "node network", interfaces)
 
 
 def _groups(data: MetricsInput) -> Iterator[Metric]:
@@ -128,18 +130,18 @@ def _groups(data: MetricsInput) -> Iterator[Metric]:
         for group, status in groups
         for state in GroupState
     ]
-    yield build.gauge("group_state", "1 for the state that the group has on its owner.", "group node state", states)
+    yield build.gauge("group_state", "1 for the current state of the group on its owner.", "group node state", states)
     wanted = [(group.name, status.wanted > 0) for group, status in groups]
-    yield build.gauge("group_wanted_online", "Whether anything of the group is to be online.", "group", wanted)
+    yield build.gauge("group_wanted_online", "Whether any resource of the group should be online.", "group", wanted)
     online = [(group.name, known and _is_online(status)) for group, status in groups]
-    text = "Whether everything of the group that is to be online is."
+    text = "Whether all resources of the group that should be online are online."
     yield build.gauge("group_online", text, "group", online)
     halted = [(group.name, status.halted) for group, status in groups]
-    yield build.gauge("group_halted", "Whether it is kept offline after too many failures.", "group", halted)
+    yield build.gauge("group_halted", "Whether the group is kept offline after too many failures.", "group", halted)
     moves = [(group.name, data.tally.moves[group.id]) for group, _ in groups]
-    yield build.counter("group_moves", "Changes of the owner.", "group", moves)
+    yield build.counter("group_moves", "Owner changes of the group.", "group", moves)
     failovers = [(group.name, data.tally.failovers[group.id]) for group, _ in groups]
-    yield build.counter("group_failovers", "Changes of the owner after a failure.", "group", failovers)
+    yield build.counter("group_failovers", "Owner changes of the group after a failure.", "group", failovers)
 
 
 def _is_online(status: GroupSummary) -> bool:
@@ -156,10 +158,10 @@ def _resources(data: MetricsInput) -> Iterator[Metric]:
         for each in own
         for state in ResourceState
     ]
-    text = "1 for the state that the resource has; told by the owner of its group."
+    text = "1 for the current state of the resource; reported by the owner of its group."
     yield build.gauge("resource_state", text, "resource group type state", states)
     restarts = [(each.name, config.groups[each.group].name, _restarts(each, view)) for each in own]
-    text = "Restarts of the resource within its RestartPeriod; told by the owner of its group."
+    text = "Restarts of the resource within its RestartPeriod; reported by the owner of its group."
     yield build.gauge("resource_restarts", text, "resource group", restarts)
     warnings = [(each.name, config.groups[each.group].name, len(each.warning_messages)) for each in own]
     text = "Warnings of the resource, a failed reload included; reported by the owner of its group."

@@ -34,8 +34,8 @@ def node_health(view: LiveView) -> HealthStatus:
     why = f" ({view.note})" if view.note else ""
     return HealthStatus(
         status=HTTPStatus.SERVICE_UNAVAILABLE,
-        because=f"This node cannot act{why}: it is {view.phase.value} and holds {view.votes_held} of"
-        f" {view.votes_needed} votes needed.",
+        because=f"This node cannot act{why}: it is {view.phase.value} and has {view.votes_held} of "
+        f"{view.votes_needed} required votes.",
     )
 
 
@@ -48,7 +48,7 @@ def group_health(config: Config, view: LiveView, name: str) -> HealthStatus:
         return node_health(view)
     here = next((each for each in (group, *config.instances_of(group.id)) if each.owned == view.node), None)
     if here is None:
-        owner = f"it is on {config.node_name(group.owned)}" if group.owned is not None else "no node has it"
+        owner = f"it is on {config.node_name(group.owned)}" if group.owned is not None else "it has no owner"
         why = "it has no instance here" if group.parallel else owner
         return HealthStatus(status=HTTPStatus.SERVICE_UNAVAILABLE, because=f"Group {group.name} is not here: {why}.")
     return _local_group_health(config, here)

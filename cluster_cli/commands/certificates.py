@@ -24,7 +24,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
     name, given = invocation.name, invocation.argument("folder")
     if invocation.has("revoke"):
         session.change("Upkeep", "revoke", name, invocation.argument("revoke") or "")
-        return common.done("It opens nothing any more.")
+        return common.done("The certificate was revoked.")
     if invocation.has("list"):
         found = [
             each
@@ -37,7 +37,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
         )
         return Screen(text="\n".join(render.CERTIFICATES.lines(rows)), data=found)
     if not name:
-        raise Failed(87, "Whose certificate? cluster admincert NAME /role:ROLE [/folder:FOLDER].", "bad-argument")
+        raise Failed(87, "Give a name: cluster admincert NAME /role:ROLE [/folder:DIRECTORY].", "bad-argument")
     if invocation.has("wait"):
         session.wait(lambda: _is_member(session), common.wait_timeout(invocation, None))
     made = session.call("Cluster", "make_admin_certificate", name, invocation.argument("role") or "read-only")
@@ -65,8 +65,8 @@ def save_certificate(made: Mapping[str, str], given: str | None) -> Path:
         for key, file in CERTIFICATE_FILES.items():
             write_atomically(directory / file, made[key].encode(), mode=0o600)
     except (OSError, RuntimeError, ClusterError) as problem:
-        where = given or "its folder"
-        raise Failed(5, f"The certificate could not be written into {where}: {problem}.", "cannot-write") from problem
+        where = given or "its directory"
+        raise Failed(5, f"The certificate could not be written to {where}: {problem}.", "cannot-write") from problem
     return directory
 
 

@@ -46,7 +46,10 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return _version(session)
         case "console":
             made = session.call("Insight", "console_link")
-            session.note(f"It works once, within five minutes. The certificate has the SHA-256 {made['fingerprint']}")
+            session.note(
+                "The link works once, within five minutes. The certificate's SHA-256 fingerprint is "
+                f"{made['fingerprint']}"
+            )
             return Screen(text=made["link"], data=made)
         case "sessions" | "endsession":
             from cluster_cli.commands import sessions
@@ -69,13 +72,13 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return getattr(configuration, action.name)(invocation, session)  # type: ignore[no-any-return]
         case "properties" | "privproperties":
             return common.properties(invocation, session, "cluster")
-    raise Failed(87, f"/{action.name} is not done by 'cluster'.", "bad-argument")
+    raise Failed(87, f"/{action.name} is not supported by 'cluster'.", "bad-argument")
 
 
 def _network_priorities(session: Session) -> Screen:
     names = session.call("Network", "priorities")
     lines = render.owner_lines("Internal Networks", names)
-    return Screen(text=render.titled("Listing the internal networks in the order of their use:", lines), data=names)
+    return Screen(text=render.titled("Listing the internal networks in order of priority:", lines), data=names)
 
 
 def _status(session: Session) -> Screen:
@@ -126,7 +129,7 @@ def _upgrade(session: Session) -> Screen:
         data = session.call("Cluster", "version")
         return common.done(f"The cluster is now at functional level {data['level']}.")
     return common.done(
-        f"The cluster is at functional level {data.get('level', 0)} already, the newest of this release."
+        f"The cluster is already at functional level {data.get('level', 0)}, the highest of this release."
     )
 
 
@@ -161,7 +164,7 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
         kind = QUORUMS.get((wanted or "").casefold())
         if wanted and kind is None and path:
             raise Failed(
-                87, f"'{wanted}' is none of majority, local, disk; /path says where the disk is.", "bad-argument"
+                87, f"'{wanted}' is not majority, local or disk; the disk itself is given with /path.", "bad-argument"
             )
         place = path or (wanted or "" if kind is None else "")
         session.change("Cluster", "set_quorum", kind or "", int(size), hold_ms, place, force)
@@ -186,7 +189,7 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
         lines += [
             ("Voting nodes", ", ".join(data["voters"])),
             ("Votes needed", data["votes_needed"]),
-            ("Votes held", f"{data['votes_held']} (as the asked node sees it)"),
+            ("Votes held", f"{data['votes_held']} (as seen by the answering node)"),
             ("Coordinator", data["coordinator"] or "(none known)"),
         ]
         lines += _tie_breakers(data)
@@ -271,7 +274,9 @@ def _create(invocation: Invocation, session: Session) -> Screen:
 
         return founding.create(invocation, session, name)
     if not invocation.argument("ipaddress"):
-        raise Failed(87, "/create needs /ipaddr:IP, the address of this machine for the other nodes.", "bad-argument")
+        raise Failed(
+            87, "/create needs /ipaddr:IP, the address at which other nodes reach this machine.", "bad-argument"
+        )
     words = ["create", "--cluster", name, *_node_arguments(invocation), *["--quorum=local"] * invocation.has("minimum")]
     for option, meant in (("quorumresource", "--quorum"), ("maxlogsize", "--max-log-size")):
         value = invocation.argument(option)
@@ -282,7 +287,7 @@ def _create(invocation: Invocation, session: Session) -> Screen:
 
 def _join(invocation: Invocation, token: str) -> Screen:
     if not invocation.argument("ipaddress"):
-        raise Failed(87, "/join needs /ipaddr:IP, the address of this machine for the other nodes.", "bad-argument")
+        raise Failed(87, "/join needs /ipaddr:IP, the address at which other nodes reach this machine.", "bad-argument")
     if invocation.has("profile"):
         raise Failed(87, "/profile belongs to /create; a node that joins uses the cluster's timing.", "bad-argument")
     named = ["--cluster", invocation.cluster] if invocation.cluster else []
@@ -302,7 +307,7 @@ def _add_nodes(invocation: Invocation, session: Session) -> Screen:
     named = (*split_list(invocation.action.argument or ""), *split_list(invocation.argument("node") or ""))
     names = [name for name in dict.fromkeys(named) if name] or [""]
     if len(names) > TOKENS_MAX:
-        raise Failed(87, f"{len(names)} nodes were named; {TOKENS_MAX} can be added at once.", "bad-argument")
+        raise Failed(87, f"{len(names)} nodes were named; at most {TOKENS_MAX} can be added at once.", "bad-argument")
     valid = invocation.argument("validfor") or str(TOKEN_VALID_S)
     if not valid.isdecimal():
         raise Failed(87, f"/validfor:{valid} is not a number of seconds.", "bad-argument")

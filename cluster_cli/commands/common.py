@@ -49,8 +49,7 @@ def service_program(words: Sequence[str], *, quiet: bool = False) -> list[str]:
         stderr = (finished.stderr or "").strip().removeprefix("clussvc: ")
         raise Failed(
             finished.returncode if finished.returncode > 0 else 1,
-            stderr
-            or f"'clussvc {words[0]}' did not succeed (exit code {finished.returncode}); its message stands above.",
+            stderr or f"'clussvc {words[0]}' failed with exit code {finished.returncode}; see its message above.",
             f"{words[0]}-failed",
         )
     return (finished.stdout or "").splitlines()
@@ -157,7 +156,7 @@ def with_outcome(progress: WaitState, why: str, screen: Screen) -> Screen:
     if progress is WaitState.FAILED:
         status, message = STATUS_RESOURCE_FAILED, why
     else:
-        status, message = STATUS_PENDING, f"{why} The operation goes on; this command waits no longer."
+        status, message = STATUS_PENDING, f"{why} The operation continues; this command has stopped waiting."
     text = f"{screen.text}\n\n{render.failure(status, message)}"
     return Screen(text=text, data=screen.data, status=status)
 
@@ -165,7 +164,7 @@ def with_outcome(progress: WaitState, why: str, screen: Screen) -> Screen:
 def single(lines: list[Mapping[str, Any]]) -> Mapping[str, Any]:
     """Return the only row of an answer about one named object."""
     if len(lines) != 1:
-        raise Failed(1, "The cluster service did not answer with one object.", "bad-answer")
+        raise Failed(1, "The cluster service did not return exactly one object.", "bad-answer")
     return lines[0]
 
 

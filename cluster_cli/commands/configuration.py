@@ -58,7 +58,7 @@ def restore(invocation: Invocation, session: Session) -> Screen:
             invocation, session, _backup_document(Path(text).expanduser(), session), invocation.has("prune")
         )
     if invocation.has("prune"):
-        session.note("/prune was not needed: going back to an event always deletes what was created later.")
+        session.note("/prune was not needed: restoring to an event always deletes what was created later.")
     cursor = int(text) if text.isdecimal() else _cursor_at(session, insight.time_argument(invocation, "restore"), text)
     return _apply_document(invocation, session, {}, False, cursor)
 
@@ -78,15 +78,15 @@ def _cursor_at(session: Session, at_ms: int, text: str) -> int:
         before = f" (the last one before them is {event['cursor']})" if event else ""
         raise Failed(
             87,
-            f"A node's clock was wrong around {text}, so it is unknown whether these changes came before that time:"
-            f"{listed}\nNothing was changed. Name the event to go back to: cluster /restore:CURSOR{before}.",
+            f"A node's clock was wrong around {text}, so it is unknown whether these changes came before that "
+            f"time:{listed}\nNothing was changed. Name the event to restore: cluster /restore:CURSOR{before}.",
             "time-ambiguous",
         )
     if event is None:
-        raise Failed(87, f"The history of this node does not reach back to {text}.", "bad-argument")
+        raise Failed(87, f"This node's event history does not reach back to {text}.", "bad-argument")
     if event["cursor"] != early[-1]["cursor"]:
         session.note(
-            f"Some events were stamped by a wrong clock. By their order, {text} is at event {event['cursor']}."
+            f"Some events have timestamps from a wrong clock. By their order, {text} is at event {event['cursor']}."
         )
     return int(event["cursor"])
 
@@ -99,7 +99,9 @@ def _backup_document(path: Path, session: Session) -> Any:
     config = read_backup(path).config
     if config.cluster != session.call("Cluster", "status")["id"]:
         remedy = "Use /recover on an empty machine, or /export there and /apply here"
-        raise Failed(13, f"{path} is of another cluster ({config.name}); nothing was changed. {remedy}.", "bad-backup")
+        raise Failed(
+            13, f"{path} is a backup of another cluster ({config.name}); nothing was changed. {remedy}.", "bad-backup"
+        )
     # Nodes before 0.3.0 refuse the section that marks the document of a backup.
     recent = session.call("Cluster", "version").get("level_max", 0) >= 2
     return document_of_backup(config) if recent else with_secrets(config)
@@ -113,7 +115,7 @@ def _apply_document(invocation: Invocation, session: Session, *wanted: Any) -> S
         session.note(note)
     data |= {"notes": found["notes"]} if found["notes"] else {}
     if not found["changed"]:
-        return Screen(text="Nothing has to be changed.", data=data, status=NOTHING_CHANGED)
+        return Screen(text="Nothing needs to be changed.", data=data, status=NOTHING_CHANGED)
     text = "\n".join(differences.lines(found["values"]))
     if session.whatif:
         return _what_if_screen(found)

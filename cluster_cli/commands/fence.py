@@ -28,7 +28,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return common.done("")
         case "test":
             return _test(session, name)
-    raise Failed(87, f"/{action.name} is not done by 'cluster fence'.", "bad-argument")
+    raise Failed(87, f"/{action.name} is not supported by 'cluster fence'.", "bad-argument")
 
 
 def _create(invocation: Invocation, session: Session, name: str) -> Screen:
@@ -56,18 +56,18 @@ def _note_added_parameter(session: Session, name: str, typed: int) -> None:
     """Report a parameter that the service added: the node's name, for an agent that needs it to find the machine."""
     for line in session.call("Fence", "private", name)[typed:]:
         session.note(
-            f"The agent finds the machine by {line['name']}={line['value']}, the name of the node, since nothing else"
-            f" was given; 'cluster fence \"{name}\" /test' tells whether the device knows it"
+            f"The agent will find the machine by {line['name']}={line['value']}, the node's name, since no other "
+            f"value was given; check that with 'cluster fence \"{name}\" /test'"
         )
 
 
 def _test(session: Session, name: str) -> Screen:
     """Test the device, which may take as long as its timeout."""
-    session.progress(f"Asking fence device '{name}'...\n")
+    session.progress(f"Testing fence device '{name}'...\n")
     found = session.call("Fence", "test", name)
     if found["problem"]:
         raise Failed(1, f"Fence device '{found['name']}' does not work: {found['problem']}.", "fence-failed")
-    return Screen(text=f"Fence device '{found['name']}' answers to node '{found['from']}'.", data=found)
+    return Screen(text=f"Fence device '{found['name']}' responds to node '{found['from']}'.", data=found)
 
 
 def _table(session: Session, name: str | None, node: str | None = None, agent: str | None = None) -> Screen:

@@ -60,7 +60,7 @@ def survey(invocation: Invocation, cluster: str = "", subnets: tuple[str, ...] =
         )
         if len({each["name"].casefold() for each in replies}) < len(hosts):
             names = ", ".join(each["name"] for each in replies)
-            raise Failed(87, f"The machines call themselves {names}; each needs a name of its own.", "bad-argument")
+            raise Failed(87, f"The machines have the host names {names}; each needs a distinct name.", "bad-argument")
         facts = {each["name"]: each for each in replies}
         queries, networks = dict(zip(facts, lines, strict=True)), candidates.common_networks(facts, subnets)
         listen = {"topic": "listen", "word": word, "port": int(port)}
@@ -86,7 +86,7 @@ def create(invocation: Invocation, session: Session, name: str) -> Screen:
         raise Failed(bad.status, bad.message, bad.code)
     directory = certificate_folder(name)
     if (directory / "key.pem").exists():
-        raise Failed(87, f"{directory} has the certificate of another cluster; move it away first.", "bad-argument")
+        raise Failed(87, f"{directory} holds the certificate of another cluster; move it away first.", "bad-argument")
     found = _validated(invocation, session, name)
     (first, host), *others = found.hosts.items()
     session.progress(
@@ -108,7 +108,7 @@ def create(invocation: Invocation, session: Session, name: str) -> Screen:
     )
     certificates.save_certificate(json.JSONDecoder().raw_decode(made, made.index('{\n  "'))[0], None)
     if len(others) == 1 and not invocation.argument("quorumresource"):
-        session.note(f"Two nodes need a witness to bear the loss of one: cluster {name} /quorum /witness:PATH")
+        session.note(f"Two nodes need a witness to tolerate the loss of one: cluster {name} /quorum /witness:PATH")
     return _join(session, found, dict(others))
 
 
@@ -124,7 +124,9 @@ def add(invocation: Invocation, session: Session) -> Screen:
 
 def _validated(invocation: Invocation, session: Session, cluster: str, subnets: tuple[str, ...] = ()) -> Survey:
     if invocation.has("ipaddress") or invocation.has("node") or invocation.argument("addnodes"):
-        raise Failed(87, "With /nodes the machines say their names and addresses themselves.", "bad-argument")
+        raise Failed(
+            87, "With /nodes, names and addresses are read from the machines; do not give them.", "bad-argument"
+        )
     session.progress("Validating the machines...")
     found = survey(invocation, cluster, subnets)
     text = "\n".join(examining.lines([each for each in found.findings if each["level"] != PASS]))
@@ -143,7 +145,7 @@ def _join(session: Session, found: Survey, hosts: dict[str, str]) -> Screen:
         except Failed as failed:
             rest = f"cluster {session.target or '.'} /addnodes /nodes:{','.join([*hosts.values()][at:])}"
             raise Failed(
-                failed.report.status, f"{failed}\nMend that, and go on with: {rest}", failed.report.code
+                failed.report.status, f"{failed}\nFix that, then continue with: {rest}", failed.report.code
             ) from failed
         _start(host)
         _wait_up(session, name)
@@ -162,5 +164,5 @@ def _wait_up(session: Session, name: str) -> None:
 
     if session.wait(look, UP_WITHIN_S) is not WaitState.DONE:
         raise Failed(
-            STATUS_PENDING, f"{name} has joined and is not up yet; see 'journalctl -u clussvc' there.", "not-up"
+            STATUS_PENDING, f"{name} has joined but is not up yet; see 'journalctl -u clussvc' there.", "not-up"
         )

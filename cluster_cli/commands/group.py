@@ -67,7 +67,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
             from cluster_cli.commands import insight
 
             return insight.explain(session, name)
-    raise Failed(87, f"/{action.name} is not done by 'cluster group'.", "bad-argument")
+    raise Failed(87, f"/{action.name} is not supported by 'cluster group'.", "bad-argument")
 
 
 def status(session: Session, name: str | None, node: str | None) -> Screen:
@@ -91,7 +91,7 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
         secret = [each.casefold() for each in secret_options.secret_names(invocation)]
         if not all(values.get(each) for each in secret):
             raise Failed(
-                87, f"With /template, /secret names values that were given: {', '.join(values)}.", "bad-argument"
+                87, f"With /template, /secret must name values that were given: {', '.join(values)}.", "bad-argument"
             )
         made = templates.find(chosen.argument or "").resources_for(name, values)
         changes += secret_options.marked_by_value(made, [values[each] for each in secret])
@@ -134,14 +134,14 @@ def _templates() -> Screen:
         lines += ["", f"{names}: {one.description}"]
         for name, value in one.values.items():
             default = (
-                "" if value.default is None else f" ({value.default} unless said)" if value.default else " (optional)"
+                "" if value.default is None else f" (default: {value.default})" if value.default else " (optional)"
             )
             if value.kind == "secret":
-                default = " (made up unless said)"
+                default = " (default: generated)"
             lines.append(f"  {name + '=':<12} {value.help}{default}")
     example = "cluster group NAME /create /template:TEMPLATE VALUE=... VALUE=..."
     data = [asdict(one) for one in found]
-    return Screen(text="\n".join([f"Listing all templates, to be used so: {example}", *lines]), data=data)
+    return Screen(text="\n".join([f"Listing all templates. Usage: {example}", *lines]), data=data)
 
 
 def _owners(session: Session, name: str) -> Screen:

@@ -16,24 +16,24 @@ FILE_BYTES_MAX = 16 << 20
 def run(invocation: Invocation, session: Session) -> Screen:
     """Show how a Pacemaker configuration translates. With /yes, create its groups and resources, offline."""
     if invocation.name is None:
-        raise Failed(87, "Name the file: cluster import FILE.xml", "bad-argument")
+        raise Failed(87, "Give a file: cluster import FILE.xml", "bad-argument")
     try:
         with Path(invocation.name).open("rb") as file:
             text = file.read(FILE_BYTES_MAX + 1)
     except OSError as error:
         raise Failed(2, f"{invocation.name} cannot be read: {error.strerror}.", "file-unreadable") from error
     if len(text) > FILE_BYTES_MAX:
-        raise Failed(87, f"{invocation.name} is longer than {FILE_BYTES_MAX >> 20} MiB.", "bad-argument")
+        raise Failed(87, f"{invocation.name} is larger than {FILE_BYTES_MAX >> 20} MiB.", "bad-argument")
     try:
         found = pacemaker.translate(read_text(text))
     except ValueError as error:
         raise Failed(87, f"{invocation.name} cannot be used: {error}.", "bad-argument") from error
     lines = [*found.lines(), *found.fencing_lines()]
     if not found.groups:
-        lines.append("Nothing of it can be made here.")
+        lines.append("Nothing in it can be imported.")
     elif invocation.has("yes"):
         session.change_many([*found.changes()])
-        lines += ["", "It was made, and is offline. Bring a group online with: cluster group NAME /online"]
+        lines += ["", "The groups were created and are offline. Start one with: cluster group NAME /online"]
     else:
-        lines += ["", "Nothing was changed. Make it, offline, by the same command with /yes."]
+        lines += ["", "Nothing was changed. Repeat the command with /yes to create these groups, offline."]
     return Screen(text="\n".join(lines), data=found.data())

@@ -43,7 +43,9 @@ def _explain(invocation: Invocation, session: Session) -> Screen:
     kind = next((OBJECT_WORDS[each.casefold()].name for each in kinds if each.casefold() in OBJECT_WORDS), "")
     abouts = [about for option, about in ABOUT.items() if invocation.has(option)]
     if (kinds and not kind) or abouts[1:] or (invocation.has("node") and (abouts or invocation.has("at"))):
-        raise Failed(87, "Ask one question about one thing; names with blanks need quotes.", "bad-argument")
+        raise Failed(
+            87, "Explain one object with one option at a time; quote names that contain spaces.", "bad-argument"
+        )
     asked = "".join(abouts), time_argument(invocation, "at"), invocation.argument("node") or ""
     if name and not any(asked) and not session.has_insight:
         return explain(session, name)
@@ -56,7 +58,7 @@ def _explain(invocation: Invocation, session: Session) -> Screen:
 def explain(session: Session, name: str, problems: Sequence[str] = ()) -> Screen:
     """Explain why a group is on its current node."""
     data = session.call("Group", "explain", name)
-    places = ("Nodes, in the order in which it looks at them:", [one["words"] for one in data["candidates"]])
+    places = ("Nodes, in order of preference:", [one["words"] for one in data["candidates"]])
     first = [line for line in (data["owner"], data["because"], data["next"]) if line]
     return Screen(
         text=paragraphs(first, [("", list(problems)), places, ("Policies:", data["policies"])]),
@@ -69,15 +71,15 @@ def _simulate(invocation: Invocation, session: Session) -> Screen:
     if len(words) < 3:
         raise Failed(
             87,
-            "What is to be simulated? cluster simulate node NAME down|pause|resume|up, or any node down, or group NAME"
-            " moveto [NODE], or resource NAME fail.",
+            "Give an event to simulate: cluster simulate node NAME down|pause|resume|up, any node down, group NAME "
+            "moveto [NODE], or resource NAME fail.",
             "bad-argument",
         )
     kind = {"res": "resource", "net": "network", "resourcegroup": "group", "resgroup": "group"}.get(
         words[0].lower(), words[0].lower()
     )
     if words[3:] and words[2].lower() not in ("move", "moveto"):
-        raise Failed(87, f"{words[3]!r} is one word too many; only 'moveto' takes a node.", "bad-argument")
+        raise Failed(87, f"Unexpected argument {words[3]!r}; only 'moveto' takes a node.", "bad-argument")
     if (kind, words[2].lower()) == ("any", "down"):
         return _any(session, words[1].lower())
     event = {"move": "moveto"}.get(words[2].lower(), words[2].lower())
@@ -89,8 +91,11 @@ def _any(session: Session, kind: str) -> Screen:
     """Show whether the cluster tolerates the failure of any one node, network or site."""
     data = session.call("Cluster", "any_may_fail", kind)
     if data["safe"]:
-        return Screen(text=f"Any one {kind} may fail: everything would be online again on the others.", data=data)
-    return Screen(text=paragraphs([f"Not every {kind} may fail:"], [("", data["because"])]), data=data)
+        text = f"The cluster tolerates the failure of any one {kind}: everything would be online again on the others."
+        return Screen(text=text, data=data)
+    return Screen(
+        text=paragraphs([f"The cluster does not tolerate every {kind} failure:"], [("", data["because"])]), data=data
+    )
 
 
 def describe_simulation(data: Mapping[str, Any]) -> str:
@@ -105,9 +110,9 @@ def describe_consequences(data: Mapping[str, Any]) -> str:
         [],
         [
             ("What would happen:", data["steps"]),
-            ("Groups with another owner:", changes),
-            ("Groups that nobody could take:", data["blocked"]),
-            ("Groups that would come to a node which is not ready for them:", data.get("doubts", [])),
+            ("Groups that would move:", changes),
+            ("Groups that no node could take:", data["blocked"]),
+            ("Groups that would move to a node that is not ready for them:", data.get("doubts", [])),
             ("Later:", data["later"]),
             ("", [f"Groups that would stay where they are: {data['unchanged']}"]),
         ],
@@ -128,7 +133,7 @@ def _validate_timing(invocation: Invocation, session: Session) -> Screen:
     """Measure heartbeat latency and jitter for a while, and recommend a timing profile."""
     seconds = number_argument(invocation, "seconds", MEASURED_S)
     if not 1 <= seconds <= MEASURED_S_MAX:
-        raise Failed(87, f"/seconds:{seconds} must lie in 1..{MEASURED_S_MAX}.", "bad-argument")
+        raise Failed(87, f"/seconds:{seconds} must be between 1 and {MEASURED_S_MAX}.", "bad-argument")
     session.call("Cluster", "measure_timing")
     session.progress(f"Measuring for {seconds} s ...")
     time.sleep(seconds)
@@ -141,10 +146,10 @@ def _validate_timing(invocation: Invocation, session: Session) -> Screen:
     if data["recommended"]:
         verdict = f"Recommended: {data['recommended']}."
     else:
-        verdict = "No profile bears this; look for what delays this machine or its network."
+        verdict = "No profile tolerates these delays; find out what delays this machine or its network."
     first = [
-        f"Seen by {data['node']} in {seconds} s, at the worst (heartbeats every {data['interval_ms']} ms, profile"
-        f" {data['profile']}):",
+        f"Worst values seen by {data['node']} in {seconds} s (heartbeats every {data['interval_ms']} ms, profile "
+        f"{data['profile']}):",
         f"  its own heartbeats were sent {data['sender_late_ms']} ms late",
         f"  its service was {data['core_late_ms']} ms late",
         *(f"  {line}" for line in gaps),
@@ -155,7 +160,7 @@ def _validate_timing(invocation: Invocation, session: Session) -> Screen:
 def _events(invocation: Invocation, session: Session) -> Screen:
     limit = number_argument(invocation, "limit", EVENTS_SHOWN)
     if not 1 <= limit <= EVENTS_MAX:
-        raise Failed(87, f"/limit:{limit} must lie in 1..{EVENTS_MAX}.", "bad-argument")
+        raise Failed(87, f"/limit:{limit} must be between 1 and {EVENTS_MAX}.", "bad-argument")
     only = _selection(invocation)
     if invocation.has("after"):
         events, cursor = session.client.events(number_argument(invocation, "after", 0), limit=limit, only=only)
@@ -211,8 +216,8 @@ def time_argument(invocation: Invocation, option: str) -> int:
         parsed = datetime.fromisoformat(text)
         return int((parsed if parsed.tzinfo else parsed.replace(tzinfo=UTC)).timestamp() * 1_000)
     except (ValueError, OverflowError) as error:
-        remedy = "write 2026-12-31, '2026-12-31 23:59' (UTC), or 90m, 12h, 7d for so long ago"
-        raise Failed(87, f"/{option}:{text} is no time; {remedy}.", "bad-argument") from error
+        remedy = "write 2026-12-31, '2026-12-31 23:59' (UTC), or an age such as 90m, 12h or 7d"
+        raise Failed(87, f"/{option}:{text} is not a time; {remedy}.", "bad-argument") from error
 
 
 def _follow(session: Session, events: list[dict[str, Any]], cursor: int, only: dict[str, Any]) -> None:

@@ -108,7 +108,7 @@ def _archive(session: Session, path: Path, files: dict[str, str]) -> Screen:
     with zipfile.ZipFile(path, "x", zipfile.ZIP_DEFLATED) as archive:
         for name, content in files.items():
             archive.writestr(name, content)
-    reply = f"{path} was written, without keys and whatever looks like a password. It has names and addresses."
+    reply = f"{path} was written, without keys or anything that looks like a password. It contains names and addresses."
     return Screen(text=reply, data={"file": str(path), "files": list(files)})
 
 
@@ -141,13 +141,15 @@ def _masked(document: Mapping[str, Any]) -> dict[str, Any]:
 def _set(invocation: Invocation, session: Session) -> Screen:
     traced = [each for each in split_list((invocation.argument("trace") or "").casefold()) if each not in ("", "off")]
     if unknown := set(traced) - COMPONENTS.keys():
-        raise Failed(87, f"{min(unknown)!r} cannot be traced; these can: {', '.join(COMPONENTS)}, off.", "bad-argument")
+        raise Failed(
+            87, f"{min(unknown)!r} cannot be traced; use one of: {', '.join(COMPONENTS)}, off.", "bad-argument"
+        )
     level, size = str(number_argument(invocation, "level", 3)), number_argument(invocation, "size", 8)
     if level not in LOG_LEVELS or not 1 <= size <= SIZE_MB_MAX:
-        raise Failed(87, f"/level lies in 0..5, and /size in 1..{SIZE_MB_MAX} MB.", "bad-argument")
+        raise Failed(87, f"/level must be 0 to 5, and /size 1 to {SIZE_MB_MAX} MB.", "bad-argument")
     values = {"Level": level, "Size": str(size), "Trace": ",".join(traced) or "off"}
     given = [
         {"name": f"ClusterLog{name}", "text": text} for name, text in values.items() if invocation.has(name.lower())
     ]
     session.change("Cluster", "set_private", given, [])
-    return common.done("All nodes log so from now on.")
+    return common.done("The log settings were changed on all nodes.")

@@ -31,7 +31,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
         case "rename":
             session.change("Network", "rename", name, action.argument)
             return _table(session, action.argument)
-    raise Failed(87, f"/{action.name} is not done by 'cluster network'.", "bad-argument")
+    raise Failed(87, f"/{action.name} is not supported by 'cluster network'.", "bad-argument")
 
 
 def _net_interface(invocation: Invocation, session: Session) -> Screen:

@@ -49,7 +49,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
             known = _node_name(session, name)
             session.progress(f"Evicting node '{known}'...")
             session.change("Node", "evict", known)
-            return common.done(f"Node '{known}' leaves the cluster as soon as the nodes that are up agree.")
+            return common.done(f"Node '{known}' will leave the cluster as soon as the nodes that are up agree.")
         case "forcecleanup":
             return _force_cleanup(invocation, session)
         case "confirmdown":
@@ -64,7 +64,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return _table(session, name)
         case "listinterfaces":
             return network.interfaces(session, _node_name(session, name))
-    raise Failed(87, f"/{action.name} is not done by 'cluster node'.", "bad-argument")
+    raise Failed(87, f"/{action.name} is not supported by 'cluster node'.", "bad-argument")
 
 
 def status(session: Session, name: str | None) -> Screen:
@@ -111,7 +111,7 @@ def _wait_for_drain(invocation: Invocation, session: Session) -> None:
         common.wait_for_outcome(session, "node drain", name, common.wait_timeout(invocation, DRAIN_S))[0]
         is WaitState.PENDING
     ):
-        raise Failed(5023, f"Groups are still leaving '{name}'; add /wait, so that they come back.", "still-draining")
+        raise Failed(5023, f"Groups are still leaving '{name}'; add /wait so that they come back.", "still-draining")
 
 
 def _stop(invocation: Invocation, session: Session) -> Screen:
@@ -120,7 +120,7 @@ def _stop(invocation: Invocation, session: Session) -> Screen:
     session.progress(f"Stopping the cluster service on node '{name}'...\n")
     session.change("Node", "stop", name)
     if not invocation.has("wait"):
-        return common.done(f"Node '{name}' hands its groups over and stops its cluster service.")
+        return common.done(f"Node '{name}' is moving its groups away and will then stop its cluster service.")
     mine = name.casefold() == local.casefold()
 
     try:
@@ -181,7 +181,7 @@ def _force_cleanup(invocation: Invocation, session: Session) -> Screen:
     if invocation.cluster is not None:
         raise Failed(
             5050,
-            "A node is cleaned up on that machine itself: give 'cluster node /forcecleanup' there.",
+            "A node must be cleaned up locally: run 'cluster node /forcecleanup' on that machine.",
             "clean-elsewhere",
         )
     try:
@@ -193,8 +193,8 @@ def _force_cleanup(invocation: Invocation, session: Session) -> Screen:
     if running:
         raise Failed(
             5061,
-            f"The cluster service on node '{running}' is running, so nothing was removed. Stop it first:"
-            f" cluster node {running} /stop; to have the cluster forget a node, /evict it.",
+            f"The cluster service on node '{running}' is running, so nothing was removed. Stop it first: cluster node "
+            f"{running} /stop. To remove a node from the cluster, use /evict.",
             "node-already-up",
         )
     limit_s = common.wait_timeout(invocation, common.WAIT_FOR_MONITORS_S)

@@ -76,7 +76,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return _owners(session, name)
         case doing if doing.endswith("checkpoints"):
             return _change_checkpoints(session, name, doing, argument)
-    raise Failed(87, f"/{action.name} is not done by 'cluster resource'.", "bad-argument")
+    raise Failed(87, f"/{action.name} is not supported by 'cluster resource'.", "bad-argument")
 
 
 def _selected(invocation: Invocation, session: Session) -> list[Mapping[str, Any]] | None:
@@ -121,15 +121,16 @@ def status(
             session.note(f"Resource '{one['name']}' on {one['node']} warns: {warning.rstrip('.')}.")
         if one.get("maintenance"):
             session.note(
-                f"Resource '{one['name']}' is in maintenance: while it is online its failures count for nothing."
+                f"Resource '{one['name']}' is in maintenance mode: its failures are ignored while it is online."
             )
         if in_sync := one.get("in_step"):
-            session.note(f"In step with '{one['name']}', and able to lead it: {', '.join(in_sync)}.")
+            session.note(f"In sync with '{one['name']}' and eligible for promotion: {', '.join(in_sync)}.")
         if name and (position := one.get("position")):
-            session.note(f"A node is promoted only if its data reach {_position(position)}.")
+            session.note(f"A node is promoted only if its data has reached {_position(position)}.")
         for replica in one.get("copies", ()) if name else ():
             session.note(
-                f"The copy on {replica['node']} {replica['words'] or 'has the fitness ' + str(replica['fitness'])}."
+                f"The replica on {replica['node']} "
+                f"{replica['words'] or 'has the promotion score ' + str(replica['fitness'])}."
             )
     subject = f"resource '{screen.data[0]['name']}'" if name and screen.data else "all available resources"
     where = f" on node '{node}'" if node else ""
@@ -173,32 +174,33 @@ def _force_primary(session: Session, name: str, node: str, *, confirmed: bool) -
     if awaited and not confirmed:
         raise Failed(
             87,
-            f"The quorum was forced, and {', '.join(awaited)} may have commits that {node} lacks. They are discarded if"
-            f" {node} is promoted. Start the copies on those nodes if you can. If not, add /yes.",
+            f"Quorum was forced, and {', '.join(awaited)} may have commits that {node} lacks. They are discarded if "
+            f"{node} is promoted. Start the replicas on those nodes if you can. If not, add /yes.",
             "may-lose-commits",
         )
     if in_sync and node.casefold() not in (each.casefold() for each in in_sync) and not confirmed:
         raise Failed(
             87,
-            f"The copy on {node} was not in step: it lacks what was committed since it last was, for good if it leads."
-            f"{_describe_loss(one.get('copies', ()), in_sync, node)}"
-            f" Recorded as in step: {', '.join(in_sync)}. Use one of these if it has the right data. If not, add /yes.",
+            f"The replica on {node} was out of sync: promoting it permanently loses the commits made since it was "
+            f"last in sync.{_describe_loss(one.get('copies', ()), in_sync, node)} Recorded as in sync: "
+            f"{', '.join(in_sync)}. Use one of these if it has the right data. If not, add /yes.",
             "may-lose-commits",
         )
     stale = any(each["node"].casefold() == node.casefold() and each["fitness"] < 0 for each in one.get("copies", ()))
     if stale and not in_sync and not confirmed:
         raise Failed(
             87,
-            f"The copy on {node} has a negative or missing promotion score, so its data may be stale, and what it lacks"
-            " is lost if it is promoted. Bring back a node with current data if you can. If not, add /yes.",
+            f"The replica on {node} has a negative or missing promotion score, so its data may be stale, and "
+            "promoting it loses whatever is missing. Bring back a node with current data if you can. If not, add "
+            "/yes.",
             "may-lose-commits",
         )
     if in_sync and one.get("position") and one["node"] and one["state"] != "Online" and not confirmed:
         raise Failed(
             87,
-            f"The data on {node} would be promoted without a check that they reach the recorded position"
-            f" ({_position(one['position'])}). Commits that they lack are then removed from all nodes. If you have"
-            " restored a backup there, or accept the loss, add /yes.",
+            f"The data on {node} would be promoted without a check that it has reached the recorded position "
+            f"({_position(one['position'])}). Missing commits are then removed from all nodes. If you have restored a "
+            "backup there, or accept the loss, add /yes.",
             "may-lose-commits",
         )
     session.change("Resource", "force_leader", name, node)
@@ -215,13 +217,13 @@ def _describe_loss(replicas: Sequence[Mapping[str, Any]], in_sync: Sequence[str]
     known = sorted((each for each in replicas if each["until_ms"]), key=lambda each: -each["fitness"])
     chosen = next((each for each in known if each["node"].casefold() == node.casefold()), None)
     if chosen is None:
-        return " How much that is, is not known."
+        return " The amount is unknown."
     newest, best = known[0], next(each for each in known if each["node"] not in in_sync)
     return (
-        f" That is everything since {render.utc(chosen['until_ms'])} UTC: when the leader told it last,"
-        f" {(newest['until_ms'] - chosen['until_ms']) / 1000:.0f} s"
-        f" and {newest['fitness'] - chosen['fitness']:,} bytes."
-    ) + (f" The copy on {best['node']} has more." if best["fitness"] > chosen["fitness"] else "")
+        f" That is everything since {render.utc(chosen['until_ms'])} UTC: at the primary's last report, "
+        f"{(newest['until_ms'] - chosen['until_ms']) / 1000:.0f} s and {newest['fitness'] - chosen['fitness']:,} "
+        "bytes."
+    ) + (f" The replica on {best['node']} has more." if best["fitness"] > chosen["fitness"] else "")
 
 
 def _transition(invocation: Invocation, session: Session, name: str) -> Screen:
@@ -274,7 +276,7 @@ def _checkpoints(session: Session, name: str, *, secret: bool) -> Screen:
     found = session.call("Resource", "checkpoints", name, secret)
     lines = render.CHECKPOINTS.lines((each["path"], each["node"] or "-", each["bytes"]) for each in found)
     lines = [*lines, *(f"Warning: {each['problem']}." for each in found if each.get("problem"))]
-    kind = "keys" if secret else "files and folders"
+    kind = "keys" if secret else "files and directories"
     return Screen(text=render.titled(f"Listing {kind} that follow resource '{name}':", lines), data=found)
 
 

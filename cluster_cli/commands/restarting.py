@@ -25,7 +25,7 @@ def restart(name: str, session: Session) -> Screen:
     if "silent" in before or not before["incarnation"]:
         raise Failed(INVALID_STATE, f"{name} cannot restart: {before.get('silent', 'it is not up')}.", "node-is-down")
     if session.whatif:
-        return common.done(f"The service of {name} can restart while its resources run on. Nothing was changed.")
+        return common.done(f"The service on {name} can restart while its resources keep running. Nothing was changed.")
     session.progress(f"Restarting the cluster service on node '{name}'...\n")
     session.reason = session.reason or f"the service of {name} restarts"
     try:
@@ -35,11 +35,11 @@ def restart(name: str, session: Session) -> Screen:
         try:
             _use_profile(before["profile"], session)
         except (CommandRefused, ClusterError):
-            session.note(f"Failovers may be slow until you say: cluster /prop TimingProfile={before['profile']}")
+            session.note(f"Failovers may be slow until you run: cluster /prop TimingProfile={before['profile']}")
     if after["incarnation"] != before["incarnation"]:
-        message = f"The lease of {name} ended before its service was back, so its groups were started anew."
+        message = f"The lease of {name} expired before its service was back, so its groups were restarted."
         raise Failed(5038, message, "restart-too-slow")
-    return common.done(f"The cluster service on node '{name}' has restarted; its resources ran on.")
+    return common.done(f"The cluster service on node '{name}' has restarted; its resources kept running.")
 
 
 def _request_restart(name: str, process: str, session: Session) -> Mapping[str, Any]:
@@ -47,7 +47,9 @@ def _request_restart(name: str, process: str, session: Session) -> Mapping[str, 
     if reply.get("never"):
         remedy = f"Use 'cluster node {name} /pause /drain /wait', and then 'systemctl restart clussvc' there."
         raise Failed(
-            INVALID_STATE, f"The resources of {name} cannot run on: {reply['never']}.\n{remedy}", "not-in-place"
+            INVALID_STATE,
+            f"The resources of {name} cannot keep running during a restart: {reply['never']}.\n{remedy}",
+            "not-in-place",
         )
     return reply
 
@@ -61,11 +63,9 @@ def _await(name: str, process: str, session: Session) -> Mapping[str, Any]:
             reply = {"silent": error.message}
         if reply.get("incarnation") and reply["process"] != process and reply["certain"]:
             return reply
-        why = reply.get("silent") or reply["waits"] or "it is not admitted"
+        why = reply.get("silent") or reply["waits"] or "it has not rejoined"
         time.sleep(POLL_INTERVAL_S)
-    raise Failed(
-        1460, f"The restart of {name} was given up after {TIMEOUT_S:.0f} s: {why.rstrip('.')}.", "not-restarted"
-    )
+    raise Failed(1460, f"The restart of {name} timed out after {TIMEOUT_S:.0f} s: {why.rstrip('.')}.", "not-restarted")
 
 
 def _use_profile(profile: str, session: Session) -> None:

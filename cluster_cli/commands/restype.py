@@ -39,19 +39,19 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return common.done("")
         case "check":
             return _test_resource(session, name, action)
-    raise Failed(87, f"/{action.name} is not done by 'cluster resourcetype'.", "bad-argument")
+    raise Failed(87, f"/{action.name} is not supported by 'cluster resourcetype'.", "bad-argument")
 
 
 def _test_resource(session: Session, name: str, action: Option) -> Screen:
     """Run the resource test on this machine, which need not be a node."""
-    session.progress(f"Running a resource of type '{name}' through its life on this machine...\n")
+    session.progress(f"Testing the life cycle of a resource of type '{name}' on this machine...\n")
     given = [f"{one.name}={one.text}" for one in action.assignments]
     outcome = json.loads(common.service_program(["trial", "--", name, action.argument or "", *given], quiet=True)[-1])
     lines = render.RESOURCE_TEST.lines(
         (step["name"], f"{step['took_ms']} ms", step["trouble"] or "well") for step in outcome["steps"]
     )
-    verdict = "A cluster would run it." if outcome["good"] else "A cluster would have trouble with it."
-    output = ["", "It said:", *(f"  {line}" for line in outcome["said"])] if outcome["said"] else []
+    verdict = "The resource passed the test." if outcome["good"] else "The resource failed the test."
+    output = ["", "Its output:", *(f"  {line}" for line in outcome["said"])] if outcome["said"] else []
     text = "\n".join([*lines, "", verdict, *outcome["remarks"], *output])
     return Screen(text=text, data=outcome, status=0 if outcome["good"] else STATUS_RESOURCE_FAILED)
 

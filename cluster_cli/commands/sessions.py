@@ -14,7 +14,7 @@ from cluster_cli.session import Failed, Session
 def run(invocation: Invocation, session: Session) -> Screen:
     """List the sessions on all nodes, or end some."""
     if session.call("Cluster", "version").get("level_max", 0) < 2:
-        raise Failed(50, "The node that was asked has an earlier release, which lists no sessions.", "not-supported")
+        raise Failed(50, "The answering node runs an earlier release, which cannot list sessions.", "not-supported")
     which = invocation.argument("endsession")
     if which is None:
         return _screen(session, "Listing the console sessions:", session.call("Upkeep", "sessions"))
@@ -27,7 +27,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
 
 def _screen(session: Session, title: str, found: Mapping[str, Any]) -> Screen:
     for node in found["unreachable"]:
-        session.note(f"{node} is unreachable or has an earlier release; its sessions are not included.")
+        session.note(f"{node} is unreachable or runs an earlier release; its sessions are not included.")
     rows = (
         (*(each[key] for key in ("id", "who", "role", "node", "address", "method")), render.utc(each["began_ms"]))
         for each in found["sessions"]

@@ -33,11 +33,13 @@ def run(invocation: Invocation, session: Session) -> Screen:
     groups = [session.call("Group", "status", name)[0] for name in invocation.words]
     if not groups or any(each["state"] != "Online" or each["instances"] for each in groups):
         raise Failed(
-            87, "Name groups, or instances of parallel ones, that are online: cluster stress WEB", "bad-argument"
+            87, "Name online groups, or online instances of parallel groups: cluster stress WEB", "bad-argument"
         )
     if not invocation.has("yes"):
         raise Failed(
-            1223, f"Their clients would be interrupted again and again for {seconds} s. Add /yes.", "not-confirmed"
+            1223,
+            f"The clients of these groups would be interrupted repeatedly for {seconds} s. Add /yes.",
+            "not-confirmed",
         )
     session.reason = session.reason or "stress test"
     steps = [(each["name"], *step) for each in groups for step in _steps(session, each["name"], each["node"])]
@@ -54,7 +56,9 @@ def run(invocation: Invocation, session: Session) -> Screen:
             session.change("Group", "clear_failures", group)
     rows = [(*key, len(s), f"{statistics.median(s):.2f} s", f"{max(s):.2f} s") for key, s in took.items()]
     data = {"steps": [{"group": g, "step": step, "seconds": s} for (g, step), s in took.items()], "trouble": problem}
-    text = render.titled(problem or "Everything came back each time, and is where it was.", REPORT.lines(rows))
+    text = render.titled(
+        problem or "Everything recovered every time, and is back on its original node.", REPORT.lines(rows)
+    )
     return Screen(text=text, data=data, status=STATUS_RESOURCE_FAILED if problem else 0)
 
 
@@ -76,7 +80,7 @@ def _fail(session: Session, resource: str) -> str:
         )
         if events:
             return ""
-    return "its failure was not noticed"
+    return "its failure was not detected"
 
 
 def _restart(session: Session, group: str) -> str:

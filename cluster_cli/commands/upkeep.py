@@ -24,7 +24,7 @@ def hold(invocation: Invocation, session: Session) -> Screen:
     """Start or end maintenance mode for the command's object."""
     text = (invocation.argument("hold") or "1h").casefold()
     if not re.fullmatch(f"off|0|(?:{_SPAN})+", text):
-        raise Failed(87, f"/hold:{text} is no time such as 30m, 4h or 2d, nor 'off'.", "bad-argument")
+        raise Failed(87, f"/hold:{text} must be a duration such as 30m, 4h or 2d, or 'off'.", "bad-argument")
     seconds = sum(int(count) * UNIT_S[unit[0]] for count, unit in re.findall(_SPAN, text))
     session.change("Upkeep", "hold", invocation.object, invocation.name or "", seconds)
     not_held = [note for note in session.client.notes if note.endswith(NOT_IN_MAINTENANCE.rpartition("}")[2])]
@@ -33,24 +33,26 @@ def hold(invocation: Invocation, session: Session) -> Screen:
     if not_held:
         return common.done(not_held[0])
     return common.done(
-        "Nothing that runs there is restarted or moved by the cluster, not even when its node dies.\n"
-        "Commands still act, a node without quorum still ends what it runs, and a silent one is still fenced."
+        "Maintenance mode is on: the cluster restarts and moves nothing there, even if a node fails.\nCommands still "
+        "work, a node without quorum still stops its resources, and an unreachable node is still fenced."
         if seconds
-        else "The hold is over. Resources that are unhealthy now count as failed."
+        else "Maintenance mode has ended. Resources that are unhealthy now count as failed."
     )
 
 
 def rotate_keys(invocation: Invocation, session: Session) -> Screen:
     """Rotate the keys. With /whatif, every node is queried but nothing changes."""
     if invocation.argument("changepassword"):
-        session.note("The password is not used: nodes know each other by keys, which they make themselves.")
+        session.note("The password is not used: nodes authenticate each other with keys that they generate.")
     reply = session.call("Upkeep", "rotate_keys", session.whatif, session.reason)
     nodes = ", ".join(reply["nodes"])
     lines = [
-        *["An exchange was left unfinished; this is its rest."] * reply["unfinished"],
-        f"New keys can be given to {nodes}. Nothing was changed." if session.whatif else f"New keys are on {nodes}.",
+        *["An earlier key rotation was incomplete; this command completes it."] * reply["unfinished"],
+        f"The keys can be rotated on {nodes}. Nothing was changed."
+        if session.whatif
+        else f"The keys were rotated on {nodes}.",
         f"Certificates that stay valid ('cluster admincert /list'): {', '.join(reply['kept']) or 'none'}.",
-        "All others end, and so do tokens for joining. Make a new backup afterwards.",
+        "All other certificates and all join tokens become invalid. Make a new backup afterwards.",
     ]
     return common.done("\n".join(lines), reply)
 
@@ -64,9 +66,11 @@ def backup(invocation: Invocation, session: Session) -> Screen:
             raise Failed(1726, "The connection was lost during the backup; nothing was written.", "connection-lost")
         content, size = content + base64.b64decode(reply["piece"]), reply["size"]
     if path.exists() and not path.is_file():
-        raise Failed(87, f"{path} is no file; write /backup:FOLDER/cluster.zip.", "bad-argument")
+        raise Failed(87, f"{path} is not a file; write /backup:DIRECTORY/cluster.zip.", "bad-argument")
     write_atomically(path, content, mode=0o600)
-    return common.done(f"The backup is in {path}. It has all keys and passwords: guard it.", {"file": str(path)})
+    return common.done(
+        f"The backup is in {path}. It contains all keys and passwords, so keep it safe.", {"file": str(path)}
+    )
 
 
 def recover(invocation: Invocation, session: Session) -> Screen:
@@ -82,8 +86,8 @@ def update(invocation: Invocation, session: Session) -> Screen:
     rows = render.RELEASES.lines(
         (each["name"], each["runs"] or "?", each["installed"] or "?") for each in reply["nodes"]
     )
-    steps = ["Next:", *(f"  {each}" for each in reply["steps"]), "Then ask again: cluster /update"]
-    over = ["All nodes run the newest release that any has. An update begins with installing one on a node."]
+    steps = ["Next:", *(f"  {each}" for each in reply["steps"]), "Then run this again: cluster /update"]
+    over = ["All nodes run the newest installed release. To start a rolling upgrade, install a newer one on a node."]
     return Screen(text="\n".join([*rows, "", *(steps if reply["steps"] else over)]), data=reply)
 
 
@@ -91,7 +95,9 @@ def outcome(invocation: Invocation, session: Session) -> Screen:
     """Look up a change whose answer was lost, and exit as its command would have."""
     reply = session.call("Upkeep", "outcome", invocation.argument("outcome"))
     if not reply["known"]:
-        raise Failed(NOT_FOUND, f"It is not among the last {reply['among']} things that were decided.", "not-known")
+        raise Failed(
+            NOT_FOUND, f"The request is not among the last {reply['among']} that the cluster decided.", "not-known"
+        )
     if refusal := reply["refusal"]:
         raise Failed(refusal["status"], refusal["message"], refusal["code"])
     return common.done("The change was made.")

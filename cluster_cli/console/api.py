@@ -82,7 +82,7 @@ def answer(socket_path: str, session_id: str, address: str, asked: Mapping[str, 
                 return examining.report_page(session, "Report", found)
             case {"file": "configuration"}:
                 return documents.to_yaml(session.call("Configuration", "export"))
-        raise Failed(87, "The console does not know this question; load the page again.", "bad-argument")
+        raise Failed(87, "The console does not know this request; reload the page.", "bad-argument")
     finally:
         session.close()
 
@@ -96,9 +96,11 @@ def _command(session: Session, words: list[str], *, whatif: bool) -> dict[str, A
     invocation = parse(words)
     allowed = {*COMMANDS.get(invocation.object, "").split(), "reason", "wait"}
     if invocation.cluster or invocation.object not in COMMANDS or {each.name for each in invocation.options} - allowed:
-        raise Failed(5, "This command is for the terminal.", "access-denied")
+        raise Failed(5, "This command is only available in a terminal.", "access-denied")
     if not (invocation.argument("restore") or "0").isdecimal():
-        raise Failed(5, "The console goes back to events, and reads no files of the node.", "access-denied")
+        raise Failed(
+            5, "The console can restore only to an event; it does not read files on the node.", "access-denied"
+        )
     session.reason, session.whatif = invocation.argument("reason") or "", whatif
     screen = run_command(invocation, session)
     return {

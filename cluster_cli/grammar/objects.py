@@ -92,7 +92,7 @@ _WAIT = OptionSpec(
     argument=Argument.OPTIONAL,
     modifier=True,
     argument_help="[:SECONDS]",
-    help="Wait for the outcome; without a number, for as long as it takes.",
+    help="Wait for the outcome; without a number, wait indefinitely.",
     harmless=True,
 )
 _PROPERTIES = OptionSpec(
@@ -112,21 +112,21 @@ _PRIVATE = OptionSpec(
 _USE_DEFAULT = OptionSpec(name="usedefault", modifier=True, help="With /prop or /priv: reset the named properties.").of(
     *_LISTINGS, harmless=True
 )
-_HELP = OptionSpec(name="help", aliases=("?",), modifier=True, help="Show this.", actions=ANY_ACTION)
+_HELP = OptionSpec(name="help", aliases=("?",), modifier=True, help="Show this help.", actions=ANY_ACTION)
 _RENAME = OptionSpec(
     name="rename",
     aliases=("ren",),
     argument=Argument.REQUIRED,
     needs_name=True,
     argument_help=":NEWNAME",
-    help="Give it another name.",
+    help="Rename it.",
 )
 _REASON = OptionSpec(
     name="reason",
     argument=Argument.REQUIRED,
     modifier=True,
     argument_help=':"TEXT"',
-    help="With every change: why it is made; the event history keeps it, with your name.",
+    help="With any change: a reason, which the event history records with your name.",
     may_be_empty=True,
     actions=ANY_CHANGE,
     harmless=True,
@@ -134,7 +134,7 @@ _REASON = OptionSpec(
 _WHAT_IF = OptionSpec(
     name="whatif",
     modifier=True,
-    help="With every change: show what would change and follow, and change nothing.",
+    help="With any change: dry run. Show the change and its consequences without making it.",
     actions=ANY_CHANGE,
     harmless=True,
 )
@@ -176,30 +176,32 @@ def _windows_only(names: str, argument_help: str, help_: str, *, modifier: bool 
     )
 
 
-_NO_ACCOUNT = "The service has no account and no password; nodes know each other by certificates."
+_NO_ACCOUNT = "The service has no account or password; nodes authenticate with certificates."
 _WINDOWS_OPTIONS = (
     _windows_only("user", "[:ACCOUNT]", _NO_ACCOUNT),
     _windows_only("password pass", "[:PASSWORD]", _NO_ACCOUNT),
-    _windows_only("skipdc", "", "No domain controller is asked."),
-    _windows_only("quiet", "", "Send the output to /dev/null."),
-    _windows_only("verbose verb", "", "The setup log has what was done."),
-    _windows_only("unattended unattend", "", "Nothing is asked without a terminal."),
-    _windows_only("wizard wiz", "", "With /nodes the machines are examined, and the rest is chosen."),
+    _windows_only("skipdc", "", "No domain controller is used."),
+    _windows_only("quiet", "", "Redirect the output to /dev/null."),
+    _windows_only("verbose verb", "", "The setup log records what was done."),
+    _windows_only("unattended unattend", "", "The command never prompts without a terminal."),
+    _windows_only(
+        "wizard wiz", "", "With /nodes the machines are validated and the settings are chosen automatically."
+    ),
     _windows_only("setfailureactions setfail", "[:NODE,...]", "See 'systemctl revert clussvc'.", modifier=False),
     _windows_only(
-        "regadminext unregadminext", ":FILE", "The console shows every type by its declaration.", modifier=False
+        "regadminext unregadminext", ":FILE", "The console shows every type from its declaration.", modifier=False
     ),
 )
 _HOLD = _action(
-    "hold", "[:TIME|off]", "For so long (30m, 4h; an hour by default) nothing is restarted or moved by itself."
+    "hold", "[:TIME|off]", "Maintenance mode: no automatic restarts or moves for this long (30m, 4h; default 1h)."
 )
-_NODES = _modifier("nodes", ":HOST,...", "Machines that are no nodes yet, as ssh reaches them as root.")
+_NODES = _modifier("nodes", ":HOST,...", "Machines that are not nodes yet; they must be reachable as root over ssh.")
 _ON_NODE = OptionSpec(
     name="node",
     argument=Argument.REQUIRED,
     modifier=True,
     argument_help=":NODE",
-    help="Only what this node owns; of a parallel group, the instance that it has.",
+    help="Only what this node owns; for a parallel group, the instance on this node.",
     only_lists=_LISTINGS,
 )
 
@@ -222,15 +224,17 @@ def _checkpoints(what: str, whose: str, kind: str) -> tuple[OptionSpec, ...]:
         )
 
     return (
-        option("add", ":PATH[,PATH...]", f"Have {what} follow it to the next node{whose}."),
-        option("remove", ":PATH[,PATH...]", "The inverse."),
-        option("", "", f"Show the {what} that follow it."),
+        option(
+            "add", ":PATH[,PATH...]", f"Checkpoint {what}, so that they follow the resource to the next node{whose}."
+        ),
+        option("remove", ":PATH[,PATH...]", "Remove these checkpoints."),
+        option("", "", f"Show the checkpointed {what}."),
     )
 
 
 _CHECKPOINTS = (
-    *_checkpoints("files or folders", "", ""),
-    *_checkpoints("keys in files", ", encrypted wherever the cluster stores them", "crypto"),
+    *_checkpoints("files or directories", "", ""),
+    *_checkpoints("key files", "; they are stored encrypted", "crypto"),
 )
 
 CLUSTER = ObjectSpec(
@@ -250,21 +254,21 @@ CLUSTER = ObjectSpec(
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":IP[,IP...]",
-            help="With /create and /join: the addresses of this machine for the other nodes, one for each network.",
+            help="With /create and /join: the addresses at which other nodes reach this machine, one per network.",
         ).of("create", "join"),
         OptionSpec(
             name="node",
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":NODE",
-            help="With /create and /join: the name of this node; the host name otherwise.",
+            help="With /create and /join: the name of this node; the host name by default.",
         ).of("create", "join", "addnodes"),
         OptionSpec(
             name="port",
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":PORT",
-            help="With /create and /join.",
+            help="With /create and /join: the port for traffic between nodes.",
         ).of("create", "join", "addnodes", needs={"addnodes": "nodes"}),
         OptionSpec(
             name="profile",
@@ -277,103 +281,103 @@ CLUSTER = ObjectSpec(
             name="join",
             argument=Argument.REQUIRED,
             argument_help=":TOKEN",
-            help="On a new machine: join the cluster that made the token.",
+            help="On a new machine: join the cluster that issued the token.",
         ),
         OptionSpec(
             name="addnodes",
             aliases=("add",),
             argument=Argument.OPTIONAL,
             argument_help="[:NODE,...]",
-            help="On a member: make a join token for each new node.",
+            help="On a member: issue a join token for each new node.",
         ),
         OptionSpec(
             name="validfor",
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":SECONDS",
-            help="With /addnodes: how long the tokens can be used; an hour by default.",
+            help="With /addnodes: how long the tokens are valid; an hour by default.",
         ).of("addnodes", excludes=("nodes",)),
         OptionSpec(
             name="rename",
             aliases=("ren",),
             argument=Argument.REQUIRED,
             argument_help=":NEWNAME",
-            help="Give the cluster another name.",
+            help="Rename the cluster.",
         ),
-        OptionSpec(name="version", aliases=("ver",), help="Show the versions.", read_only=True),
+        OptionSpec(name="version", aliases=("ver",), help="Show the version and the functional level.", read_only=True),
         OptionSpec(
             name="upgrade",
-            help="Let the nodes use what this release brings, once each of them runs it; there is no way back.",
+            help="Raise the functional level once all nodes run this release; this cannot be undone.",
         ),
-        OptionSpec(name="console", help="Show a link that lets you into the web console of the node, once."),
+        OptionSpec(name="console", help="Print a one-time sign-in link for this node's web console."),
         _action("sessions", "", "Show who is signed in to the web console, on all nodes.")._replace(read_only=True),
-        _action("endsession", ":ID|NAME", "End a console session, or all sessions and links of a person."),
-        _action("list", "[:DOMAIN]", "List the clusters that this account can reach, whatever the domain.")._replace(
+        _action("endsession", ":ID|NAME", "End a console session, or all sessions and links of a user."),
+        _action("list", "[:DOMAIN]", "List the clusters that this account can reach; the domain is ignored.")._replace(
             read_only=True
         ),
-        _action("update", "", "Show the releases of the nodes, and the next step of an update.")._replace(
+        _action("update", "", "Show the nodes' releases and the next step of a rolling upgrade.")._replace(
             read_only=True
         ),
-        _action("rotatekeys", "", "Exchange the authority and all keys of the nodes, while everything runs."),
+        _action("rotatekeys", "", "Rotate the certificate authority and all node keys, without downtime."),
         _action(
-            "changepassword", "[:NEW[,OLD]]", "The same: the service has keys, and no password.", "changepass"
+            "changepassword", "[:NEW[,OLD]]", "Same as /rotatekeys: the service has keys, not a password.", "changepass"
         )._replace(may_be_empty=True),
-        _action("backup", ":FILE", "Write the configuration with all secrets and keys into one file."),
-        _action("recover", ":FILE", "On an empty machine, when all nodes are lost: begin again with a backup."),
-        _action("outcome", ":REQUEST", "Say what came of a change whose answer was lost.")._replace(read_only=True),
+        _action("backup", ":FILE", "Write the configuration with all secrets and keys to one file."),
+        _action("recover", ":FILE", "Disaster recovery: recreate the cluster from a backup on an empty machine."),
+        _action("outcome", ":REQUEST", "Show the outcome of a change whose answer was lost.")._replace(read_only=True),
         _NODES.of("create", "addnodes"),
-        OptionSpec(name="minimum", aliases=("min",), modifier=True, help="With /create: look for no quorum disk.").of(
-            "create", harmless=True, excludes=("nodes", "quorumresource")
-        ),
+        OptionSpec(
+            name="minimum", aliases=("min",), modifier=True, help="With /create: do not search for a quorum disk."
+        ).of("create", harmless=True, excludes=("nodes", "quorumresource")),
         OptionSpec(
             name="quorumresource",
             aliases=("quorum",),
             argument=Argument.OPTIONAL,
             argument_help="[:QUORUM]",
-            help="Show the quorum, or choose it: majority, local, disk, or the place of a quorum disk.",
+            help="Show the quorum, or set it: majority, local, disk, or the path of a quorum disk.",
         ),
         OptionSpec(
             name="path",
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":PLACE",
-            help="With /quorum: where the quorum disk is: a device, a file on a share, iscsi://HOST/TARGET/LUN.",
+            help="With /quorum: the quorum disk: a device, a file on a share, or iscsi://HOST/TARGET/LUN.",
         ).of("quorumresource"),
         OptionSpec(
             name="maxlogsize",
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":KB",
-            help="With /quorum: how long the log on a quorum disk may grow.",
+            help="With /quorum: the maximum size of the log on a quorum disk.",
         ).of("quorumresource", "create"),
         OptionSpec(
             name="renewlog",
             modifier=True,
-            help="With /quorum: begin the log of a majority anew, for a node that has lost its part of it.",
+            help="With /quorum: start a new Raft log, so that a node that has lost its log can rejoin.",
         ).of("quorumresource"),
         OptionSpec(
             name="hold",
             argument=Argument.OPTIONAL,
             modifier=True,
             argument_help=_HOLD.argument_help,
-            help=f"{_HOLD.help} With /quorum: the ms for which a write keeps the owner of the disk in office, or auto.",
+            help=f"{_HOLD.help} With /quorum: the disk lease in ms, or auto.",
         ).of("hold", "quorumresource"),
         OptionSpec(
             name="witness",
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":PATH",
-            help="With /quorum: a folder on a share that breaks ties of a majority node set, or 'none'.",
+            help="With /quorum: a directory on a share that breaks ties in a majority node set, or 'none'.",
         ).of("quorumresource"),
         OptionSpec(
             name="force",
             modifier=True,
-            help="With /quorum: overwrite what lies on the disk. With /witness: whoever serves the share.",
+            help="With /quorum: overwrite data on the disk. With /witness: accept a share whose server is unknown.",
         ).of("quorumresource", "create", harmless=True),
         OptionSpec(
             name="listnetpriority",
             aliases=("listnetpri",),
-            help="Show the internal networks in the order of their use.",
+            help="Show the internal networks in order of priority.",
             read_only=True,
         ),
         OptionSpec(
@@ -381,7 +385,7 @@ CLUSTER = ObjectSpec(
             aliases=("setnetpri",),
             argument=Argument.REQUIRED,
             argument_help=":NETWORK[,NETWORK...]",
-            help="Order the internal networks, all of which must be named.",
+            help="Set the priority order of the internal networks; list all of them.",
         ),
         OptionSpec(
             name="export",
@@ -394,18 +398,18 @@ CLUSTER = ObjectSpec(
             name="apply",
             argument=Argument.REQUIRED,
             argument_help=":FILE",
-            help="Show what differs from such a file, and make the cluster so.",
+            help="Show the difference from an exported file, and apply it.",
         ),
         OptionSpec(
             name="restore",
             argument=Argument.REQUIRED,
             argument_help=":CURSOR",
-            help="Go back to what the configuration was at that event, at a time (see events /since), or in a backup.",
+            help="Restore the configuration of an event, a time (see events /since), or a backup file.",
         ),
-        OptionSpec(name="prune", modifier=True, help="With /apply: delete what the file does not name.").of(
+        OptionSpec(name="prune", modifier=True, help="With /apply: delete objects that are not in the file.").of(
             "apply", "restore", harmless=True
         ),
-        OptionSpec(name="yes", modifier=True, help="With /apply and /restore: make the change without a question.").of(
+        OptionSpec(name="yes", modifier=True, help="With /apply and /restore: do not ask for confirmation.").of(
             "apply", "restore", harmless=True
         ),
         *_secrets("quorumresource"),
@@ -419,32 +423,36 @@ _NODE = ObjectSpec(
     help="The nodes.",
     options=(
         _status("Show the state of the node or of all nodes (the default)."),
-        OptionSpec(name="pause", help="The node keeps its groups and takes no more."),
+        OptionSpec(name="pause", help="Pause the node: it keeps its groups and accepts no others."),
         OptionSpec(name="drain", modifier=True, help="With /pause: move its groups to other nodes.").of(
             "drain", "pause", harmless_with=("stop", "resume")
         ),
-        OptionSpec(name="resume", help="End a pause; what was moved away with /drain comes back."),
+        OptionSpec(name="resume", help="Resume a paused node; groups that /drain moved away return."),
         _HOLD,
-        OptionSpec(name="start", help="Start the cluster service of this machine."),
-        OptionSpec(name="stop", help="Hand the node's groups over and stop its cluster service."),
+        OptionSpec(name="start", help="Start the cluster service on this machine."),
+        OptionSpec(name="stop", help="Move the node's groups away and stop its cluster service."),
         OptionSpec(name="evict", help="Remove the stopped node from the cluster."),
         OptionSpec(
             name="forcecleanup",
             aliases=("force",),
-            help="On that machine, its service stopped: remove all that makes it a node, whatever the cluster thinks.",
+            help="On that machine, with its service stopped: remove all node state, without consulting the cluster.",
         ),
-        _action("restart", "", "Restart the cluster service while its resources run on, where that is safe."),
+        _action(
+            "restart", "", "Restart the cluster service in place while its resources keep running, if that is safe."
+        ),
         OptionSpec(
             name="confirmdown",
             needs_name=True,
-            help="You have made sure that the machine is off: take its groups over at once.",
+            help="Confirm that the machine is powered off, so that its groups fail over at once.",
         ),
-        OptionSpec(name="fence", needs_name=True, help="Have its fence devices switch the machine off now."),
-        OptionSpec(name="clearquarantine", needs_name=True, help="Let a node in again that was lost too often."),
+        OptionSpec(name="fence", needs_name=True, help="Power the machine off now with its fence devices (STONITH)."),
+        OptionSpec(
+            name="clearquarantine", needs_name=True, help="End the quarantine of a node that was lost too often."
+        ),
         OptionSpec(
             name="listinterfaces",
             aliases=("listint", "listinterface"),
-            help="Show the node's addresses.",
+            help="Show the node's network interfaces.",
             read_only=True,
         ),
         _WAIT.of("drain", "pause", "resume", "start", "stop", "forcecleanup"),
@@ -456,17 +464,17 @@ _NODE = ObjectSpec(
 _GROUP = ObjectSpec(
     name="group",
     aliases=("resourcegroup", "resgroup"),
-    help="The groups of resources.",
+    help="The resource groups.",
     options=(
         _status("Show the state of the group or of all groups (the default)."),
         _ON_NODE.of("status", "create", "online", "offline", *_LISTINGS),
-        OptionSpec(name="create", needs_name=True, help="Create a group, empty or by a template."),
+        OptionSpec(name="create", needs_name=True, help="Create a group, empty or from a template."),
         OptionSpec(
             name="template",
             argument=Argument.FILLED,
             modifier=True,
             argument_help=":TEMPLATE [NAME=VALUE ...]",
-            help="With /create: with the resources of a whole service, offline.",
+            help="With /create: also create the resources of a whole service, offline.",
         ).of("create"),
         OptionSpec(name="templates", help="Show the templates and the values that they take.", read_only=True),
         OptionSpec(name="delete", aliases=("del",), needs_name=True, help="Delete the empty group."),
@@ -477,14 +485,14 @@ _GROUP = ObjectSpec(
             argument=Argument.OPTIONAL,
             needs_name=True,
             argument_help="[:NODE]",
-            help="Move the group; without a node, to the best possible one.",
+            help="Move the group (switchover); without a node, to the best available one.",
         ),
         OptionSpec(
             name="from",
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":NODE",
-            help="With /moveto: which instance of a parallel group, by the node that has it.",
+            help="With /moveto: move the instance of a parallel group that is on this node.",
         ).of("moveto"),
         OptionSpec(
             name="online",
@@ -492,7 +500,7 @@ _GROUP = ObjectSpec(
             argument=Argument.OPTIONAL,
             needs_name=True,
             argument_help="[:NODE]",
-            help="Bring all its resources online, there if a node is given.",
+            help="Bring all its resources online, on that node if one is given.",
         ),
         OptionSpec(name="offline", aliases=("off",), needs_name=True, help="Take all its resources offline."),
         OptionSpec(name="listowners", needs_name=True, help="Show the preferred owners.", read_only=True),
@@ -501,12 +509,14 @@ _GROUP = ObjectSpec(
             argument=Argument.OPTIONAL,
             needs_name=True,
             argument_help=":NODE[,NODE...]",
-            help="Set the preferred owners, best first; nothing clears them.",
+            help="Set the preferred owners, most preferred first; an empty list clears them.",
             may_be_empty=True,
         ),
-        OptionSpec(name="explain", needs_name=True, help="Say why the group is where it is.", read_only=True),
+        OptionSpec(
+            name="explain", needs_name=True, help="Explain why the group is on its current node.", read_only=True
+        ),
         _HOLD._replace(needs_name=True),
-        OptionSpec(name="clearfailures", needs_name=True, help="Forget its failures, and try again what has given up."),
+        OptionSpec(name="clearfailures", needs_name=True, help="Reset its fail counts, and retry what has failed."),
         _WAIT.of("moveto", "online", "offline"),
         *_secrets("create"),
         *_COMMON,
@@ -526,7 +536,7 @@ _RESOURCE = ObjectSpec(
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":GROUP",
-            help="With /create: the group it belongs to. With other actions: only resources of this group.",
+            help="With /create: the group it belongs to. Otherwise: only resources of this group.",
         ).of(*ANY_ACTION),
         OptionSpec(
             name="type",
@@ -535,7 +545,7 @@ _RESOURCE = ObjectSpec(
             argument_help=":TYPE",
             help="With /create: its type. Otherwise: only resources of this type.",
         ).of(*ANY_ACTION),
-        OptionSpec(name="separate", modifier=True, help="With /create: a resource monitor of its own.").of(
+        OptionSpec(name="separate", modifier=True, help="With /create: run it in a separate resource monitor.").of(
             "create", harmless=True
         ),
         OptionSpec(name="delete", aliases=("del",), needs_name=True, help="Delete the resource."),
@@ -546,34 +556,34 @@ _RESOURCE = ObjectSpec(
             argument=Argument.REQUIRED,
             needs_name=True,
             argument_help=":GROUP",
-            help="Put it, with all that is tied to it by dependencies, into another group.",
+            help="Move it to another group, with all resources tied to it by dependencies.",
         ),
-        OptionSpec(name="online", aliases=("on",), needs_name=True, help="Bring it online, after what it depends on."),
+        OptionSpec(name="online", aliases=("on",), needs_name=True, help="Bring it online, after its dependencies."),
         OptionSpec(name="offline", aliases=("off",), needs_name=True, help="Take it offline, after its dependents."),
-        OptionSpec(name="fail", needs_name=True, help="Treat it as failed, to try its restart policy."),
+        OptionSpec(name="fail", needs_name=True, help="Mark it as failed, to test its restart policy."),
         OptionSpec(
             name="maintenance",
             aliases=("maint", "maintenancemode"),
             argument=Argument.OPTIONAL,
             needs_name=True,
             argument_help="[:on|off]",
-            help="While somebody works at it, its failures count for nothing.",
+            help="Maintenance mode: ignore its failures.",
         ),
         OptionSpec(
             name="forceleader",
             argument=Argument.REQUIRED,
             needs_name=True,
             argument_help=":NODE",
-            help="Nobody in step is left: let the copy on that node lead, which may lack commits.",
+            help="Promote the replica on that node when none is in sync; commits may be lost.",
         ),
-        OptionSpec(name="yes", modifier=True, help="With /forceleader: what is missing there may be lost.").of(
+        OptionSpec(name="yes", modifier=True, help="With /forceleader: accept the loss of data.").of(
             "forceleader", harmless=True
         ),
         OptionSpec(
             name="listdependencies",
             aliases=("listdep",),
             needs_name=True,
-            help="Show what it depends on directly.",
+            help="Show its direct dependencies.",
             read_only=True,
         ),
         OptionSpec(
@@ -582,7 +592,7 @@ _RESOURCE = ObjectSpec(
             argument=Argument.REQUIRED,
             needs_name=True,
             argument_help=":RESOURCE",
-            help="It needs that resource online first.",
+            help="Make it depend on that resource.",
         ),
         OptionSpec(
             name="removedependency",
@@ -590,7 +600,7 @@ _RESOURCE = ObjectSpec(
             argument=Argument.REQUIRED,
             needs_name=True,
             argument_help=":RESOURCE",
-            help="The inverse of /adddep.",
+            help="Remove a dependency.",
         ),
         OptionSpec(name="listowners", needs_name=True, help="Show the possible owners.", read_only=True),
         OptionSpec(
@@ -598,7 +608,7 @@ _RESOURCE = ObjectSpec(
             argument=Argument.REQUIRED,
             needs_name=True,
             argument_help=":NODE",
-            help="Allow it on one more node.",
+            help="Add a possible owner.",
         ),
         OptionSpec(
             name="removeowner",
@@ -606,10 +616,14 @@ _RESOURCE = ObjectSpec(
             argument=Argument.REQUIRED,
             needs_name=True,
             argument_help=":NODE",
-            help="Forbid it on a node.",
+            help="Remove a possible owner.",
         ),
         _action(
-            "setdependency", '[:"[A] and ([B] or [C])"]', "It needs these and no others.", "setdep", needs_name=True
+            "setdependency",
+            '[:"[A] and ([B] or [C])"]',
+            "Replace its dependencies with this expression.",
+            "setdep",
+            needs_name=True,
         )._replace(may_be_empty=True),
         _windows_only(
             "registerdns", "", "A name is published when it comes online or is changed, and daily.", modifier=False
@@ -624,7 +638,7 @@ _RESOURCE = ObjectSpec(
 _FENCE = ObjectSpec(
     name="fence",
     aliases=("fencedevice",),
-    help="The fence devices: what can switch nodes off.",
+    help="The fence devices (STONITH), which power nodes off.",
     options=(
         _status("Show the device or all devices (the default)."),
         OptionSpec(name="create", needs_name=True, help="Create a device, with /node and /agent."),
@@ -633,7 +647,7 @@ _FENCE = ObjectSpec(
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":NODE",
-            help="With /create: the node that it switches off. With /status: only the devices of this node.",
+            help="With /create: the node that it powers off. With /status: only the devices of this node.",
         ).of("create", "status"),
         OptionSpec(
             name="agent",
@@ -644,7 +658,7 @@ _FENCE = ObjectSpec(
         ).of("create", "status"),
         OptionSpec(name="delete", aliases=("del",), needs_name=True, help="Delete the device."),
         OptionSpec(
-            name="test", needs_name=True, help="See whether the device answers; nothing is switched.", read_only=True
+            name="test", needs_name=True, help="Check that the device responds; nothing is powered off.", read_only=True
         ),
         *_secrets("create"),
         *_COMMON,
@@ -655,47 +669,47 @@ _RESOURCE_TYPE = ObjectSpec(
     name="resourcetype",
     aliases=("restype", "type"),
     default="list",
-    help="The types of resources.",
+    help="The resource types.",
     options=(
         OptionSpec(name="list", help="List the types (the default).", read_only=True),
         OptionSpec(name="listowners", needs_name=True, help="Show the nodes on which it is installed.", read_only=True),
-        OptionSpec(name="create", needs_name=True, help="Let the cluster know a type that an installed package has."),
+        OptionSpec(name="create", needs_name=True, help="Register a type that an installed package provides."),
         OptionSpec(
             name="dllname",
             aliases=("dll",),
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":FILE",
-            help="With /create: understood and not needed; a type is found by its name.",
+            help="With /create: accepted but not needed; a type is found by its name.",
         ).of("create", harmless=True),
         OptionSpec(
             name="type",
             argument=Argument.OPTIONAL,
             modifier=True,
             argument_help="[:NAME]",
-            help="With /create: its name in the package, which is NAME.",
+            help="With /create: the type's name in the package; it must equal NAME.",
         ).of("create", may_be_empty=True),
         OptionSpec(
             name="isalive",
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":MS",
-            help="With /create: milliseconds between thorough health checks.",
+            help="With /create: milliseconds between thorough (is-alive) health checks.",
         ).of("create"),
         OptionSpec(
             name="looksalive",
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":MS",
-            help="With /create: milliseconds between cheap health checks.",
+            help="With /create: milliseconds between cheap (looks-alive) health checks.",
         ).of("create"),
-        OptionSpec(name="delete", aliases=("del",), needs_name=True, help="Forget a type that no resource uses."),
+        OptionSpec(name="delete", aliases=("del",), needs_name=True, help="Unregister a type that no resource uses."),
         OptionSpec(
             name="check",
             argument=Argument.FILLED,
             needs_name=True,
             argument_help=":VALUE [NAME=VALUE ...]",
-            help="Run a script, an agent or another resource through its life on this machine, without a cluster.",
+            help="Test the life cycle of a script, agent or other resource on this machine, without a cluster.",
         ),
         *_COMMON,
     ),
@@ -751,7 +765,7 @@ _SIMULATE = ObjectSpec(
     "  |  group NAME moveto [NODE]  |  resource NAME fail",
     words_max=4,
     default="simulate",
-    help="Say what the cluster would do; nothing is changed.",
+    help="Show what the cluster would do after an event; nothing is changed.",
     options=(OptionSpec(name="simulate", modifier=True, help="(The default.)").of("simulate"), _HELP),
 )
 
@@ -760,31 +774,31 @@ _EXPLAIN = ObjectSpec(
     words="[[group|resource|node|network] NAME]",
     words_max=2,
     default="explain",
-    help="Say why something is as it is, or was; without a name, whether all is well.",
+    help="Explain an object's current or past state; without a name, the cluster's health.",
     options=(
         OptionSpec(name="explain", modifier=True, help="(The default.)").of("explain"),
-        _modifier("at", ":TIME", "How it stood then, and why: 03:12, or as with events /since.").of("explain"),
-        _modifier(
-            "last", "", "Its last outage: the cause, each step, what clients missed, what was changed before."
-        ).of("explain"),
-        _modifier("node", ":NODE", "Why it is not on that node.").of("explain"),
-        _modifier("changes", "", "Who has changed what of it.").of("explain"),
-        _modifier("refusals", "", "Which changes were refused in a day, and why.").of("explain"),
+        _modifier("at", ":TIME", "Explain its state at that time: 03:12, or as with events /since.").of("explain"),
+        _modifier("last", "", "Explain its last outage: cause, timeline, downtime and preceding changes.").of(
+            "explain"
+        ),
+        _modifier("node", ":NODE", "Explain why it is not on that node.").of("explain"),
+        _modifier("changes", "", "Show who changed its properties.").of("explain"),
+        _modifier("refusals", "", "Show the changes that were refused within 24 hours, and why.").of("explain"),
         _HELP,
     ),
 )
 
-_REPORT = _modifier("report", ":FILE", "Also write a page with pictures of dependencies, networks and disks.")
+_REPORT = _modifier("report", ":FILE", "Also write an HTML report with diagrams of dependencies, networks and disks.")
 
 _VALIDATE = ObjectSpec(
     name="validate",
     words="[GROUP ...]",
     words_max=1_000,
     default="validate",
-    help="Look for what is wrong or weak, without harm; of groups, whether every possible owner could run them.",
+    help="Check for faults and weaknesses, without disruption; for groups, check every possible owner.",
     options=(
         _NODES.of("validate"),
-        _modifier("port", ":PORT", "With /nodes: the port that they are to use.").of(
+        _modifier("port", ":PORT", "With /nodes: the port that the nodes will use.").of(
             "validate", needs={"validate": "nodes"}, harmless=True
         ),
         _REPORT.of("validate"),
@@ -797,8 +811,12 @@ _DIAGNOSE = ObjectSpec(
     words="",
     words_max=0,
     default="diagnose",
-    help="Look for known patterns in the history and in the logs of all nodes.",
-    options=(_modifier("since", ":TIME", "A week by default.").of("diagnose"), _REPORT.of("diagnose"), _HELP),
+    help="Search the event history and all service logs for known failure patterns.",
+    options=(
+        _modifier("since", ":TIME", "Search from this time on; the last week by default.").of("diagnose"),
+        _REPORT.of("diagnose"),
+        _HELP,
+    ),
 )
 
 _STRESS = ObjectSpec(
@@ -806,13 +824,13 @@ _STRESS = ObjectSpec(
     words="GROUP ...",
     words_max=1_000,
     default="stress",
-    help="Fail, restart and move groups again and again, and say how they bore it.",
+    help="Failover test: repeatedly fail, restart and move groups, and report the recovery times.",
     options=(
-        _modifier("minutes", ":MINUTES", "For so long, and to the end of the round; 1 by default.").of(
+        _modifier("minutes", ":MINUTES", "Run for this long, then finish the round; 1 by default.").of(
             "stress", excludes=("seconds",)
         ),
-        _modifier("seconds", ":SECONDS", "The same.").of("stress"),
-        _modifier("yes", "", "Their clients may be interrupted.").of("stress"),
+        _modifier("seconds", ":SECONDS", "Like /minutes, in seconds.").of("stress"),
+        _modifier("yes", "", "Accept that clients will be interrupted.").of("stress"),
         _REASON,
         _HELP,
     ),
@@ -823,34 +841,34 @@ _LOG = ObjectSpec(
     words="",
     words_max=0,
     default="list",
-    help="The logs of all nodes, by one clock.",
+    help="The service logs of all nodes, merged by time.",
     options=(
         OptionSpec(name="list", help="Show the last ten minutes (the default).", read_only=True),
         OptionSpec(
-            name="generate", aliases=("gen", "g"), help="Write a file for each node, and one of all.", read_only=True
+            name="generate", aliases=("gen", "g"), help="Write one file per node, and a merged one.", read_only=True
         ),
         OptionSpec(
             name="support",
             argument=Argument.OPTIONAL,
             argument_help="[:FILE]",
-            help="Write an archive with logs, events, configuration and findings, without secrets.",
+            help="Write a support bundle with logs, events, configuration and findings, without secrets.",
             read_only=True,
         ),
-        _modifier("copy", "[:FOLDER]", "With /gen: where to; the present folder by default.").of(
+        _modifier("copy", "[:FOLDER]", "With /gen: the output directory; the current one by default.").of(
             "generate", harmless=True
         ),
-        _modifier("span", ":MINUTES", "Only the last minutes.").of("list", "generate", "support", harmless=True),
-        _modifier("node", ":NODE", "Only of this node.").of("list", "generate", "support"),
-        _modifier("localtime", "", "In the time zone of this machine instead of UTC.").of(
+        _modifier("span", ":MINUTES", "Only this many minutes back.").of("list", "generate", "support", harmless=True),
+        _modifier("node", ":NODE", "Only this node's log.").of("list", "generate", "support"),
+        _modifier("localtime", "", "Use this machine's time zone instead of UTC.").of(
             "list", "generate", "support", harmless=True
         ),
-        _modifier("level", ":0..5", "Have all nodes log errors (1), warnings (2), the usual (3) or everything.").of(
+        _modifier(
+            "level", ":0..5", "Set the log level of all nodes: errors (1), warnings (2), normal (3) or everything."
+        ).of("level", "size", "trace"),
+        _modifier("size", ":MB", "Set the size of each of a node's two log files.").of("level", "size", "trace"),
+        _modifier("trace", ":PART[,PART...]", "Trace these components of the service on all nodes, or 'off'.").of(
             "level", "size", "trace"
         ),
-        _modifier("size", ":MB", "Of each of the two files of a node's log.").of("level", "size", "trace"),
-        _modifier(
-            "trace", ":PART[,PART...]", "Have all nodes log each step of these parts of the service, or 'off'."
-        ).of("level", "size", "trace"),
         _REASON,
         _HELP,
     ),
@@ -860,12 +878,12 @@ _IMPORT = ObjectSpec(
     name="import",
     words="FILE",
     default="list",
-    help="A configuration of Pacemaker (CIB XML) as groups and resources of this cluster.",
+    help="Import a Pacemaker configuration (CIB XML) as groups and resources.",
     options=(
-        OptionSpec(name="list", modifier=True, help="Show what would be made, and what not (the default).").of(
-            "list", excludes=("yes",)
-        ),
-        OptionSpec(name="yes", modifier=True, help="Make it, offline.").of("list"),
+        OptionSpec(
+            name="list", modifier=True, help="Show what would be created and what is not translated (the default)."
+        ).of("list", excludes=("yes",)),
+        OptionSpec(name="yes", modifier=True, help="Create the groups and resources, offline.").of("list"),
         _HELP,
     ),
 )
@@ -875,9 +893,9 @@ _MONITOR = ObjectSpec(
     words="",
     words_max=0,
     default="monitor",
-    help="Who runs what, and what happens, live in the terminal.",
+    help="A live view of group owners and events in the terminal.",
     options=(
-        OptionSpec(name="once", modifier=True, help="Show it once, as where there is no terminal.").of("monitor"),
+        OptionSpec(name="once", modifier=True, help="Print the view once, as without a terminal.").of("monitor"),
         _HELP,
     ),
 )
@@ -887,7 +905,7 @@ _EVENTS = ObjectSpec(
     words="",
     words_max=0,
     default="list",
-    help="The event history.",
+    help="The event history (audit trail).",
     options=(
         OptionSpec(name="list", modifier=True, help="Show the newest events (the default).").of("list"),
         OptionSpec(
@@ -895,48 +913,52 @@ _EVENTS = ObjectSpec(
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":CURSOR",
-            help="Only what happened after that event.",
+            help="Only events after this cursor.",
         ).of("list"),
         OptionSpec(
             name="limit",
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":COUNT",
-            help="At most so many; 50 by default.",
+            help="The maximum number of events; 50 by default.",
         ).of("list"),
         OptionSpec(
             name="since",
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":TIME",
-            help="Only from then on: 2026-12-31, '2026-12-31 23:59' (UTC), or 90m, 12h, 7d ago.",
+            help="Only events since this time: 2026-12-31, '2026-12-31 23:59' (UTC), or 90m, 12h, 7d ago.",
         ).of("list"),
         OptionSpec(
-            name="until", argument=Argument.REQUIRED, modifier=True, argument_help=":TIME", help="Only until then."
+            name="until",
+            argument=Argument.REQUIRED,
+            modifier=True,
+            argument_help=":TIME",
+            help="Only events up to this time.",
         ).of("list"),
         OptionSpec(
             name="object",
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":NAME",
-            help="Only about this group, resource, node, ...",
+            help="Only events about this group, resource, node or other object.",
         ).of("list"),
         OptionSpec(
             name="by",
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":PERSON",
-            help="Only what this administrator has changed.",
+            help="Only changes made by this administrator.",
         ).of("list"),
         OptionSpec(
             name="kind",
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":KIND",
-            help="Only about groups, say (group), or of one word (group.moved), as --output json shows both.",
+            help="Only events of this kind (group) or name (group.moved); --output json shows both.",
         ).of("list"),
-        _modifier("csv", "", "As a table for a spreadsheet.").of("list", excludes=("follow",), harmless=True),
-        OptionSpec(name="follow", modifier=True, help="Go on and show what happens, until interrupted.").of("list"),
+        _modifier("csv", "", "Print CSV for a spreadsheet.").of("list", excludes=("follow",), harmless=True),
+        OptionSpec(name="follow", modifier=True, help="Keep printing new events until interrupted.").of("list"),
         _HELP,
     ),
 )
@@ -946,7 +968,7 @@ _VALIDATE_TIMING = ObjectSpec(
     words="",
     words_max=0,
     default="measure",
-    help="Measure how late heartbeats are and recommend a timing profile.",
+    help="Measure heartbeat latency and jitter, and recommend a timing profile.",
     options=(
         OptionSpec(name="measure", modifier=True, help="(The default.)").of("measure"),
         OptionSpec(
@@ -954,7 +976,7 @@ _VALIDATE_TIMING = ObjectSpec(
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":SECONDS",
-            help="For so long; 10 by default. The longer, and the busier the machine, the more it says.",
+            help="Measure for this long; 10 by default. A longer run under load is more reliable.",
         ).of("measure"),
         _HELP,
     ),
@@ -964,12 +986,12 @@ _ADMIN_CERTIFICATE = ObjectSpec(
     name="admincert",
     words="NAME",
     default="create",
-    help="A certificate for remote administration, written into a folder.",
+    help="Client certificates for remote administration.",
     options=(
-        OptionSpec(name="create", help="Make the certificate (the default)."),
-        _action("list", "", "Show those that were given out.")._replace(read_only=True),
-        _action("revoke", "[:KEY]", "That one of this name, or all of them, open nothing any more.", needs_name=True),
-        _WAIT.of("create", help="First wait until the node takes part."),
+        OptionSpec(name="create", help="Issue a certificate and write it to a directory (the default)."),
+        _action("list", "", "List the issued certificates.")._replace(read_only=True),
+        _action("revoke", "[:KEY]", "Revoke that certificate of this name, or all of them.", needs_name=True),
+        _WAIT.of("create", help="First wait until the node is a member."),
         _REASON,
         OptionSpec(
             name="role",
@@ -983,7 +1005,7 @@ _ADMIN_CERTIFICATE = ObjectSpec(
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":FOLDER",
-            help="Where to write it; ~/.config/clussvc/CLUSTER by default, - shows it.",
+            help="The output directory; ~/.config/clussvc/CLUSTER by default, - for standard output.",
         ).of("create", harmless=True),
         _HELP,
     ),

@@ -118,11 +118,11 @@ WORDS_MAX: Final = 4_096
 def parse(words: Sequence[str]) -> Invocation:
     """Parse a command line without the program name. Raises SyntaxProblem."""
     if len(words) > WORDS_MAX:
-        raise SyntaxProblem(f"The command has {len(words)} words; {WORDS_MAX} are the maximum.")
+        raise SyntaxProblem(f"The command has {len(words)} arguments; the maximum is {WORDS_MAX}.")
     rest = list(words)
     for word in rest:
         if len(word) > 1 and word[0] in DASHES:
-            raise SyntaxProblem(f"{word!r} begins with a dash of programs for writing; type '-' or '/'.")
+            raise SyntaxProblem(f"{word!r} begins with a typographic dash; type '-' or '/'.")
     cluster = rest.pop(0) if _is_legacy_cluster_name(rest) else _take_cluster(rest)
     spec = _take_object(rest)
     if spec is None and rest and not is_option(rest[0]):
@@ -144,7 +144,7 @@ def parse(words: Sequence[str]) -> Invocation:
         positional.append(name)
     if len(positional) > spec.words_max:
         raise SyntaxProblem(
-            f"{positional[spec.words_max]!r} is one word too many; names with blanks need quotes.", spec.name
+            f"Unexpected argument {positional[spec.words_max]!r}; quote names that contain spaces.", spec.name
         )
     cluster, options = _read_options(spec, rest, cluster)
     invocation = Invocation(
@@ -192,7 +192,7 @@ def _refuse_option_as_name(word: str) -> None:
     option = CLUSTER.option(word.casefold())
     if option is not None:
         sign = "/?" if option.name == "help" else f"/{option.name}"
-        raise SyntaxProblem(f"{word!r} would be the name of a cluster; write 'cluster {sign}', or /cluster:{word}.")
+        raise SyntaxProblem(f"{word!r} would be read as a cluster name; write 'cluster {sign}', or /cluster:{word}.")
 
 
 def _is_legacy_cluster_name(words: Sequence[str]) -> bool:
@@ -357,7 +357,7 @@ def split_list(text: str) -> tuple[str, ...]:
 
 def _spec_of(spec: ObjectSpec, option: Option) -> OptionSpec:
     found = spec.option(option.name)
-    assert found is not None, f"{option.name} is no option of {spec.name}"
+    assert found is not None, f"{option.name} is not an option of {spec.name}"
     return found
 
 
@@ -374,7 +374,7 @@ def _check(spec: ObjectSpec, invocation: Invocation) -> None:
         doing = [option for option in doing if option.name not in ("properties", "privproperties", "quorumresource")]
     if len(doing) > 1:
         listed = ", ".join(f"/{option.name}" for option in doing)
-        raise SyntaxProblem(f"One command does one thing, but {listed} were given.", spec.name)
+        raise SyntaxProblem(f"A command takes one action, but {listed} were given.", spec.name)
     action = invocation.action
     action_spec = spec.option(action.name)
     if action_spec is not None and action_spec.needs_name and invocation.name is None:
@@ -439,14 +439,15 @@ def usage(object_: str | None, only: Sequence[str] = ()) -> str:
             "",
             "CLUSTER [[/CLUSTER:]cluster-name] object [object-name] /option[:argument] ...",
             "",
-            "  cluster-name   . or nothing: the cluster of this machine; HOST:PORT or a name: by certificate",
+            "  cluster-name   . or omitted: the local cluster; HOST:PORT or a name: remote, with a certificate",
             "",
             "Objects:",
         ]
         lines += [f"  {', '.join((spec.name, *spec.aliases)):<34} {spec.help}" for spec in OBJECTS.values()]
         lines += [
             "",
-            "Options may be written /option, -option or --option; everywhere: --output json|yaml, --socket PATH.",
+            "Options may be written /option, -option or --option. With every command: --output json|yaml, --socket "
+            "PATH.",
             "'cluster OBJECT /?' shows the options of an object, 'cluster OBJECT /OPTION /?' one of them.",
         ]
         return "\n".join(lines)

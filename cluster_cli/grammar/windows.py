@@ -13,14 +13,14 @@ from cluster_cli.grammar.objects import OBJECTS
 from cluster_cli.grammar.syntax import Invocation, Option, split_list
 
 PROPERTIES: Final = {
-    r"\w*AdminExtensions": "the console shows every type by its declaration",
-    r"LoadBal\w+": "nor had it in the original",
+    r"\w*AdminExtensions": "the console shows every type from its declaration",
+    r"LoadBal\w+": "it had no effect in MSCS either",
     r"DebugPrefix|DebugControlFunctions": "use cluster log /trace",
     r"EnableEventLogReplication": "every node has all events",
     r"DefaultNetworkRole": "set the Role of each network",
     r"QuorumArbitrationTimeM(in|ax)|ClusSvcHeartbeatTimeout": "see TimingProfile",
-    r"HangRecoveryAction": "see self_fence in the node file",
-    r"(Enable)?ResourceDllDeadlock\w+|DeadlockTimeout": "PendingTimeout bounds every call",
+    r"HangRecoveryAction": "see self_fence in the node configuration file",
+    r"(Enable)?ResourceDllDeadlock\w+|DeadlockTimeout": "PendingTimeout limits every call",
     r"DllName": "a type is found by its name",
 }
 """Ignored common properties. Security is not one of them: removing a permission must not fail silently."""
@@ -41,7 +41,7 @@ def without_windows_options(invocation: Invocation, remark: Callable[[str], None
 def _kept(object_: str, option: Option, remark: Callable[[str], None]) -> Option | None:
     spec = OBJECTS[object_].option(option.name)
     if spec is not None and spec.windows_only:
-        remark(f"/{option.name} does nothing here. {spec.help}")
+        remark(f"/{option.name} has no effect here. {spec.help}")
         return None
     names = [*option.names, *(each.name for each in option.assignments)]
     if option.name == "properties" and names:
@@ -55,6 +55,8 @@ def _kept(object_: str, option: Option, remark: Callable[[str], None]) -> Option
         return rest if rest.assignments or rest.names else None
     paths = split_list(option.argument or "") if option.name.endswith("checkpoints") else ()
     if paths and all(re.match(r"[^/:\\]+\\", each) for each in paths):
-        remark(f"Nothing was done: there is no registry here. Name files or folders, as in /{option.name}:/etc/app.")
+        remark(
+            f"Nothing was done: there is no registry here. Name files or directories, as in /{option.name}:/etc/app."
+        )
         return None
     return option

@@ -96,7 +96,7 @@ class Feed:
         try:
             answer = self._session.call("Cluster", "overview", LINES, -1 if due else self._status["index"])
         except AttributeError as problem:
-            raise ClusterError("older-release", f"The node has an earlier release: {problem}.") from problem
+            raise ClusterError("older-release", f"The node runs an earlier release: {problem}.") from problem
         page = answer.pop("page")
         # The lease differs every time, so do not compare it.
         shown = {key: value for key, value in answer.items() if key != "quorum_lease_ms"}

@@ -20,8 +20,8 @@ NAME_COLUMNS_MAX = 24
 PLACE_COLUMNS = 12
 EVENTS_SHOWN = 8
 GROUPS_SHOWN_MIN = 5
-KEYS: Final = "q quit   up, down choose a group   Enter explain it   left, right other nodes"
-KEYS_OF_TEXT: Final = "q, Esc back   up, down read on"
+KEYS: Final = "q quit   up, down select a group   Enter explain it   left, right more nodes"
+KEYS_OF_TEXT: Final = "q, Esc back   up, down scroll"
 
 
 @unique
@@ -149,7 +149,7 @@ def _head(data: MonitorData, columns: int, *, rows_max: int) -> list[Row]:
     troubled = any(each["troubled"] for each in data.page["lines"])
     first = wrapped(f"{status['name']}: {data.page['sentence']}", columns, rows_max)
     safe = "yes" if outlook["safe"] else f"no, because: {' '.join(outlook['because'])}"
-    second = wrapped(f"Any one node may fail: {safe}", columns, rows_max)
+    second = wrapped(f"Tolerates one node failure: {safe}", columns, rows_max)
     return [
         *(line(each, Style.BAD if troubled else Style.HEAD) for each in first),
         *(line(each, Style.PLAIN if outlook["safe"] else Style.BAD) for each in second),
@@ -162,7 +162,7 @@ def _source_lines(data: MonitorData, columns: int) -> Iterator[tuple[str, Style]
     status = data.status
     age = "now" if data.age_s < FRESH_S else f"{data.age_s:.0f} s ago"
     sure = status["holds_quorum"] and status["phase"] == "member"
-    quorum = "with quorum" if status["holds_quorum"] else "WITHOUT QUORUM, so this may be old"
+    quorum = "with quorum" if status["holds_quorum"] else "WITHOUT QUORUM, so this may be stale"
     phase = "" if status["phase"] == "member" else f"; it is {status['phase']}"
     note = f" ({status['note']})" if status["note"] else ""
     text = f"Seen by {status['node']} {age}, {quorum}{phase}{note}"

@@ -29,27 +29,27 @@ HOST_LIST_LINES_MAX: Final = 1_000
 
 _SUCCESS_TEXTS: Final = {
     ("start", OK): "started",
-    ("start", ALREADY): "is started already",
-    ("start", DRAIN_STOP): "started; its draining has been ended",
+    ("start", ALREADY): "is already started",
+    ("start", DRAIN_STOP): "started; draining was cancelled",
     ("stop", OK): "stopped",
-    ("stop", ALREADY): "is stopped already",
-    ("stop", DRAIN_STOP): "stopped; its draining has been ended",
-    ("drainstop", OK): "drains, then stops",
-    ("drainstop", ALREADY): "is draining already",
+    ("stop", ALREADY): "is already stopped",
+    ("stop", DRAIN_STOP): "stopped; draining was cancelled",
+    ("drainstop", OK): "is draining and will then stop",
+    ("drainstop", ALREADY): "is already draining",
     ("suspend", OK): "suspended",
-    ("suspend", ALREADY): "is suspended already",
-    ("suspend", DRAIN_STOP): "suspended; its draining has been ended",
+    ("suspend", ALREADY): "is already suspended",
+    ("suspend", DRAIN_STOP): "suspended; draining was cancelled",
     ("resume", OK): "accepts control commands again, and is stopped",
-    ("resume", ALREADY): "accepts control commands already",
+    ("resume", ALREADY): "already accepts control commands",
     ("enable", OK): "handles these port rules",
-    ("enable", ALREADY): "handles these port rules already",
-    ("disable", OK): "does not handle these port rules any more",
-    ("disable", ALREADY): "does not handle these port rules anyway",
-    ("drain", OK): "takes no new connections of these port rules",
-    ("drain", ALREADY): "is draining these port rules already",
+    ("enable", ALREADY): "already handles these port rules",
+    ("disable", OK): "no longer handles these port rules",
+    ("disable", ALREADY): "already has these port rules disabled",
+    ("drain", OK): "accepts no new connections for these port rules",
+    ("drain", ALREADY): "is already draining these port rules",
 }
 _FAILURE_TEXTS: Final = {
-    BAD_PARAMS: "has bad parameters; 'nlb diagnose' names them",
+    BAD_PARAMS: "has invalid parameters; 'nlb diagnose' lists them",
     NOT_FOUND: "has no port rule with that port",
     STOPPED: "is stopped; start it first ('nlb start')",
     DRAINING: "is draining to stop; start it first ('nlb start')",
@@ -138,8 +138,12 @@ def _clusters(invocation: NlbInvocation, session: Session) -> list[dict[str, Any
         mine = [one for one in found if any(host["node"] == one["here"] for host in one["hosts"])]
         if not mine:
             names = ", ".join(f"{one['cluster_ip']} ({one['name']})" for one in found)
-            remedy = f"name one of: {names}" if names else "'nlb create' makes one"
-            here = f"{found[0]['here']} is not a host of any load-balanced cluster" if found else "There is none"
+            remedy = f"name one of: {names}" if names else "create one with 'nlb create'"
+            here = (
+                f"{found[0]['here']} is not a host of any load-balanced cluster"
+                if found
+                else "There is no load-balanced cluster"
+            )
             raise Failed(1005, f"{here}; {remedy}.", "no-balanced-cluster")
         return mine
     return found
@@ -197,7 +201,7 @@ def _state_lines(host: Mapping[str, Any]) -> list[str]:
             return [f"{who} is stopped and does not know convergence status of the cluster."]
         case "disconnected":
             return [f"{who} has lost its link and takes no traffic."]
-    return [f"{who} ({host['node']}) is unknown: {host['because'] or 'nothing has been heard of it'}."]
+    return [f"{who} ({host['node']}) is unknown: {host['because'] or 'no heartbeat was received from it'}."]
 
 
 def _query_port(invocation: NlbInvocation, session: Session) -> Screen:
@@ -232,8 +236,8 @@ def _counted(packets: Mapping[str, Any]) -> str:
 def _packet_lines(packets: Mapping[str, Any] | None) -> list[str]:
     """Return a table of packet counters by rule, and one by reason if there are any."""
     if not packets:
-        return ["Not known: the host does not run on this node."]
-    rows = [*packets.get("by_rule", {}).items(), ("(all, those without a rule too)", packets)]
+        return ["Unknown: the host is not running on this node."]
+    rows = [*packets.get("by_rule", {}).items(), ("(total, including those without a rule)", packets)]
     lines = [f"{'Port rule':<40} {'Accepted':>12} {'Dropped':>12}", f"{'-' * 40} {'-' * 12} {'-' * 12}"]
     lines += [f"{title:<40} {counted['accepted']:>12} {counted['dropped']:>12}" for title, counted in rows]
     reasons = packets.get("by_reason", {})
@@ -334,7 +338,7 @@ def _or_unknown(value: object) -> object:
 def _reload(invocation: NlbInvocation, session: Session) -> Screen:
     def block(cluster: Mapping[str, Any], answer: Mapping[str, Any]) -> list[str]:
         if answer["in_use"]:
-            return ["The parameters in use are those of the configuration; changes are taken over by themselves."]
+            return ["The current parameters are in use; changes are applied automatically."]
         return [answer["because"]]
 
     return _local_blocks(invocation, session, "reload", block)
@@ -412,8 +416,8 @@ def _as_probe(text: str) -> str:
     if url is not None:
         return f"http:{url[2] or ''}{url[3] or '/'}"
     if "://" in text:
-        why = "each host asks its own server; write http:PORT/PATH, such as http:8080/health"
-        raise Failed(87, f"{text!r} is no probe: {why}.", "bad-argument")
+        why = "each host probes its own server; write http:PORT/PATH, such as http:8080/health"
+        raise Failed(87, f"{text!r} is not a valid probe: {why}.", "bad-argument")
     return text
 
 
@@ -458,7 +462,11 @@ def _hosts_screen(session: Session, cluster: str) -> Screen:
 def _create(invocation: NlbInvocation, session: Session) -> Screen:
     name = invocation.words[0]
     if ":" in name:
-        raise Failed(87, f"{name!r} has a colon, behind which commands look for a host; leave it out.", "bad-argument")
+        raise Failed(
+            87,
+            f"The name {name!r} must not contain a colon, which separates cluster and host in commands.",
+            "bad-argument",
+        )
     options = invocation.options
     missing = [f"/{option}" for option in ("ip", "mask", "hosts") if not options.get(option)]
     if missing:
@@ -490,7 +498,7 @@ def _create(invocation: NlbInvocation, session: Session) -> Screen:
     other_nodes = [node for node in nodes if node.casefold() not in {host.casefold() for host in hosts}]
     changes += [["Resource", "remove_owner", name, node] for node in other_nodes]
     session.change_many(changes)
-    session.note(f"'cluster group \"{group}\" /online' starts it.")
+    session.note(f"Start it with 'cluster group \"{group}\" /online'.")
     return _hosts_screen(session, name)
 
 
@@ -505,7 +513,7 @@ def _diagnose(invocation: NlbInvocation, session: Session) -> Screen:
     for cluster in session.call("Nlb", "clusters", named):
         answer = session.call("Nlb", "diagnose", cluster["name"])
         findings = answer["findings"]
-        lines = findings or ["Nothing is wrong, and the hosts do not differ."]
+        lines = findings or ["No problems were found, and all hosts agree."]
         worst = BAD_PARAMS if findings else worst
         blocks.append("\n".join([f"Cluster {cluster['cluster_ip']}", *lines]))
         data.append(answer)
@@ -560,7 +568,7 @@ def _load_host_list(path: Path) -> Screen:
         here = found[0]["here"] if found else "it"
         lines.append(f"{target}: {here} knows {names or 'no load-balanced cluster'}")
         data.append({"target": target, "clusters": found})
-    return Screen(text="\n".join(lines) or f"{path} names no host.", data=data)
+    return Screen(text="\n".join(lines) or f"{path} lists no hosts.", data=data)
 
 
 _HANDLERS: Final[Mapping[str, Callable[[NlbInvocation, Session], Screen]]] = {

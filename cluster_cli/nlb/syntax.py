@@ -67,76 +67,90 @@ _SCOPE = "[{CLUSTER[:HOST] | all {local | global}}]"
 _PORTS = "[{VIP[:{PORT | all}] | all[:{PORT | all}]}]"
 
 _COMMANDS = (
-    CommandSpec(name="help", aliases=("?", "h"), shape=ArgumentShape.NONE, help="Show this."),
+    CommandSpec(name="help", aliases=("?", "h"), shape=ArgumentShape.NONE, help="Show this help."),
     CommandSpec(
-        name="query", shape=ArgumentShape.SCOPE, words=_SCOPE, help="Which hosts have converged, and with which others."
+        name="query",
+        shape=ArgumentShape.SCOPE,
+        words=_SCOPE,
+        help="Show each host's convergence state and the hosts it converged with.",
     ),
     CommandSpec(
         name="suspend",
         shape=ArgumentShape.SCOPE,
         words=_SCOPE,
-        help="Stop, and refuse every control command but resume and query.",
+        help="Stop, and refuse every control command except resume and query.",
     ),
     CommandSpec(
-        name="resume", shape=ArgumentShape.SCOPE, words=_SCOPE, help="Accept control commands again; does not start."
+        name="resume",
+        shape=ArgumentShape.SCOPE,
+        words=_SCOPE,
+        help="Accept control commands again; the host stays stopped.",
     ),
     CommandSpec(
-        name="start", shape=ArgumentShape.SCOPE, words=_SCOPE, help="Take part; a host that drains drains no more."
+        name="start",
+        shape=ArgumentShape.SCOPE,
+        words=_SCOPE,
+        help="Start handling traffic; this also cancels a drainstop.",
     ),
-    CommandSpec(name="stop", shape=ArgumentShape.SCOPE, words=_SCOPE, help="Leave now; connections are lost."),
+    CommandSpec(
+        name="stop",
+        shape=ArgumentShape.SCOPE,
+        words=_SCOPE,
+        help="Stop handling traffic at once; open connections are lost.",
+    ),
     CommandSpec(
         name="drainstop",
         shape=ArgumentShape.SCOPE,
         words=_SCOPE,
-        help="Take no new connections, let the open ones finish, then stop.",
+        help="Accept no new connections, let open ones finish, then stop.",
     ),
     CommandSpec(
         name="enable",
         shape=ArgumentShape.PORT_SCOPE,
         words=f"{_PORTS} {_SCOPE}",
-        help="Handle the traffic of the rule that holds the port again.",
+        help="Resume handling traffic for the rule that contains the port.",
     ),
     CommandSpec(
         name="disable",
         shape=ArgumentShape.PORT_SCOPE,
         words=f"{_PORTS} {_SCOPE}",
-        help="Handle no traffic of the rule on these hosts.",
+        help="Stop handling traffic for the rule on these hosts.",
     ),
     CommandSpec(
         name="drain",
         shape=ArgumentShape.PORT_SCOPE,
         words=f"{_PORTS} {_SCOPE}",
-        help="Take no new connections of the rule on these hosts; open ones go on.",
+        help="Accept no new connections for the rule on these hosts; open ones continue.",
     ),
     CommandSpec(
         name="queryport",
         shape=ArgumentShape.ONE_PORT,
         words=f"[VIP:]PORT {_SCOPE}",
-        help="State and packet counters of the rule that holds the port.",
+        help="Show the state and packet counters of the rule that contains the port.",
     ),
     CommandSpec(
         name="reload",
         shape=ArgumentShape.LOCAL,
         words="[{CLUSTER | all}]",
-        help="Say which version of the parameters is in use; they are taken over by themselves.",
+        help="Show whether the current parameters are in use; they are reloaded automatically.",
     ),
     CommandSpec(
         name="display",
         shape=ArgumentShape.LOCAL,
         words="[{CLUSTER | all}]",
-        help="Parameters, newest events, addresses and state of this node.",
+        help="Show this node's parameters, recent events, addresses and state.",
     ),
     CommandSpec(
         name="params",
         shape=ArgumentShape.LOCAL,
         words="[{CLUSTER | all}]",
-        help="Parameters, rules and statistics of this node.",
+        help="Show this node's parameters, rules and statistics.",
     ),
     CommandSpec(
         name="ip2mac",
         shape=ArgumentShape.ADDRESS,
         words="ADDRESS",
-        help="The hardware addresses of a cluster in each mode.",
+        help="Show a cluster's MAC address in each mode.",
     ),
     CommandSpec(
         name="explain",
@@ -146,19 +160,19 @@ _COMMANDS = (
         words_min=4,
         words_max=4,
         options=("flags",),
-        help="Which host takes a packet, and why; /flags:{syn|fin|rst} for TCP, other packets without it.",
+        help="Show which host accepts a packet, and why; /flags:{syn|fin|rst} sets TCP flags.",
     ),
     CommandSpec(
         name="connections",
         shape=ArgumentShape.LOCAL,
         words="[{CLUSTER | all}]",
-        help="The connections that this node keeps although they belong to another one by now.",
+        help="Show the connections that this node keeps although they now hash to another host.",
     ),
     CommandSpec(
         name="history",
         shape=ArgumentShape.LOCAL,
         words="[{CLUSTER | all}]",
-        help="How this node converged, newest last.",
+        help="Show this node's convergence history, newest last.",
     ),
     CommandSpec(
         name="create",
@@ -167,7 +181,8 @@ _COMMANDS = (
         words_min=1,
         words_max=1,
         options=("ip", "mask", "mode", "interface", "group", "hosts", "rule", "fullname"),
-        help="Make a load-balanced cluster: /ip:A /mask:M [/mode:{unicast|multicast|igmp}] [/interface:I] /hosts:N,...",
+        help="Create a load-balanced cluster: /ip:A /mask:M [/mode:{unicast|multicast|igmp}] [/interface:I] "
+        "/hosts:N,...",
     ),
     CommandSpec(
         name="addhost",
@@ -176,7 +191,7 @@ _COMMANDS = (
         words_min=2,
         words_max=2,
         options=("priority", "dip"),
-        help="Let one more node take part: [/priority:N] [/dip:ADDRESS].",
+        help="Add a node as a host: [/priority:N] [/dip:ADDRESS].",
     ),
     CommandSpec(
         name="removehost",
@@ -184,7 +199,7 @@ _COMMANDS = (
         words="CLUSTER NODE",
         words_min=2,
         words_max=2,
-        help="The node takes part no more.",
+        help="Remove a host.",
     ),
     CommandSpec(
         name="rule",
@@ -193,7 +208,7 @@ _COMMANDS = (
         words_min=1,
         words_max=3,
         options=("resource", "probe"),
-        help="List or edit the port rules, once for all hosts: 'rule WEB add \"All 80-80 TCP Multiple Single\"'.",
+        help="List or edit the port rules of all hosts: 'rule WEB add \"All 80-80 TCP Multiple Single\"'.",
     ),
     CommandSpec(
         name="weight",
@@ -201,7 +216,7 @@ _COMMANDS = (
         words="CLUSTER NODE [VIP:]PORT {WEIGHT | equal}",
         words_min=4,
         words_max=4,
-        help="The load weight (0..100) of a multiple rule, or the handling priority of a single one, on one node.",
+        help="Set a node's load weight (0..100) in a multiple-host rule, or its priority in a single-host rule.",
     ),
     CommandSpec(
         name="hostlist",
@@ -209,13 +224,13 @@ _COMMANDS = (
         words="{save | load} FILE",
         words_min=2,
         words_max=2,
-        help="Write a file of the hosts to administer, or ask all hosts of such a file.",
+        help="Save the hosts' addresses to a file, or query all hosts in such a file.",
     ),
     CommandSpec(
         name="diagnose",
         shape=ArgumentShape.LOCAL,
         words="[{CLUSTER | all}]",
-        help="What is wrong or differs between hosts, and the way out.",
+        help="Show problems and differences between hosts, with remedies.",
     ),
 )
 
@@ -223,9 +238,9 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {spec.name: spec for spec in _COMMA
 _WORDS: Final = {word: spec for spec in _COMMANDS for word in (spec.name, *spec.aliases)}
 
 _IGNORED_OPTION_NOTES: Final = {
-    "passw": "There is no remote password: who may do what is told by the certificate (see 'cluster admincert').",
-    "port": "Remote control goes to the administration port of the service, not to port 2504.",
-    "dest": "/dest only selects a host; the addresses of the nodes are taken from the certificate folder.",
+    "passw": "There is no remote password; certificates control access (see 'cluster admincert').",
+    "port": "Remote control uses the service's administration port, not port 2504.",
+    "dest": "/dest only selects a host; node addresses come from the certificate directory.",
 }
 """Notes on the nlb.exe options that are unnecessary here."""
 
@@ -273,7 +288,7 @@ class NlbInvocation:
 def parse(words: Sequence[str]) -> NlbInvocation:
     """Parse a command line without the program name. Raises SyntaxProblem."""
     if len(words) > WORDS_MAX:
-        raise SyntaxProblem(f"The command has {len(words)} words; {WORDS_MAX} are the maximum.", "nlb")
+        raise SyntaxProblem(f"The command has {len(words)} arguments; the maximum is {WORDS_MAX}.", "nlb")
     plain, options, repeated, notes = _split(words)
     if not plain or "?" in options:
         return NlbInvocation(command="help", options=options, repeated=repeated)
@@ -303,7 +318,7 @@ def parse(words: Sequence[str]) -> NlbInvocation:
                 raise SyntaxProblem("'nlb queryport' needs a port: nlb queryport [VIP:]PORT.", "nlb")
             ports = parse_port_scope(rest[0])
             if ports.port is None:
-                raise SyntaxProblem(f"{rest[0]!r} names no port; write PORT or VIP:PORT.", "nlb")
+                raise SyntaxProblem(f"{rest[0]!r} does not specify a port; write PORT or VIP:PORT.", "nlb")
             scope = _scope(spec, rest[1:])
         case ArgumentShape.ADDRESS:
             _check_count(spec, rest, 1, 1)
@@ -354,9 +369,9 @@ def _split(
     while rest:
         word = rest.pop(0)
         if not normalize_name(word):
-            raise SyntaxProblem("One of the words is empty; give a name, or leave it out.", "nlb")
+            raise SyntaxProblem("One of the arguments is empty; give a name, or leave it out.", "nlb")
         if len(word) > 1 and word[0] in DASHES:
-            raise SyntaxProblem(f"{word!r} begins with a dash of programs for writing; type '-' or '/'.", "nlb")
+            raise SyntaxProblem(f"{word!r} begins with a typographic dash; type '-' or '/'.", "nlb")
         if not is_option(word):
             plain.append(without_quotes(word).strip())
             continue
@@ -384,7 +399,7 @@ def _check_count(spec: CommandSpec, rest: Sequence[str], least: int, most: int) 
     if len(rest) < least:
         raise SyntaxProblem(f"'nlb {spec.name}' needs: {spec.words}.", "nlb")
     if len(rest) > most:
-        raise SyntaxProblem(f"{rest[most]!r} is one word too many for 'nlb {spec.name} {spec.words}'.", "nlb")
+        raise SyntaxProblem(f"Unexpected argument {rest[most]!r} for 'nlb {spec.name} {spec.words}'.", "nlb")
 
 
 def _scope(spec: CommandSpec, rest: Sequence[str]) -> HostScope:
@@ -392,14 +407,14 @@ def _scope(spec: CommandSpec, rest: Sequence[str]) -> HostScope:
         return HostScope()
     if rest[0].casefold() == "all":
         if len(rest) != 2 or rest[1].casefold() not in ("local", "global"):
-            raise SyntaxProblem("After 'all' say 'local' (this node) or 'global' (all hosts of its clusters).", "nlb")
+            raise SyntaxProblem("After 'all' write 'local' (this node) or 'global' (all hosts of its clusters).", "nlb")
         return HostScope(everywhere=rest[1].casefold() == "global")
     _check_count(spec, rest, 0, 1)
     cluster, host = split_colon(rest[0])
     if rest[0].endswith(":") and not host and rest[0].count(":") == 1:
-        raise SyntaxProblem(f"{rest[0]!r} names no host after the colon; write CLUSTER or CLUSTER:HOST.", "nlb")
+        raise SyntaxProblem(f"{rest[0]!r} has no host after the colon; write CLUSTER or CLUSTER:HOST.", "nlb")
     if not cluster:
-        raise SyntaxProblem(f"{rest[0]!r} names no cluster; write CLUSTER or CLUSTER:HOST.", "nlb")
+        raise SyntaxProblem(f"{rest[0]!r} has no cluster name; write CLUSTER or CLUSTER:HOST.", "nlb")
     return HostScope(cluster=cluster, host=host or None)
 
 
@@ -410,8 +425,8 @@ def _local(spec: CommandSpec, rest: Sequence[str]) -> HostScope:
     cluster, host = split_colon(rest[0])
     if host:
         raise SyntaxProblem(
-            f"'nlb {spec.name}' reports on the node that is asked, and cannot select the host {host!r}."
-            f" Run 'nlb {spec.name} {cluster}' on that node.",
+            f"'nlb {spec.name}' reports only on the answering node, and cannot select the host {host!r}. Run 'nlb "
+            f"{spec.name} {cluster}' on that node.",
             "nlb",
         )
     return HostScope(cluster=cluster)
@@ -422,7 +437,7 @@ def parse_port_scope(word: str) -> RuleScope:
     scope = parse_scope(word)
     if scope is None:
         forms = "PORT, VIP, VIP:PORT, VIP:all, all:PORT or all:all; ports are 0 to 65535"
-        raise SyntaxProblem(f"{word!r} names no port rules; write {forms}.", "nlb")
+        raise SyntaxProblem(f"{word!r} is not a port rule selector; write {forms}.", "nlb")
     return scope
 
 
@@ -446,10 +461,10 @@ def usage() -> str:
         lines.append(f"        {spec.help}")
     lines += [
         "",
-        "  CLUSTER   the primary address of the load-balanced cluster, its full name, or that of its resource",
-        "  HOST      the number of a host, its dedicated address, or its node; 0 is the default host",
+        "  CLUSTER   the load-balanced cluster's primary address, full name or resource name",
+        "  HOST      a host's number, dedicated address or node name; 0 is the default host",
         "",
-        "Options: /cluster:NAME (the failover cluster to ask; by certificate), /local, /timeout MS,",
-        "/passw, /port and /dest (accepted and explained); everywhere: --output json, --socket PATH.",
+        "Options: /cluster:NAME (a remote failover cluster; needs a certificate), /local, /timeout MS,",
+        "/passw, /port and /dest (accepted with a note); with every command: --output json, --socket PATH.",
     ]
     return "\n".join(lines)

@@ -22,8 +22,8 @@ _BOOKKEEPING: Final = frozenset(
 )
 """Cluster properties that Pacemaker maintains itself, and symmetric-cluster, which is translated."""
 _SECTIONS: Final = {
-    "alerts": "set NotifyProgram or NotifyMail of the cluster",
-    "acls": "roles come with certificates: cluster admincert NAME /role:ROLE",
+    "alerts": "set the cluster property NotifyProgram or NotifyMail",
+    "acls": "roles are assigned with certificates: cluster admincert NAME /role:ROLE",
 }
 
 
@@ -63,13 +63,13 @@ class Cib:
     def untranslated_sections(self) -> Iterator[str]:
         """Yield a message for each other section or setting that is not translated."""
         if settings := [f"{name}={text}" for name, text in self.properties.items() if name not in _BOOKKEEPING]:
-            yield f"properties of the cluster ({' '.join(settings)}): see 'cluster /quorum' and 'cluster /prop'"
+            yield f"cluster properties ({' '.join(settings)}): see 'cluster /quorum' and 'cluster /prop'"
         for section, remedy in _SECTIONS.items():
             if self.root.find(f"{section}/*") is not None:
                 yield f"{section}: {remedy}"
         for section in ("rsc_defaults", "op_defaults"):
             if self.has_rules(self.root.find(section)):
-                yield f"{section}: those with a rule"
+                yield f"{section}: values that have a rule"
 
 
 def read_cib(text: str) -> Cib:
@@ -79,10 +79,10 @@ def read_cib(text: str) -> Cib:
             raise ValueError("it defines entities")
         root = ElementTree.fromstring(text)  # noqa: S314 -- without entities it is harmless
     except (ElementTree.ParseError, ValueError) as error:
-        raise Failed(87, f"This is no XML that can be used: {error}.", "bad-argument") from error
+        raise Failed(87, f"The file is not usable XML: {error}.", "bad-argument") from error
     resources = next(root.iter("resources"), None)
     if resources is None:
-        why = "This is no configuration of Pacemaker; 'cibadmin --query' or 'pcs cluster cib' writes one."
+        why = "This is not a Pacemaker configuration; 'cibadmin --query' or 'pcs cluster cib' writes one."
         raise Failed(87, why, "bad-argument")
     return Cib(root, resources)
 

@@ -47,10 +47,10 @@ def translate_constraints(cib: Cib, plan: ImportPlan) -> None:
             _opt_in(cib, plan)
     for constraint in cib.root.iterfind("constraints/*"):
         if constraint.tag not in dict(steps):
-            plan.untranslated.append(f"{constraint.tag} {constraint.get('id', '')}: there is nothing like it here")
+            plan.untranslated.append(f"{constraint.tag} {constraint.get('id', '')}: it has no equivalent here")
     for group in plan.groups:
         if cib.nodes and {*cib.nodes} <= {*group.banned}:
-            plan.untranslated.append(f"{group.name}: it may run on no node there, and on every one here")
+            plan.untranslated.append(f"{group.name}: Pacemaker allows it on no node, but here it may run on every node")
             group.scores.clear()
 
 
@@ -58,7 +58,7 @@ def _resources(named: _Reference, plan: ImportPlan) -> list[ImportedResource]:
     if named.how.casefold() in _PROMOTED and named.name in plan.primaries:
         return [plan.primaries[named.name]]
     if named.name not in plan.resources_by_id:
-        raise _Untranslated(f"{named.name} is nothing that was translated")
+        raise _Untranslated(f"{named.name} was not translated")
     return plan.resources_by_id[named.name]
 
 
@@ -69,7 +69,7 @@ def _group(named: _Reference, plan: ImportPlan) -> ImportedGroup:
 def _score(element: Element) -> int:
     score = score_of(element.get("score", "0"))
     if score is None or "score-attribute" in element.attrib:
-        raise _Untranslated("its score is no number")
+        raise _Untranslated("its score is not a number")
     return score
 
 
@@ -130,7 +130,7 @@ def _nodes(rule: Element, cib: Cib) -> list[str]:
         return [expression.get("value", "")]
     if expression.get("attribute") == "#uname" and expression.get("operation") == "ne" and cib.nodes:
         return [node for node in cib.nodes if node != expression.get("value")]
-    raise _Untranslated("a rule that asks for more than the name of a node")
+    raise _Untranslated("its rule tests more than the node name")
 
 
 def _opt_in(cib: Cib, plan: ImportPlan) -> None:
@@ -147,7 +147,7 @@ def _colocated_pairs(constraint: Element, cib: Cib) -> Iterator[tuple[_Reference
     """Yield pairs of the resource that is placed first and the one that is placed with it."""
     get = constraint.get
     if get("node-attribute", "#uname") != "#uname":
-        raise _Untranslated("nodes are not compared by their attributes here")
+        raise _Untranslated("colocation by node attribute is not supported")
     if "rsc" in constraint.attrib:
         yield _Reference(get("with-rsc", ""), get("with-rsc-role", "")), _Reference(get("rsc", ""), get("rsc-role", ""))
     yield from _pairs(constraint, cib, "role")
@@ -165,7 +165,7 @@ def _join(constraint: Element, cib: Cib, plan: ImportPlan) -> None:
         if group is other:
             return
         if group.instances != other.instances:
-            raise _Untranslated(f"{group.name} and {other.name} do not run on equally many nodes")
+            raise _Untranslated(f"{group.name} and {other.name} do not run on the same number of nodes")
         if len(group.resources) == 1 and (len(other.resources) > 1 or group.resources[0].type == "Leadership"):
             group.name = other.name  # A group's name is more meaningful than a single resource's.
         group.resources += other.resources
@@ -176,7 +176,7 @@ def _join(constraint: Element, cib: Cib, plan: ImportPlan) -> None:
     def prefer(first: _Reference, second: _Reference) -> None:
         _role_group(first, plan), _role_group(second, plan)
         if first.how.casefold() not in _PROMOTED or first.name not in plan.primaries:
-            raise _Untranslated("what only should be together stays apart; give both the same preferred owners")
+            raise _Untranslated("advisory colocation is not supported; give both groups the same preferred owners")
         # Preferred owners cannot follow a failover: a database's address would stay behind.
         join(first, second)
         raise _Untranslated(f"{second.name} always runs with the promoted {first.name} here, in the same group")
@@ -210,16 +210,16 @@ def _order(constraint: Element, cib: Cib, plan: ImportPlan) -> None:
         if first.how in _BEFORE and then.how in _BEFORE:
             first, then = _Reference(then.name, _BEFORE[then.how]), _Reference(first.name, _BEFORE[first.how])
         if first.how in _BEFORE or then.how in _BEFORE:
-            raise _Untranslated("nothing waits here with its start for the stop of another")
+            raise _Untranslated("a start cannot wait for another resource's stop here")
         _depend(_resources(first, plan), _resources(then, plan), plan)
 
     get = constraint.get
     if get("kind", "Mandatory" if get("score") != "0" else "") != "Mandatory":
-        raise _Untranslated("an order is a dependency here, and always counts")
+        raise _Untranslated("an order becomes a dependency, which is always mandatory")
     if not is_true(get("symmetrical"), default=True):
-        raise _Untranslated("an order is a dependency here, and counts for stops as well")
+        raise _Untranslated("an order becomes a dependency, which also applies to stops")
     if not all(is_true(each.get("require-all"), default=True) for each in constraint.iter()):
-        raise _Untranslated("say which alternatives will do with 'cluster res NAME /setdep'")
+        raise _Untranslated("set the alternatives with 'cluster res NAME /setdep'")
     if "first" in constraint.attrib:
         action = get("first-action", "start")
         order(_Reference(get("first", ""), action), _Reference(get("then", ""), get("then-action", action)))
@@ -230,11 +230,11 @@ def _depend(first: list[ImportedResource], then: list[ImportedResource], plan: I
     """Make the resources that start first in ``then`` depend on those that start last in ``first``."""
     group, other = plan.group_of(first[0]), plan.group_of(then[0])
     if group is not other:
-        raise _Untranslated(f"the groups {group.name} and {other.name} do not wait for each other here")
+        raise _Untranslated(f"the groups {group.name} and {other.name} cannot depend on each other here")
     ends = [part for part in first if not any(part in each.needs for each in first)]
     starts = [part for part in then if not any(each in then for each in part.needs)]
     if any(end.depends_on(start) for end in ends for start in starts):
-        raise _Untranslated("it would close a circle of dependencies")
+        raise _Untranslated("it would create a dependency cycle")
     for end, start in itertools.product(ends, starts):
         if not start.depends_on(end):
             start.needs.append(end)

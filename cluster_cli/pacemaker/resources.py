@@ -24,7 +24,7 @@ _UNDERSTOOD: Final = frozenset(
 )
 """Meta attributes that are translated or irrelevant: everything is created offline, and agents are always notified."""
 _NO_FENCE: Final = (
-    "it could switch off a machine that Pacemaker still uses; add it afterwards with 'cluster fence NAME /create'"
+    "it could power off a machine that Pacemaker still uses; add it afterwards with 'cluster fence NAME /create'"
 )
 
 
@@ -42,9 +42,9 @@ def translate_resources(cib: Cib, plan: ImportPlan) -> None:
         elif element.tag in ("clone", "master"):
             translator.clone(element, defaults)
         elif element.tag == "bundle":
-            plan.untranslated.append(f"bundle {name}: make a resource of the type Container by hand")
+            plan.untranslated.append(f"bundle {name}: create a resource of the type Container manually")
         elif element.tag != "template":
-            plan.untranslated.append(f"{element.tag} {name}: there is nothing like it here")
+            plan.untranslated.append(f"{element.tag} {name}: it has no equivalent here")
 
 
 class _ResourceTranslator:
@@ -162,23 +162,23 @@ class _ResourceTranslator:
             resource.common["RestartPeriod"] = str(period_ms)
         resource.stickiness = max(0, score_of(meta.get("resource-stickiness", "0")) or 0)
         if not is_true(meta.get("is-managed"), default=True):
-            self._plan.untranslated.append(f"{resource.name}: it is not managed there, and would be here")
+            self._plan.untranslated.append(f"{resource.name}: it is unmanaged in Pacemaker, but would be managed here")
 
 
 def _why_unsupported(kind: str, agent: str, given: Mapping[str, str]) -> str:
     if kind == "ocf":
         return why_unsupported(agent, given)
-    return "" if kind in _SERVICES else _NO_FENCE if kind == "stonith" else "there is nothing like it here"
+    return "" if kind in _SERVICES else _NO_FENCE if kind == "stonith" else "it has no equivalent here"
 
 
 def _why_clone_unsupported(inner: Element, meta: Meta, *, promoted: bool) -> str:
     if is_true(meta.get("globally-unique")) or meta.get("clone-node-max", "1") != "1":
-        return "a parallel group has one instance on a node, and all are alike"
+        return "a parallel group has at most one instance per node, and all instances are identical"
     if promoted and inner.tag == "group":
         return "a Leadership promotes one resource, not a group"
     if promoted and meta.get("promoted-max", meta.get("master-max", "1")) != "1":
-        return "exactly one copy leads here"
+        return "exactly one replica is promoted here"
     if promoted and inner.get("type") in RUN_UNPROMOTED:
-        remedy = "; take the template postgresql-copies" if inner.get("type") == "pgsql" else ""
-        return f"its copies ask Pacemaker for the attributes of each other{remedy}"
+        remedy = "; use the template postgresql-ha" if inner.get("type") == "pgsql" else ""
+        return f"its instances query Pacemaker for each other's attributes{remedy}"
     return ""

@@ -107,7 +107,7 @@ class Template:
 
     def _complete(self, group: str, given: Mapping[str, str]) -> dict[str, str]:
         """Return all values, with defaults and derived values filled in."""
-        problems = [f"it knows no value {name!r}" for name in given if name not in self.values]
+        problems = [f"unknown value {name!r}" for name in given if name not in self.values]
         known = {"group": group, "scripts": str(SCRIPTS)}
         for name, value in self.values.items():
             text = given.get(name, "") or value.default
@@ -138,7 +138,9 @@ def find(name: str) -> Template:
     if name.casefold() not in paths:
         listed = ", ".join(paths)
         raise Failed(
-            87, f"There is no template {name!r}; there are: {listed}, and what you add to {ADDED}.", "no-template"
+            87,
+            f"There is no template {name!r}; the templates are: {listed}. You can add your own in {ADDED}.",
+            "no-template",
         )
     return _read(paths[name.casefold()])
 
@@ -165,7 +167,7 @@ def _read(path: Path) -> Template:
         )
         _check(template)
     except KeyError as error:
-        raise Failed(1, f"The template {path} says nothing of {error}.", "bad-template") from error
+        raise Failed(1, f"The template {path} is missing the key {error}.", "bad-template") from error
     except (OSError, ValueError, TypeError, AttributeError) as error:
         raise Failed(1, f"The template {path} cannot be used: {error}.", "bad-template") from error
     return template
@@ -178,7 +180,7 @@ def _content(path: Path) -> dict[str, Any]:
         name = resolve_alias("template", str(upon), _paths())
         base = tomllib.loads(_paths()[name].read_text(encoding="utf-8-sig")) if name in _paths() else None
         if base is None or "upon" in base:
-            raise ValueError(f"'upon' must name a template that builds on no other, and is {name!r}")
+            raise ValueError(f"'upon' must name a template that has no base itself, not {name!r}")
         content["values"] = {**base.get("values", {}), **content.get("values", {})}
         content["resources"] = [*base["resources"], *content["resources"]]
     return content
@@ -187,7 +189,7 @@ def _content(path: Path) -> dict[str, Any]:
 def _from_table(of: type[T], given: Mapping[str, Any]) -> T:
     names = [each.name for each in fields(of)]
     if unknown := given.keys() - names:
-        raise ValueError(f"{sorted(unknown)[0]!r} is none of: {', '.join(names)}")
+        raise ValueError(f"unknown key {sorted(unknown)[0]!r}; the keys are: {', '.join(names)}")
     return of(**given)
 
 
@@ -199,12 +201,12 @@ def _check(template: Template) -> None:
             known |= _address_values(name, "192.0.2.1/24").keys()
     for more in template.groups:
         if more.when and more.when not in known:
-            raise ValueError(f"{more.name!r} uses {more.when!r}, which is none of its values")
+            raise ValueError(f"{more.name!r} uses the undeclared value {more.when!r}")
     for part in template.resources:
         texts = (part.name, part.group, *part.needs, *map(str, part.private.values()), f"{{{part.when or 'group'}}}")
         for found in _PLACEHOLDER.findall(" ".join(texts)):
             if found not in known:
-                raise ValueError(f"{part.name!r} uses {found!r}, which is none of its values")
+                raise ValueError(f"{part.name!r} uses the undeclared value {found!r}")
 
 
 _PLACEHOLDER: Final = re.compile(r"\{([\w.]+)\}")
@@ -220,7 +222,7 @@ def _address_values(name: str, text: str) -> dict[str, str]:
         return {f"{name}.{part}": "" for part in ("host", "prefix", "ipv4", "ipv6")} | {f"{name}.given": "0"}
     interface = ipaddress.ip_interface(text)
     if "/" not in text:
-        raise ValueError("add the length of its prefix, such as 192.0.2.50/24")
+        raise ValueError("add the prefix length, such as 192.0.2.50/24")
     host, prefix = str(interface.ip), str(interface.network.prefixlen)
     ipv4, ipv6 = (host, "") if interface.version == 4 else ("", host)
     return {

@@ -38,5 +38,5 @@ def test_a_cluster_may_have_the_name_of_a_newer_object(line, cluster, thing):
 
 
 def test_the_console_does_not_read_files_on_the_node():
-    with pytest.raises(Failed, match="reads no files"):
+    with pytest.raises(Failed, match="does not read files"):
         api._command(None, ["/restore:/srv/backup.zip"], whatif=True)

@@ -50,7 +50,7 @@ def test_every_modifier_declares_its_actions(spec):
     known = {spec.default, *(option.name for option in spec.options)}
     for option in spec.options:
         if option.modifier and not option.windows_only and option.actions not in (ANY_ACTION, ANY_CHANGE):
-            assert option.actions, f'/{option.name} needs .of("ACTION", ...) in cluster_cli/grammar/objects.py'
+            assert option.actions, f'/{option.name} needs .of("ACTION", ...) in cluster_cli/grammar/objects/'
             assert {*option.actions, *option.harmless_with, *option.needs.values(), *option.excludes} <= known
 
 
@@ -82,7 +82,7 @@ REFUSED = {
     "cluster log /gen /level:5": "/level belongs to",
     "cluster import cib.xml /list /yes": "cannot be combined with /yes",
     "cluster validate WEB /nodes:a": "takes no names of groups",
-    "cluster simulate node NODE1 down NODE2": "one word too many",
+    "cluster simulate node NODE1 down NODE2": "Unexpected argument",
     "cluster group WEB /prop Description=a description=b": "given twice",
     "cluster A group WEB /offline /cluster:B": "Two clusters were named",
     "nlb rule FARM add 'All 80 TCP Single' /local": "for all hosts",
@@ -172,7 +172,7 @@ def test_ending_maintenance_mode_that_is_not_on_is_reported(run):
     run("cluster group WEB /hold")
 
     assert "is not in maintenance mode itself" in run("cluster /hold:off")[1]
-    assert "The hold is over" in run("cluster group WEB /hold:off")[1]
+    assert "Maintenance mode has ended" in run("cluster group WEB /hold:off")[1]
 
 
 def test_a_reason_does_not_reveal_the_secret_that_the_same_command_sets(run):

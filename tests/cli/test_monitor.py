@@ -114,7 +114,7 @@ def watched(socket):
 
 def test_the_view_is_live_and_redraws_only_changes(watched, access):
     watched.until("WEB            ONLINE")
-    assert "Any one node may fail: yes" in watched.text and "Seen by NODE1 now, with quorum" in watched.text
+    assert "Tolerates one node failure: yes" in watched.text and "Seen by NODE1 now, with quorum" in watched.text
     watched.read(0.5)
     before = watched.sent
 
@@ -139,7 +139,7 @@ def test_enter_explains_a_group_and_q_goes_back(watched):
     watched.press(DOWN + b"\n")
     watched.until("NODE1 owns WEB.")
     watched.press(b"q")
-    watched.until("Any one node may fail")
+    watched.until("Tolerates one node failure")
     watched.press(b"q")
     assert watched.process.wait(10) == 0
 
@@ -209,7 +209,7 @@ def test_a_node_of_an_earlier_release_is_reported(access, tmp_path, monkeypatch)
     server.start()
     made = EmulatedTerminal(tmp_path / "admin.sock")
     try:
-        made.until("The node has an earlier release")
+        made.until("The node runs an earlier release")
         assert made.process.wait(10) != 0
     finally:
         made.end()

@@ -146,7 +146,7 @@ def test_location_constraints_ban_nodes():
     plan = translate(cib(ABC, located, opt_in))
 
     assert [home.banned for home in plan.groups] == [["NODE3"], ["NODE2", "NODE3"], []]
-    assert plan.untranslated == ["c: it may run on no node there, and on every one here"]
+    assert plan.untranslated == ["c: Pacemaker allows it on no node, but here it may run on every node"]
 
 
 def test_negative_colocation_becomes_anti_affinity():
@@ -161,19 +161,19 @@ def test_negative_colocation_becomes_anti_affinity():
     [
         (cib('<primitive id="f" class="stonith" type="fence_apc"/>'), "cluster fence NAME /create"),
         (cib(agent("g", kind="galera")), "Pacemaker's node attributes"),
-        (cib(f'<master id="m">{agent("p", kind="pgsql")}</master>'), "postgresql-copies"),
-        (cib(f'<master id="m">{agent("p")}{values(master_max=2)}</master>'), "exactly one copy"),
-        (cib(f'<clone id="m">{agent("p")}{values(globally_unique="true")}</clone>'), "all are alike"),
+        (cib(f'<master id="m">{agent("p", kind="pgsql")}</master>'), "postgresql-ha"),
+        (cib(f'<master id="m">{agent("p")}{values(master_max=2)}</master>'), "exactly one replica"),
+        (cib(f'<clone id="m">{agent("p")}{values(globally_unique="true")}</clone>'), "all instances are identical"),
         (cib('<bundle id="m"/>'), "Container"),
         (cib(agent("a", values(allow_migrate="true"))), "a: allow-migrate"),
         (cib(agent("a", '<operations><op name="stop" on-fail="fence"/></operations>')), "on-fail=fence"),
         (cib(agent("a", "<instance_attributes><rule/></instance_attributes>")), "have a rule"),
-        (cib(ABC, '<rsc_order first="a" then="b"/>'), "do not wait for each other"),
-        (cib(ABC, '<rsc_order first="a" then="gone"/>'), "gone is nothing"),
-        (cib(ABC, '<rsc_colocation rsc="a" with-rsc="b" score="100"/>'), "only should be together"),
+        (cib(ABC, '<rsc_order first="a" then="b"/>'), "cannot depend on each other"),
+        (cib(ABC, '<rsc_order first="a" then="gone"/>'), "gone was not translated"),
+        (cib(ABC, '<rsc_colocation rsc="a" with-rsc="b" score="100"/>'), "advisory colocation"),
         (cib(ABC, '<rsc_colocation rsc="a" with-rsc="b" score="-INFINITY"/>'), "share a node"),
-        (cib(ABC, '<rsc_location rsc="a" node="NODE1" score="red"/>'), "no number"),
-        (cib(ABC, '<rsc_location rsc="a"><rule score="1"><date_expression/></rule></rsc_location>'), "a rule"),
+        (cib(ABC, '<rsc_location rsc="a" node="NODE1" score="red"/>'), "not a number"),
+        (cib(ABC, '<rsc_location rsc="a"><rule score="1"><date_expression/></rule></rsc_location>'), "its rule"),
         (cib(ABC, '<rsc_ticket id="t" rsc="a"/>'), "rsc_ticket t"),
         (cib(ABC, more="<alerts><alert/></alerts>"), "NotifyProgram"),
         (cib(ABC, more=f"<crm_config>{values('cluster_property_set', stonith_enabled=1)}</crm_config>"), "stonith-"),

@@ -103,7 +103,7 @@ def test_a_restore_accepts_a_stored_mistake(run, access):
     cursor = access.history(after=0, limit=1_000)[-1].cursor
     assert run("/priv", "ConsolePasswords=0").returncode == 0
     done = run(f"/restore:{cursor}", "/yes")
-    assert (done.returncode, "restored all the same" in done.stderr) == (0, True)
+    assert (done.returncode, "restored anyway" in done.stderr) == (0, True)
     assert access.config().setting("ConsolePasswords") == "yes"
 
 

@@ -69,7 +69,7 @@ def happen(access: FakeAccess, words: list[str]) -> None:
 def shown(output: str, folder: Path) -> list[str]:
     """Return the output lines without what varies between runs: ids, the user name and the test's directory."""
     text = output.replace(str(folder), "FOLDER").replace(f"{getpass.getuser()} moved it", "root moved it")
-    text = text.replace(f"({getpass.getuser()}", "(root").replace(f"{getpass.getuser()} asked", "root asked")
+    text = text.replace(f"({getpass.getuser()}", "(root").replace(f"{getpass.getuser()} requested", "root requested")
     text = re.sub(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}", "IDENTIFIER", text)
     text = re.sub(r"(Current time +=) [-0-9: ]{19}", r"\1 NOW", text)
     return text.rstrip("\n").split("\n") if text.strip("\n") else []

@@ -29,21 +29,21 @@ def address_refusal(config: Config, resource: Resource) -> Report | None:
             return _address_in_use(
                 resource,
                 address,
-                f"it is how the other nodes reach {node.name}. The address of a resource moves from node to node, so it"
-                " must be one that no machine has for itself",
+                f"it is the node address of {node.name}. A resource's address moves between nodes, so no machine may "
+                "have it as its own",
             )
     for other in config.resources.values():
         if other.id != resource.id and other.instance_of is None and _address(other) == address:
             group = config.groups[other.group].name
-            return _address_in_use(resource, address, f"resource {other.name!r} of group {group!r} has it")
+            return _address_in_use(resource, address, f"resource {other.name!r} of group {group!r} already uses it")
     subnet = _subnet(config, address)
     if isinstance(subnet, IPv4Network) and _configured_prefix(resource) == 32:
-        why = f"it is the mask of a single address; {address} lies in {subnet}, so set SubnetMask={subnet.netmask}"
+        why = f"it is the mask of a single address; {address} is in {subnet}, so set SubnetMask={subnet.netmask}"
         return bad_property(owner, "SubnetMask", why)
     special = (subnet.network_address, subnet.broadcast_address) if isinstance(subnet, IPv4Network) else ()
     if subnet is not None and address in special and subnet.prefixlen < 31:
         return bad_property(
-            owner, "Address", f"{address} is the network or broadcast address of {subnet}, not a host's"
+            owner, "Address", f"{address} is the network or broadcast address of {subnet}, not a host address"
         )
     return _routing_refusal(config, resource, address)
 
@@ -80,7 +80,7 @@ def node_refusal(config: Config, name: str, addresses: tuple[str, ...], port: in
                 return f"{address} is the address of node {node.name}"
         for resource in config.resources.values():
             if (existing := _address(resource)) is not None and existing == _parse_address(address):
-                return f"{address} belongs to resource {resource.name!r}, which moves from node to node"
+                return f"{address} belongs to resource {resource.name!r}, which moves between nodes"
     return ""
 
 
@@ -92,8 +92,7 @@ def address_notes(config: Config, resource: Resource) -> list[str]:
         return []
     name, existing = ("SubnetMask", subnet.netmask) if subnet.version == 4 else ("PrefixLength", subnet.prefixlen)
     return [
-        f"{name} of resource {resource.name!r} is not that of the nodes, which have {subnet} there: {address} gets"
-        f" theirs, {existing}."
+        f"{name} of resource {resource.name!r} differs from the nodes' subnet {subnet}; {address} will use {existing}."
     ]
 
 
@@ -128,6 +127,6 @@ def _address_in_use(resource: Resource, address: IPv4Address | IPv6Address, why:
     return Report(
         code="address-in-use",
         status=_STATUS_ADDRESS_IN_USE,
-        message=f"Resource {resource.name!r} cannot have the address {address}: {why}. Choose one that is free. Nothing"
-        " was changed.",
+        message=f"Resource {resource.name!r} cannot have the address {address}: {why}. Choose a free address. Nothing "
+        "was changed.",
     )

@@ -22,7 +22,7 @@ def online_during_maintenance(config: Config, group: Group, online: Update) -> U
         return online
     if group.parallel or isinstance(online, Batch):
         return online
-    because = "an administrator brings it online during a hold"
+    because = "an administrator brought it online in maintenance mode"
     return Batch(
         updates=(online, MoveGroup(group=group.id, to=None, cause=MoveCause.ADMIN, because=because)), whole=True
     )

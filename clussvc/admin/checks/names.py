@@ -43,11 +43,11 @@ def new_name(kind: str, name: str) -> str | Report:
     stored = normalize_name(name)
     why = ""
     if "*" in stored:
-        why = "'*' means all of them"
+        why = "'*' stands for all objects"
     elif stored[:1] == "-" or stored[:1] in [*DASHES]:
         why = "it begins with a dash, like an option"
     elif stored[:1] in [*_QUOTE_MARKS] or stored[-1:] in [*_QUOTE_MARKS]:
-        why = 'it has quotation marks of its own; put plain ones (") around it for the shell, or none'
+        why = 'it starts or ends with a quotation mark; use only plain quotes (") around it for the shell'
     elif kind == "network" and "," in stored:
-        why = "a comma separates the names of networks"
+        why = "commas separate network names"
     return reports.bad_name(kind, stored, why) if why else stored

@@ -14,7 +14,7 @@ def name_refusal(config: Config, resource: Resource) -> Report | None:
     for name in _names(resource):
         for node in config.nodes.values():
             if name.casefold() == node.name.casefold():
-                why = f"{name} is a node of the cluster, and clients would find that wherever the group is"
+                why = f"{name} is the name of a cluster node, so clients would reach that node wherever the group runs"
                 return bad_property(f"resource {resource.name!r}", "Name", why)
     return None
 
@@ -22,8 +22,7 @@ def name_refusal(config: Config, resource: Resource) -> Report | None:
 def name_notes(resource: Resource) -> list[str]:
     """Return warnings about a name that is acceptable."""
     return [
-        f"{name} is longer than {NETBIOS_MAX} characters: clients that use NetBIOS know it as"
-        f" {name[:NETBIOS_MAX].upper()}."
+        f"{name} is longer than {NETBIOS_MAX} characters; NetBIOS clients will see it as {name[:NETBIOS_MAX].upper()}."
         for name in _names(resource)[:1]
         if len(name) > NETBIOS_MAX
     ]

@@ -35,8 +35,8 @@ def delete_update(config: Config, resource: Resource) -> Update:
     if followers:
         rules = ", ".join(f"'{rule.title}' of {balancer.name!r}" for balancer, rule in followers)
         message = (
-            f"Resource {resource.name!r} cannot be deleted, because no host would take the clients of the port rules"
-            f" that follow it: {rules}. First remove each rule, or set it without a resource, with 'nlb rule'."
+            f"Resource {resource.name!r} cannot be deleted, because these port rules follow it and would accept no "
+            f"traffic: {rules}. First use 'nlb rule' to remove each rule or to set it without a resource."
         )
         raise Refused(Report(code="resource-followed", status=5001, message=message))
     return DeleteResource(resource=resource.id)

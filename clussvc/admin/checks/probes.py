@@ -83,7 +83,7 @@ def _probe(
         owners = {each.id: probing.probed_on(config, each) for each in asked}
         names = {config.node_name(node): node for nodes in owners.values() for node in nodes}
         if time.monotonic() > deadline_s:
-            unreachable = {**dict.fromkeys(names, "there was no time for all resources"), **unreachable}
+            unreachable = {**dict.fromkeys(names, "the time ran out before all resources were probed"), **unreachable}
             break
         request = {"topic": PROBE_TOPIC, "probes": codec.to_plain(some), "owners": owners}
         answers: dict[NodeId, dict[ResourceId, Activity]] = {}

@@ -43,8 +43,8 @@ def target_refusal(config: Config, group: Group, node: NodeId, *, online: bool =
         wanted = replace(resource, persistent_state=True) if online else resource
         if (why := promotion_obstacle(config, wanted, node)) is not None:
             message = (
-                f"Group {group.name!r} cannot go to {config.node_name(node)}: {why}."
-                f" 'cluster explain \"{group.name}\"' lists the nodes that can take it."
+                f"Group {group.name!r} cannot move to {config.node_name(node)}: {why}. 'cluster explain "
+                f'"{group.name}"\' lists the nodes that can take it.'
             )
             return Report(code="not-a-candidate", status=5071, message=message)
     return None

@@ -35,7 +35,7 @@ def type_refusal(access: ClusterAccess, config: Config, update: Update, notes: l
     """
     refusal = mistake_refusal(config, update, notes) or _first_objection(access, config, update, notes)
     if refusal is not None and isinstance(access, DryRun) and access.restoring:
-        notes.append(f"{refusal.message.removesuffix(' Nothing was changed.')} It is restored all the same.")
+        notes.append(f"{refusal.message.removesuffix(' Nothing was changed.')} It is restored anyway.")
         return None
     return refusal
 

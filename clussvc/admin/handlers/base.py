@@ -126,7 +126,7 @@ def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
                 if changes:
                     self.reason = self.checked_reason(kwargs.pop("reason", ""), args)
                     if not args:
-                        raise Refused(reports.bad_argument("A change begins with a request id."))
+                        raise Refused(reports.bad_argument("The first argument of a change must be a request id."))
                     request, args = self.request_id(args[0]), args[1:]
                 arguments = _checked(signature, method, args, kwargs)
                 if request is not None:
@@ -145,7 +145,7 @@ def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
                 # A bug. Log the traceback, and tell the client only where to find it.
                 log.exception("admin.defect in %s", method.__qualname__)
                 name = method.__qualname__
-                message = f"An internal error occurred in {name}; the log of the cluster service has the details."
+                message = f"An internal error occurred in {name}; see the service log for details."
                 return {"report": {"code": "internal-error", "status": 1, "message": message, "severity": "error"}}
 
         call._role = role  # type: ignore[attr-defined]
@@ -176,7 +176,7 @@ def _log_refusal(caller: Caller, method: str, about: tuple[Any, ...], report: Pl
     """Log a refusal for ``cluster explain /refusals``."""
     what = " ".join([method.replace("Servant", ""), *(repr(each[:100]) for each in about if isinstance(each, str))])
     if structlog.is_configured():
-        message = f"{caller.who} asked for {what}: {report['message']}"
+        message = f"{caller.who} requested {what}: {report['message']}"
         structlog.get_logger().info("admin.refused", message=message, **{USER_TEXT: True})
 
 
@@ -242,7 +242,8 @@ class Servant:
         """Refuse a caller that has a lower role or whose certificate or session is no longer valid."""
         if self.caller.key and is_locked_out(self.config, self.caller):
             message = (
-                f"This certificate of {self.caller.who} was revoked; 'cluster admincert' on a node makes a new one."
+                f"This certificate of {self.caller.who} was revoked. Run 'cluster admincert' on a node to create a "
+                "new one."
             )
             raise Refused(Report(code="access-denied", status=5, message=message))
         if self.caller.session and self.caller.role is None:
@@ -258,8 +259,8 @@ class Servant:
             return
         if has_expired(ends_ms, self.access.clocks_ms(CLOCKS_RECENT_MS), nodes):
             message = (
-                f"The certificate of {self.caller.who} expired on {stamp(ends_ms)[:10]} according to the clocks of"
-                " most nodes. 'cluster admincert' on a node makes a new one."
+                f"The certificate of {self.caller.who} expired on {stamp(ends_ms)[:10]} according to the clocks of "
+                "most nodes. Run 'cluster admincert' on a node to create a new one."
             )
             raise Refused(Report(code="access-denied", status=5, message=message))
 
@@ -270,9 +271,9 @@ class Servant:
         refusal = self.access.execute(updates.Batch(updates=()), timeout_ms=EXECUTE_TIMEOUT_MS)
         if refusal is not None:
             message = (
-                f"{what} is only given to another machine by a node that has quorum, and"
-                f" {self.config.node_name(self.access.node_id())} cannot confirm that now. Ask another node, or give"
-                " the command on the node itself."
+                f"{what} is only issued to a remote client by a node that has quorum, and "
+                f"{self.config.node_name(self.access.node_id())} cannot confirm its quorum. Connect to another node, "
+                "or run the command on the node itself."
             )
             raise Refused(replace(refusal, code="no-quorum", message=message))
         self.require(Role.READ_ONLY)
@@ -283,7 +284,7 @@ class Servant:
     def request_id(self, given: object) -> RequestId:
         """Validate a client's request id."""
         if not isinstance(given, str) or not 8 <= len(given) <= REQUEST_ID_LENGTH_MAX or not given.isascii():
-            raise Refused(reports.bad_argument("A request id is an ASCII text of 8 to 64 characters."))
+            raise Refused(reports.bad_argument("A request id must have 8 to 64 ASCII characters."))
         return RequestId(given)
 
     def bound_request_id(self, request: RequestId, method: str, arguments: Mapping[str, Any]) -> RequestId:
@@ -296,7 +297,7 @@ class Servant:
     def checked_reason(self, given: object, arguments: object = ()) -> str:
         """Return the text of /reason, without known secrets and those among the change's ``arguments``."""
         if not isinstance(given, str) or len(given) > REASON_LENGTH_MAX:
-            raise Refused(reports.bad_argument(f"A reason is a text of at most {REASON_LENGTH_MAX} characters."))
+            raise Refused(reports.bad_argument(f"A reason must be a text of at most {REASON_LENGTH_MAX} characters."))
         if not given:
             return ""
         reason, redactor = sanitize(" ".join(given.split())), self.access.redactor()

@@ -105,11 +105,11 @@ class ClusterServant(Servant):
         known = {each.value: each for each in Operation}
         wanted = known.get(operation)
         if wanted is None:
-            raise Refused(
-                reports.bad_argument(f"{operation[:40]!r} is no operation; choose one of {', '.join(known)}.")
-            )
+            raise Refused(reports.bad_argument(f"Unknown operation {operation[:40]!r}; use one of {', '.join(known)}."))
         if wait_ms < 0 or bool(names) != (wanted is not Operation.QUORUM_CHANGE):
-            raise Refused(reports.bad_argument(f"Name what {operation!r} is about, and wait for 0 ms or more."))
+            raise Refused(
+                reports.bad_argument(f"Give the names that {operation!r} applies to, and a wait of 0 ms or more.")
+            )
         return wait_for_operation(
             self.access, lambda: self._progress(wanted, names or []), min(wait_ms, POLL_WAIT_MS_MAX)
         )
@@ -168,11 +168,11 @@ class ClusterServant(Servant):
         """
         known = {each.value: each for each in QuorumKind}
         if kind and kind not in known:
-            raise Refused(reports.bad_argument(f"{kind!r} is no quorum; choose one of {', '.join(known)}."))
+            raise Refused(reports.bad_argument(f"Unknown quorum type {kind!r}; use one of {', '.join(known)}."))
         present = self.config.quorum
         wanted = known[kind] if kind else QuorumKind.DISK if place else present.kind
         if place and wanted is not QuorumKind.DISK:
-            raise Refused(reports.bad_argument(f"A {wanted.value} has no place; leave /path out."))
+            raise Refused(reports.bad_argument(f"A {wanted.value} has no path; leave /path out."))
         same = wanted is present.kind if not place else False
         if not place and wanted is QuorumKind.DISK and same and hold_ms:
             self._check_leases(replace(present, hold_ms=max(0, hold_ms)))
@@ -207,7 +207,7 @@ class ClusterServant(Servant):
         """Start a new Raft log, so that a node that has lost its log can rejoin."""
         present = self.config.quorum
         if not present.replicated:
-            raise Refused(reports.bad_argument(f"The log of a {present.kind.value} is not among the nodes."))
+            raise Refused(reports.bad_argument(f"A {present.kind.value} has no Raft log to renew."))
         quorum = Quorum(kind=present.kind, generation=present.generation + 1)
         return updates.SetQuorum(quorum=quorum, voters_version=self.config.voters_version, anew=True)
 
@@ -284,11 +284,11 @@ class ClusterServant(Servant):
         if is_revoked(self.config, name, made["id"]):
             raise Refused(
                 reports.bad_argument(
-                    f"A certificate of {name} counts only if the cluster notes it, which takes quorum."
+                    f"A new certificate for {name} is valid only if the cluster records it, which needs quorum."
                 )
             )
         if all(each.key != made["id"] for each in self.config.certificates):
-            message = f"Certificate {made['id']} was made for {name} ({found.word}); the cluster could not list it."
+            message = f"Certificate {made['id']} was issued to {name} ({found.word}); the cluster could not record it."
             self.access.audit("certificate", message, self.author)
         nodes = self.config.nodes.values()
         made["addresses"] = "\n".join(
@@ -300,7 +300,7 @@ class ClusterServant(Servant):
     def renew_certificate(self) -> Plain:
         """Issue a renewed certificate to the caller, with the same key and role."""
         if not self.caller.certificate:
-            raise Refused(reports.bad_argument("Who calls on the node itself is known without a certificate."))
+            raise Refused(reports.bad_argument("A local caller has no certificate to renew."))
         self.require_quorum_if_remote("A renewed certificate")
         renewed = dict(self.access.renew_admin_certificate(self.caller.certificate))
         self.access.audit("certificate", f"Certificate {self.caller.key} was renewed.", self.author)
@@ -323,7 +323,7 @@ class ClusterServant(Servant):
     def any_may_fail(self, kind: str) -> Any:
         """Return whether the cluster tolerates the failure of any one ``node``, ``network`` or ``site``."""
         if kind not in ("node", "network", "site"):
-            raise Refused(reports.bad_argument("Ask about any node, any network or any site."))
+            raise Refused(reports.bad_argument("Use 'any node', 'any network' or 'any site'."))
         return tolerates_failure(quorum_checks.config_with_access(self.access), kind, now_ms=self._wall_ms())
 
     @query()
@@ -347,7 +347,7 @@ class ClusterServant(Servant):
         fail. ``page`` is None while the log index equals ``unless``, which makes polling cheap.
         """
         if not 0 <= lines <= LINES_MAX:
-            raise Refused(reports.bad_argument(f"Ask for 0 to {LINES_MAX} lines."))
+            raise Refused(reports.bad_argument(f"Request 0 to {LINES_MAX} lines."))
         view, config = self.access.view(), self.config
         page = None
         if view.index != unless:
@@ -370,14 +370,14 @@ class ClusterServant(Servant):
             case ("site", "down"):
                 if name.casefold() not in (found := sites(self.config)):
                     there = ", ".join(each.what for each in found.values())
-                    raise Refused(reports.bad_argument(f"The sites are: {there}." if there else NO_SITES))
+                    raise Refused(reports.bad_argument(f"Unknown site; the sites are: {there}." if there else NO_SITES))
                 return found[name.casefold()]
             case ("group", "moveto"):
                 return GroupMoved(group=self.group(name).id, to=self.node(to).id if to else None)
             case ("resource", "fail"):
                 return ResourceFails(resource=self.resource(name).id)
         known = "node NAME down|pause|resume|up, network|site NAME down, group NAME moveto [NODE], resource NAME fail"
-        raise Refused(reports.bad_argument(f"{kind} {event} cannot be simulated; what can: {known}."))
+        raise Refused(reports.bad_argument(f"{kind} {event} cannot be simulated; use one of: {known}."))
 
     @staticmethod
     def _wall_ms() -> int:

@@ -33,8 +33,8 @@ HISTORY_TIMEOUT_S = 3.0
 _CHANGED: Final = Report(
     code="configuration-changed",
     status=5023,
-    message="Somebody has changed the configuration since the difference was shown; nothing was done. Look at the"
-    " difference again.",
+    message="The configuration has changed since the difference was shown; nothing was done. Review the difference "
+    "again.",
 )
 
 
@@ -131,8 +131,10 @@ class ConfigurationServant(Servant):
         except BadDocument as problem:
             raise Refused(bad_argument(f"The document cannot be applied: {problem}.")) from problem
         except HistoryIncomplete as problem:
-            remedy = "Apply a file that was exported then (cluster /apply:FILE)"
-            raise Refused(bad_argument(f"There is no way back to {cursor}: {problem}. {remedy}.")) from problem
+            remedy = "Apply a file that was exported at that time (cluster /apply:FILE)"
+            raise Refused(
+                bad_argument(f"The configuration at event {cursor} cannot be restored: {problem}. {remedy}.")
+            ) from problem
 
     def _changes_to_backup(self, document: Plain, *, prune: bool) -> tuple[list[Change], list[str]]:
         named = [*restoring.renames_to_backup(self.config, document)]
@@ -163,13 +165,16 @@ class ConfigurationServant(Servant):
                 break
             before = page[-1].cursor
         if not reached and not self._history_complete_since(cursor):
-            raise HistoryIncomplete("the history of this node does not reach back so far, or held no values then")
+            raise HistoryIncomplete(
+                "this node's event history does not reach back that far, or did not record values then"
+            )
         found = earlier_state(now, since, reached)
         named = [*renames(found)]
         then = self._renamed(named)
         changes = changes_to(then, earlier_document(then, found), prune=False, gone=found.new)
         notes = [
-            f"The history does not hold {each}; set it again if it has to be another one." for each in found.secrets
+            f"The event history does not store the secret {each}; set it again if it has to change."
+            for each in found.secrets
         ]
         return named + changes, notes
 

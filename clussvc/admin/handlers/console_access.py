@@ -72,7 +72,7 @@ class ConsoleAccess(Servant):
         """End the console session with this id, or all sessions and links of this user, and return them."""
         self.reason = self.checked_reason(why)
         if not which:
-            raise Refused(bad_argument("Name a session or a person; 'cluster /sessions' lists them."))
+            raise Refused(bad_argument("Give a session id or a user name; 'cluster /sessions' lists them."))
         found = self._query_all_nodes({"end": which})
         for each in found["sessions"]:
             message = f"Console session {each['id']} of {each['who']} on {each['node']} was ended."

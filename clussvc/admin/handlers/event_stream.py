@@ -25,7 +25,7 @@ class EventStreamServant(Servant):
         that this node missed are fetched from other nodes; ``lost`` is true if no node has them any more.
         """
         if not 1 <= limit <= POLL_EVENTS_MAX or cursor < 0 or wait_ms < 0:
-            raise Refused(reports.bad_argument(f"Ask for 1 to {POLL_EVENTS_MAX} events after a cursor of 0 or more."))
+            raise Refused(reports.bad_argument(f"Request 1 to {POLL_EVENTS_MAX} events after a cursor of 0 or more."))
         # Move the cursor past filtered events, or every later poll would return at once.
         known = self.access.history(after=cursor, limit=1, only=Selection(newest=True)) if only != EVERYTHING else []
         entries = self.access.history(after=cursor, limit=limit, wait_ms=min(wait_ms, POLL_WAIT_MS_MAX), only=only)
@@ -60,7 +60,7 @@ class EventStreamServant(Servant):
     def newest(self, limit: int, only: Selection = EVERYTHING) -> Plain:
         """Return the newest events, oldest first, and the cursor to continue from."""
         if not 1 <= limit <= POLL_EVENTS_MAX:
-            raise Refused(reports.bad_argument(f"Ask for 1 to {POLL_EVENTS_MAX} events."))
+            raise Refused(reports.bad_argument(f"Request 1 to {POLL_EVENTS_MAX} events."))
         shown = self.access.history(after=0, limit=limit, only=replace(only, newest=True))
         last = shown or self.access.history(after=0, limit=1, only=Selection(newest=True))
         return {"events": [dto.event_of(entry) for entry in shown], "cursor": last[-1].cursor if last else 0}

@@ -73,10 +73,10 @@ class Evidence:
         if at_ms:
             outages = [e for e in later.outages if e.began_ms < at_ms + NEAR_MS and (e.ended_ms or at_ms) >= at_ms]
         if not outages:
-            said += [] if at_ms else [f"The history knows no outage of {group.name}."]
+            said += [] if at_ms else [f"The event history has no outage of {group.name}."]
             return [("", said + self._gaps(then.placed.cursor if then.placed else 0))]
         sentences, steps = self._explain_outage(group.name, outages[0], own)
-        return [("", said + sentences + self._gaps(outages[0].steps[0].cursor)), ("Step by step:", steps)]
+        return [("", said + sentences + self._gaps(outages[0].steps[0].cursor)), ("Timeline:", steps)]
 
     def _explain_outage(self, group: str, outage: Outage, own: Sequence[HistoryEntry]) -> tuple[list[str], list[str]]:
         since_ms, cause = outage.began_ms - past.LOOKBACK_MS, outage.cause
@@ -104,10 +104,10 @@ class Evidence:
                 Outage([events[lost]]), (line for log in logs.values() for line in log)
             ).steps
             sentences.append(past.describe_node_loss(name, loss.at_ms, logs.get(name)))
-        return sentences or [f"The history of this node knows nothing of {name} by then."]
+        return sentences or [f"This node's event history has no events of {name} up to that time."]
 
     def _gaps(self, after: int) -> list[str]:
         gaps = self._access.history(after=after, limit=1, only=Selection(names=(GAP,)))
         return [
-            f"This node has missed events before {format_time(each.at_ms)}; another may know more." for each in gaps
+            f"This node missed events before {format_time(each.at_ms)}; another node may have them." for each in gaps
         ]

@@ -127,7 +127,11 @@ class FenceServant(Servant):
         except ClusterError as error:
             problem = error.message
             if error.code == "fence-says-off":
-                problem = f"{problem}, and {node.name} is up: it would switch off another machine" if node.up else ""
+                problem = (
+                    f"{problem}, but {node.name} is up, so the device would power off another machine"
+                    if node.up
+                    else ""
+                )
         return {**fencing.device_of(self.config, device), "from": self.node(None).name, "problem": problem}
 
     def device(self, name: str) -> FenceDevice:

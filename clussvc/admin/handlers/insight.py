@@ -46,7 +46,11 @@ class InsightServant(Servant):
         With ``node``, explain why the group is not on that node.
         """
         if about not in ABOUT or at_ms < 0:
-            raise Refused(reports.bad_argument(f"Ask about {', '.join(ABOUT[1:])} or nothing, after 1970."))
+            raise Refused(
+                reports.bad_argument(
+                    f"'about' must be one of {', '.join(ABOUT[1:])} or empty, and the time must be after 1970."
+                )
+            )
         target = self._find_object(name, kind) if name else None
         if about == "refusals":
             parts: Sections = [("", self._refusals(target.name if target else "", at_ms or _now_ms()))]
@@ -94,22 +98,25 @@ class InsightServant(Servant):
             yield from self._last(Selection(objects=(target.name,), until_ms=at_ms))
         else:
             reasons = list(problems_after(self.config, loss_of_network(self.config, target), _now_ms()))
-            yield from (f"{target.name} may {'not ' if reasons else ''}fail.", *reasons)
+            yield from (
+                f"The cluster {'does not tolerate' if reasons else 'tolerates'} the failure of {target.name}.",
+                *reasons,
+            )
 
     def _cluster(self, at_ms: int) -> Sections:
         if at_ms:
-            return [("The last events by then:", self._last(Selection(until_ms=at_ms)))]
+            return [("Last events up to that time:", self._last(Selection(until_ms=at_ms)))]
         found, view = self._findings([]), self.access.view()
         first = [overview(self.config, lines_max=0).sentence]
         if not view.holds_quorum:
-            first = [f"This node has no quorum ({view.note}). What it knew last:", *first]
+            first = [f"This node has no quorum ({view.note}). Last known state:", *first]
         first += [each.text for each in found if (each.level, each.area) == (PASS, "configuration")]
-        return [("", first), ("To be mended:", [f"{each.text} {each.remedy}" for each in found if each.level != PASS])]
+        return [("", first), ("Problems:", [f"{each.text} {each.remedy}" for each in found if each.level != PASS])]
 
     def _last(self, only: Selection) -> list[str]:
         found = self._evidence.newest(only, 1)[-SHOWN_MAX:]
         return [f"{format_time(each.at_ms)}: {each.record.message}" for each in found] or [
-            "Nothing has happened by then."
+            "There are no events up to that time."
         ]
 
     def _changes(self, target: Group | Resource | Node | Network | None, at_ms: int) -> list[str]:
@@ -117,7 +124,7 @@ class InsightServant(Servant):
         names += tuple(each.name for each in self.config.resources_of(target.id)) if isinstance(target, Group) else ()
         changed = past.settings_changed(self._evidence.newest(Selection(objects=names, numbered=True, until_ms=at_ms)))
         return [past.describe_change(*each) for each in changed[::-1][:SHOWN_MAX]] or [
-            "The history knows no change of it."
+            "The event history has no changes of it."
         ]
 
     def _refusals(self, name: str, until_ms: int) -> list[str]:
@@ -125,7 +132,7 @@ class InsightServant(Servant):
         lines = [line for log in self._evidence.logs(until_ms - DAY_MS, until_ms).values() for line in log]
         sentences = [f"{format_time(each.at_ms)}: {each.message}." for each in lines if each.event == "admin.refused"]
         found = sorted((each for each in sentences if name.casefold() in each.casefold()), reverse=True)
-        return found[:SHOWN_MAX] or ["Nothing was refused in the day before."]
+        return found[:SHOWN_MAX] or ["No change was refused in the preceding 24 hours."]
 
     @query()
     def validate(self, groups: list[str] | None = None) -> list[Finding]:

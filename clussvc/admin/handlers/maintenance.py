@@ -35,7 +35,7 @@ class UpkeepServant(ConsoleAccess):
     def hold(self, kind: str, name: str, seconds: int) -> Update:
         """Put a ``group``, a ``node`` or the ``cluster`` into maintenance mode for ``seconds``; 0 ends it."""
         if kind not in ("cluster", "node", "group") or not 0 <= seconds <= MAINTENANCE_S_MAX:
-            raise Refused(bad_argument("A hold is on the cluster, a node or a group, and lasts at most 7 days."))
+            raise Refused(bad_argument("/hold applies to the cluster, a node or a group, for at most 7 days."))
         target = self.config if kind == "cluster" else self.node(name or None) if kind == "node" else self.group(name)
         if not seconds and maintenance_key(target) not in self.config.holds:
             self.notes.append(NOT_IN_MAINTENANCE.format(kind=kind, name=target.name))
@@ -53,9 +53,9 @@ class UpkeepServant(ConsoleAccess):
     def revoke(self, name: str, key: str = "") -> Update:
         """Revoke one certificate with that name, or all existing ones. This also affects open connections."""
         if not 0 < len(name) <= WHO_LENGTH_MAX or not name.isprintable():
-            raise Refused(bad_argument("Whose certificate? 'cluster admincert /list' shows the names."))
+            raise Refused(bad_argument("Give the name in the certificate; 'cluster admincert /list' shows the names."))
         if all(each.name.casefold() != name.casefold() for each in self.config.certificates):
-            self.notes.append(f"No certificate of {name} was noted; see that the name is spelled as it was given out.")
+            self.notes.append(f"No certificate of {name} is recorded; check that the name is spelled as it was issued.")
         return RevokeCertificate(name=name, key=key.casefold())
 
     @query()
@@ -110,7 +110,7 @@ class UpkeepServant(ConsoleAccess):
         """
         self.reason = self.checked_reason(why)
         if not self.config.level:
-            raise Refused(bad_argument("Nodes of earlier releases cannot follow; give 'cluster /upgrade' first."))
+            raise Refused(bad_argument("Nodes of earlier releases cannot rotate keys; run 'cluster /upgrade' first."))
         nodes, caller = self._key_states(), self.caller
         number, unfinished = rotation_number(nodes), any(each.steps % STEPS for each in nodes.values())
         kept = {each.name for each in self.config.certificates if not each.revoked}
@@ -130,14 +130,14 @@ class UpkeepServant(ConsoleAccess):
             # The last step closes all connections, so do not query the nodes after it.
             if to.steps == number * STEPS or rotation_number(nodes := self._key_states()) > number:
                 return
-        raise Refused(_rotation_incomplete("The nodes do not come to an end"))
+        raise Refused(_rotation_incomplete("The nodes did not complete the key rotation"))
 
     def _key_states(self) -> Mapping[str, RotationState]:
         reply = self._query_key_states({}, ())
         self.catch_up()  # After the query: a node may have admitted another just before it answered.
         names = [node.name for _, node in sorted(self.config.nodes.items())]
         if set(names) != set(reply):
-            raise Refused(_rotation_incomplete("A node has come or gone meanwhile"))
+            raise Refused(_rotation_incomplete("A node joined or left during the key rotation"))
         return {name: reply[name] for name in names}
 
     def _query_key_states(self, wanted: Plain, who: Collection[str]) -> Mapping[str, RotationState]:
@@ -145,10 +145,10 @@ class UpkeepServant(ConsoleAccess):
         if unreachable := "; ".join(
             f"{name}: {reply['silent']}" for name, reply in answers.items() if "silent" in reply
         ):
-            raise Refused(_rotation_incomplete(f"Every node must take part ({unreachable}); start, mend or evict it"))
+            raise Refused(_rotation_incomplete(f"Every node must take part ({unreachable}); start, repair or evict it"))
         return {name: RotationState(reply["steps"], reply["next"]) for name, reply in answers.items()}
 
 
 def _rotation_incomplete(why: str) -> Report:
-    message = f"{why}. The old keys are still accepted, and the cluster works on; give the command again."
+    message = f"{why}. The old keys are still accepted and the cluster keeps running; repeat the command."
     return Report(code="keys-not-exchanged", status=5037, message=message)

@@ -114,7 +114,7 @@ class NetInterfaceServant(Servant):
     ) -> Update:
         """Set the Description of one interface."""
         if any(name.casefold() != "description" for name in (*reset, *(one.name for one in assigned))):
-            raise Refused(bad_argument("Of the common properties of an interface only Description can be set."))
+            raise Refused(bad_argument("Description is the only common property of an interface that can be set."))
         texts = [replace(one, name="Description", format="string") for one in assigned]
         return self._set(node, network, "", texts, ["Description"] * bool(reset))
 
@@ -127,7 +127,7 @@ class NetInterfaceServant(Servant):
         self, node: str | None, network: str | None, kind: str, assigned: list[Assigned], reset: list[str]
     ) -> Update:
         if not node or not network or not self.matching_interfaces(node, network):
-            raise Refused(bad_argument("Name one interface, with /node and /network; 'cluster netint' shows all."))
+            raise Refused(bad_argument("Select one interface with /node and /network; 'cluster netint' lists them."))
         owner, prefix = self.node(node), self._prefix(network, kind)
         named = [replace(one, name=prefix + one.name) for one in assigned]
         changes = private_changes_of(owner, named, [prefix + name for name in reset])

@@ -94,11 +94,13 @@ class NlbServant(Servant):
         else:
             made = self._rule(rule, bound_to, probe)
             if what == "add" and made.title.casefold() in known:
-                raise Refused(reports.bad_argument(f"There is a port rule '{made.title}' already; set it instead."))
+                raise Refused(
+                    reports.bad_argument(f"Port rule '{made.title}' already exists; use 'set' to replace it.")
+                )
             if what == "set" and made.title.casefold() not in known:
-                raise Refused(_not_found(f"There is no port rule '{made.title}'; add it instead."))
+                raise Refused(_not_found(f"There is no port rule '{made.title}'; use 'add' to create it."))
             if what not in ("add", "set"):
-                raise Refused(reports.bad_argument(f"{what!r} is none of add, remove and set."))
+                raise Refused(reports.bad_argument(f"Unknown action {what!r}; use add, remove or set."))
             known[made.title.casefold()] = made
         return self._set(resource, "PortRules", tuple(one.text() for one in sort_rules(known.values())))
 
@@ -122,7 +124,9 @@ class NlbServant(Servant):
             raise Refused(_not_found(f"No port rule contains {ports}."))
         single = {rule.mode is FilteringMode.SINGLE for rule in selected}
         if len(single) != 1:
-            raise Refused(reports.bad_argument(f"{ports} means rules of different modes; name one of them."))
+            raise Refused(
+                reports.bad_argument(f"{ports} matches rules with different filtering modes; select one rule.")
+            )
         kind = "handling" if single == {True} else "weight"
         former = one.handling if kind == "handling" else one.weights
         others = tuple(each for each in former if each.scope != scope)
@@ -141,7 +145,7 @@ class NlbServant(Servant):
         resource, instance = self.nlb_cluster(name)
         member = self.node(node)
         if instance.host(member.name) is not None:
-            raise Refused(reports.bad_argument(f"{member.name} is a host of {instance.address} already."))
+            raise Refused(reports.bad_argument(f"{member.name} is already a host of {instance.address}."))
         used = {one.host for one in instance.hosts}
         number = priority or str(next(each for each in range(1, 99) if HostId(each) not in used))
         made = parse_host(f"{member.name} priority={number}" + (f" dip={dip}" if dip else ""))
@@ -159,7 +163,7 @@ class NlbServant(Servant):
         one = self._find_host(instance, node)
         if len(instance.hosts) == 1:
             raise Refused(
-                reports.bad_argument(f"{one.node} is the last host of {instance.address}; delete the resource.")
+                reports.bad_argument(f"{one.node} is the last host of {instance.address}; delete the resource instead.")
             )
         left = [each for each in instance.hosts if each.node != one.node]
         parameters = self._set_hosts(resource, instance, left)
@@ -258,7 +262,7 @@ class NlbServant(Servant):
         live, detail = self._query_host(resource, {"ask": "status"})
         wanted = properties_digest(self._private(resource))
         in_use = live.get("parameters_digest") == wanted
-        because = detail or live.get("parameters_trouble") or "The new parameters are being taken over."
+        because = detail or live.get("parameters_trouble") or "The new parameters are being applied."
         return {"in_use": in_use, "because": "" if in_use else because}
 
     @query()
@@ -435,7 +439,7 @@ class NlbServant(Servant):
         drained = silent and desired is HostWish.DRAINING
         if drained or desired is HostWish.STOPPED or state in (None, ResourceState.OFFLINE, ResourceState.FAILED):
             return {"state": "stopped"}
-        return {"because": "this node takes no part itself, or does not hear that host"}
+        return {"because": "the local host is not active, or receives no heartbeats from that host"}
 
     def _state_on(self, resource: Resource, node: int) -> ResourceState | None:
         """Return the state of the resource, or of its instance, on a node."""
@@ -465,7 +469,9 @@ class NlbServant(Servant):
 def _scope(ports: str) -> RuleScope:
     scope = parse_scope(ports)
     if scope is None:
-        raise Refused(reports.bad_argument(f"{ports!r} names no port rules; write PORT, VIP:PORT, all:PORT or all."))
+        raise Refused(
+            reports.bad_argument(f"{ports!r} is not a port rule selector; use PORT, VIP:PORT, all:PORT or all.")
+        )
     return scope
 
 

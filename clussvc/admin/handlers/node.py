@@ -105,7 +105,9 @@ class NodeServant(Servant):
         """Fence the node now, by running its fence devices from this node."""
         node = self.node(name)
         if node.id == self.access.node_id():
-            raise Refused(reports.bad_argument(f"Node {node.name} cannot fence itself; ask another node to do it."))
+            raise Refused(
+                reports.bad_argument(f"Node {node.name} cannot fence itself; run the command on another node.")
+            )
         if not self.config.fence_devices_of(node.id):
             raise Refused(reports.no_fence_device(node.name))
         if self.in_batch:

@@ -204,7 +204,9 @@ class ResourceServant(Servant):
                 point = str(disk.private.get("MountPoint", "")) if disk.type == "Physical Disk" else ""
                 if point and f"{path}/".startswith(f"{point.rstrip('/')}/"):
                     raise Refused(
-                        bad_argument(f"{path} lies on the disk {disk.name!r}, with which it moves anyway; add nothing.")
+                        bad_argument(
+                            f"{path} is on the disk {disk.name!r} and moves with it, so it needs no checkpoint."
+                        )
                     )
         if refusal := path_refusal(self.access, resource, paths, self.notes, secret=secret):
             raise Refused(refusal)
@@ -265,8 +267,8 @@ class ResourceServant(Servant):
         ):
             return
         self.notes.append(
-            f"Resource {resource.name!r} is online: the change takes effect when it is next brought online, unless its"
-            " type or script can take it over now; the cluster log says which."
+            f"Resource {resource.name!r} is online: the change takes effect when it is next brought online, unless "
+            "its type or script can reload it now. 'cluster log' shows which applies."
         )
 
     def _check_addresses_and_names(self, resource: Resource, changes: Mapping[str, PropertyValue | None]) -> None:

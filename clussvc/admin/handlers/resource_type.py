@@ -62,10 +62,12 @@ class ResourceTypeServant(Servant):
         found = next((each for each in installed if each.name.casefold() == wanted), None)
         if found is None:
             names = ", ".join(each.name for each in installed if each.package) or "none"
-            why = f"no package on this node brings it (there are: {names}); install one that does, on every node"
+            why = f"no package on this node provides it (installed types: {names}); install its package on every node"
             raise Refused(type_refused(type or name, why))
         if name.casefold() != found.name.casefold():
-            raise Refused(bad_argument(f"The type is called {found.name!r} everywhere; leave the other name out."))
+            raise Refused(
+                bad_argument(f"The type is called {found.name!r} and cannot be registered under another name.")
+            )
         register = updates.RegisterType(declaration=found)
         intervals = {"LooksAlivePollInterval": looks_alive_ms, "IsAlivePollInterval": is_alive_ms}
         common = {each: value for each, value in intervals.items() if value is not None}

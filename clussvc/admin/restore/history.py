@@ -96,9 +96,7 @@ def earlier_state(config: Config, entries: Iterable[HistoryEntry], reached: int)
         for each in reversed(entry.record.changes):
             _undo(found, each)
     if expected != reached:
-        raise HistoryIncomplete(
-            "the history of this node does not hold all that was changed since; another node may have it"
-        )
+        raise HistoryIncomplete("this node's event history lacks some of the later changes; another node may have them")
     for key, present in found.created:
         if key in found.deleted and key not in found.renamed:
             found.renamed[key] = present  # A new object with the same name takes its place.
@@ -119,7 +117,7 @@ def _undo(found: EarlierState, change: ValueChange) -> None:
         found.values.get(key, {}).pop(change.name, None)
         return
     if change.partial and (MASK not in str(change.new) or len(str(change.old)) > TEXT_LENGTH_MAX):
-        raise HistoryIncomplete(f"{change.name} of {change.object} is longer than what the history holds")
+        raise HistoryIncomplete(f"{change.name} of {change.object} was too long to be stored in the event history")
     found.values.setdefault(key, {})[change.name] = None if change.old is None else to_plain(change.old)
 
 

@@ -42,7 +42,7 @@ def renames_to_backup(config: Config, document: Plain) -> Iterator[Change]:
     try:
         names = msgspec.convert(document[IDENTIFIERS], dict[str, dict[str, str]])
     except msgspec.ValidationError as error:
-        raise BadDocument(f"the section {IDENTIFIERS!r} belongs to backups; leave it out") from error
+        raise BadDocument(f"the section {IDENTIFIERS!r} is reserved for backups; remove it") from error
     for kind, objects in _renamable(config).items():
         former = names.get(kind, {})
         renamed = {each.id: former[each.id] for each in objects if former.get(each.id, each.name) != each.name}
@@ -59,8 +59,8 @@ def fit_to_cluster(config: Config, document: Plain) -> tuple[Plain, list[str]]:
     fit = checked({name: section for name, section in document.items() if name != IDENTIFIERS})
     gone = [name for name in fit.get("nodes") or {} if config.node_named(name) is None]
     notes = [
-        f"Node {name} is no longer in the cluster. Its properties, its fence devices and its places among the owners"
-        " are left out; add it again and repeat the restore to get them back."
+        f"Node {name} is no longer in the cluster, so its properties, fence devices and entries in owner lists are "
+        "left out. To restore them, add the node again and repeat the restore."
         for name in gone
     ]
     _drop(fit, "nodes", gone)

@@ -65,8 +65,8 @@ def notes_of(view: LiveView, config: Config) -> list[str]:
     if view.holds_quorum:
         return [f"Node {config.node_name(view.node)} is {view.phase.value}{why}."]
     return [
-        f"Node {config.node_name(view.node)} does not take part in the cluster now{why}: it is {view.phase.value} and"
-        f" holds {view.votes_held} of {view.votes_needed} votes needed. What it shows may be old."
+        f"Node {config.node_name(view.node)} is not an active member of the cluster{why}: it is {view.phase.value} "
+        f"and has {view.votes_held} of {view.votes_needed} required votes. This output may be out of date."
     ]
 
 

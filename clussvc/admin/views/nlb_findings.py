@@ -20,23 +20,27 @@ def config_mismatches(config: Config, resource: Resource, instance: NlbPropertie
     for one in instance.hosts:
         node = members.get(one.node.casefold())
         if node is None:
-            found.append(f"{one.node} is a host, but no node of this cluster; 'nlb removehost' removes it.")
+            found.append(f"{one.node} is a host, but not a node of this cluster; remove it with 'nlb removehost'.")
         elif possible is not None and node.id not in possible:
-            found.append(f"{one.node} is a host, but no possible owner of {resource.name!r}; 'cluster res' adds it.")
+            found.append(
+                f"{one.node} is a host, but not a possible owner of {resource.name!r}; add it with 'cluster res "
+                "/addowner'."
+            )
     owners = [node for node in config.nodes.values() if possible is None or node.id in possible]
     found += [
-        f"{node.name} may run {resource.name!r}, but HostParameters does not name it; 'nlb addhost' adds it."
+        f"{node.name} is a possible owner of {resource.name!r}, but is not in HostParameters; add it with 'nlb "
+        "addhost'."
         for node in owners
         if instance.host(node.name) is None
     ]
     found += [
-        f"Port rule '{rule.title}' is bound to the resource {rule.resource!r}, which does not exist, so no host"
-        " takes its clients."
+        f"Port rule '{rule.title}' is bound to the resource {rule.resource!r}, which does not exist, so no host "
+        "accepts its traffic."
         for rule in instance.cluster.rules
         if rule.resource and config.resource_named(rule.resource) is None
     ]
     found += [
-        f"HostStates names {node!r}, which is no host; its commands have no effect."
+        f"HostStates names {node!r}, which is not a host; the entry has no effect."
         for node in instance.wishes
         if instance.host(node) is None
     ]

@@ -82,7 +82,7 @@ def test_the_clock_of_an_unreachable_node_is_carried_forward():
 def test_without_quorum_no_keys_leave_the_machine(place, remote, call):
     client = remote(place.administrator("administrator"))
     place.access.quorum = False
-    with pytest.raises(CommandRefused, match="only given to another machine by a node that has quorum"):
+    with pytest.raises(CommandRefused, match="only issued to a remote client by a node that has quorum"):
         client.call(*call)
 
 

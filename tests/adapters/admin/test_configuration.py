@@ -111,17 +111,17 @@ def test_a_concurrent_change_is_detected(cluster: ClusterClient) -> None:
     ("document", "words"),
     [
         ({"group": {}}, "the sections are"),
-        ({"groups": ["WEB"]}, "names no objects"),
+        ({"groups": ["WEB"]}, "must list objects"),
         ({"groups": {"WEB": "x"}}, "'NAME: VALUE' lines"),
         ({"groups": {"WEB": {"Resources": {"A": 5}}}}, "'NAME: VALUE' lines"),
         ({"groups": {"WEB": {"Resources": ["A"]}}}, "'NAME: VALUE' lines"),
         ({"groups": {"WEB": {"Colour": "red"}}}, "Colour"),
         ({"groups": {"WEB": {"FailoverThreshold": "no"}}}, "FailoverThreshold"),
-        ({"groups": {"WEB": {"FailoverThreshold": {"a": 1}}}}, "one value is expected"),
+        ({"groups": {"WEB": {"FailoverThreshold": {"a": 1}}}}, "a single value is expected"),
         ({"groups": {"WEB": {"PreferredOwners": ["NODE9"]}}}, "NODE9"),
         ({"groups": {"WEB": {"Resources": {"A": {"Type": "IP Address"}}}}}, "is of type Marker"),
         ({"groups": {"WEB": {"Resources": {"C": {}}}}}, "has no Type"),
-        ({"nodes": {"NODE9": {}}}, "cannot make one"),
+        ({"nodes": {"NODE9": {}}}, "cannot create one"),
         ({"fence devices": {"F": {}}}, "needs a Node"),
         ({"cluster": {"FailoverThreshold": 1}}, "FailoverThreshold"),
     ],
@@ -246,7 +246,7 @@ def test_a_restore_across_a_gap_in_the_history_is_refused(place: AdminFixture, c
     changed = [entry for entry in place.access._history if entry.cursor > then]
     for missing in changed:
         place.access._history.remove(missing)
-        with pytest.raises(CommandRefused, match="does not hold all"):
+        with pytest.raises(CommandRefused, match="lacks some of the later changes"):
             restored(cluster, then)
         place.access._history.append(missing)
         place.access._history.sort(key=lambda each: each.cursor)
@@ -275,5 +275,5 @@ def test_at_level_0_apply_works_but_restore_does_not(place: AdminFixture, local:
     assert {format_of(update) for update, _ in place.access.executed} <= {*range(13)}
     events = local.call("EventStream", "newest", 100)["events"]
     assert {(each["who"], each["reason"], len(each["changes"])) for each in events} == {("", "", 0)}
-    with pytest.raises(CommandRefused, match="no way back"):
+    with pytest.raises(CommandRefused, match="cannot be restored"):
         restored(local, then)

@@ -38,7 +38,7 @@ def test_fencing_that_costs_quorum_is_reported_as_done(place, local, monkeypatch
     monkeypatch.setattr(place.access, "fence_level", switch_and_lose_quorum)
     report = refusal(local.change, "Node", "fence", "NODE2")
 
-    assert "PDU switched node NODE2 off" in report.message and "Nothing was changed" not in report.message
+    assert "PDU powered off node NODE2" in report.message and "Nothing was changed" not in report.message
     assert "fence.requested" in [entry.record.name for entry in place.access.history(after=0, limit=1000)]
 
 

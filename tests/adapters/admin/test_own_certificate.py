@@ -53,5 +53,5 @@ def test_a_failed_renewal_only_adds_a_note(place: AdminFixture, ending: Path, re
     client = remote(ending)
 
     assert client.call("Cluster", "status")["name"] == "DEMO"
-    assert f"ends on {SOON:%Y-%m-%d}" in client.notes[0]
+    assert f"expires on {SOON:%Y-%m-%d}" in client.notes[0]
     assert "admincert" in client.notes[0]

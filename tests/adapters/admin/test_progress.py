@@ -74,9 +74,9 @@ def test_a_deleted_group_is_skipped_unless_it_is_the_only_one(place, local, grou
 @pytest.mark.parametrize(
     ("operation", "names", "why"),
     [
-        ("group dance", ["G"], "choose one of group online, "),
-        ("group online", [], "Name what"),
-        ("quorum change", ["G"], "Name what"),
+        ("group dance", ["G"], "use one of group online, "),
+        ("group online", [], "Give the names"),
+        ("quorum change", ["G"], "Give the names"),
     ],
 )
 def test_invalid_operations_are_refused(local, operation, names, why):

@@ -182,7 +182,7 @@ def test_the_client_rejects_a_server_of_another_authority(place: AdminFixture, r
     stranger = Authority.create(cluster_id="other", cluster_name="OTHER")
     (folder / "ca.pem").write_bytes(stranger.pair.certificate)
 
-    with pytest.raises(ClusterError, match="did not prove"):
+    with pytest.raises(ClusterError, match="could not be verified"):
         remote(folder)
 
 
@@ -207,7 +207,7 @@ def test_another_user_is_refused_on_the_socket() -> None:
         Path(folder).chmod(0o755)
         path = Path(folder) / "admin.sock"
         with AdminServer(FakeAccess(), path):
-            assert as_nobody(path).startswith("ClusterError You may not use")
+            assert as_nobody(path).startswith("ClusterError Permission denied for")
             path.chmod(0o666)
             said = as_nobody(path)
 

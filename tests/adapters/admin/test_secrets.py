@@ -46,7 +46,7 @@ def secrets(run):
     run("res", "R", "/priv", "Env=TZ=UTC,API_TOKEN=hunter 3:multistring", "Licence=hunter-4", "/secret:Licence")
     run("res", "R", "/priv", "replication_passwd=hunter-5")
     run("group", "G", "/priv", "apikey=hunter-6")
-    run("node", "NODE1", "/secretfile:Serial=-", stdin_text="hunter-7\n")
+    run("node", "NODE1", "/secretfile:Serial=-", given="hunter-7\n")
     run("/priv", "NotifyWebhook=https://hooks.example.test/hunter-8", "ConsolePasswords=1")
     run(*FENCE, "password=hunter-9")
 
@@ -98,7 +98,7 @@ def test_a_restore_keeps_secrets_and_marks(run, place):
     run("res", "R", "/priv", "Plain=1", "Late=hunter-late")
     cursor = place.access.history(after=0, limit=1_000)[-1].cursor
     run("res", "R", "/priv", "Plain=2", "Url=postgres://app:hunter-new@db/shop", "/secret:Late")
-    assert "does not hold Url of R" in run(f"/restore:{cursor}", "/yes")
+    assert "does not store the secret Url of R" in run(f"/restore:{cursor}", "/yes")
     assert (stored(place)["R"]["Plain"], stored(place)["R"]["Url"]) == ("1", "postgres://app:hunter-new@db/shop")
     assert "hunter" not in run("res", "R", "/priv")
 
@@ -176,15 +176,15 @@ def test_a_refused_value_is_not_quoted(run, place, monkeypatch):
     disk = ("res", "D", "/create", "/group:G", "/type:Physical Disk", "/priv")
     assert "hunter" not in run(*disk, r"Passphrase=C:\hunter", code=87)
     monkeypatch.setattr(place.access, "value_problems", lambda _, values: [f"cannot use {values['Licence']}"])
-    assert "cannot use ***" in run("res", "R", *SCRIPT, "/secretfile:Licence=-", stdin_text="hunter-1", code=87)
+    assert "cannot use ***" in run("res", "R", *SCRIPT, "/secretfile:Licence=-", given="hunter-1", code=87)
 
 
 def test_values_are_read_unchanged_from_files_and_standard_input(run, place, tmp_path):
     (tmp_path / "key").write_text(' "a,b":dword \nsecond line\n')
-    run("res", "R", *SCRIPT, f"/secretfile:One={tmp_path}/key,Two=-", stdin_text="=x\r\n")
+    run("res", "R", *SCRIPT, f"/secretfile:One={tmp_path}/key,Two=-", given="=x\r\n")
     assert (stored(place)["R"]["One"], stored(place)["R"]["Two"]) == (' "a,b":dword \nsecond line', "=x")
     template = ("/create", "/template:application", "address=192.0.2.50/24", "/secretfile:program=-")
-    run("group", "APP", *template, stdin_text="prog hunter-1")
+    run("group", "APP", *template, given="prog hunter-1")
     assert "prog hunter-1" in str(stored(place))
     assert "hunter" not in run("res", "/priv") + run("events", "--output", "json")
 
@@ -207,15 +207,15 @@ def test_mistakes_change_nothing(run, place, option, code, said):
 
 def test_below_level_2_only_recognised_secrets_are_accepted(run, place):
     place.access._config = replace(place.access.config(), level=1)
-    assert "cluster /upgrade" in run("res", "R", *SCRIPT, "/secretfile:Licence=-", stdin_text="hunter", code=87)
-    run("res", "R", *SCRIPT, "/secretfile:Password=-", stdin_text="hunter-1")
-    run("res", "R", "/secretfile:Password=-", stdin_text="hunter-2")
+    assert "cluster /upgrade" in run("res", "R", *SCRIPT, "/secretfile:Licence=-", given="hunter", code=87)
+    run("res", "R", *SCRIPT, "/secretfile:Password=-", given="hunter-1")
+    run("res", "R", "/secretfile:Password=-", given="hunter-2")
     assert stored(place)["R"]["Password"] == "hunter-2"
 
 
 def test_the_quorum_path_is_shown_without_its_secrets(run, place):
     path = "store://ann:hunter-1@host/q?Token=hunter-2&Code=hunter%2D3&Zone=a"
-    assert "hunter" not in run("/quorum", "/secretfile:path=-", stdin_text=path.replace("Code=hunter%2D3&", ""))
+    assert "hunter" not in run("/quorum", "/secretfile:path=-", given=path.replace("Code=hunter%2D3&", ""))
     config, declared = place.access.config(), marker("Store", "package")
     declared = replace(declared, private=(replace(declared.private[1], name="Code"),))
     types = {"store": replace(next(iter(config.types.values())), declaration=declared)}

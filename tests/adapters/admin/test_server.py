@@ -205,7 +205,7 @@ def test_invalid_requests_get_an_error_without_internals(raw: socket.socket, con
     assert flags & Pyro5.protocol.FLAGS_EXCEPTION
     text = answer.decode().replace('"_pyroTraceback": []', "")
     assert "not understood" in text
-    for internal in (".py", "Traceback", "File ", "line ", "servant", "object has no"):
+    for internal in (".py", "Traceback", "File ", "line ", "handler", "object has no"):
         assert internal not in text
     raw.sendall(message(call("Cluster", "status")))
     assert b"DEMO" in read_answer(raw)[1]
@@ -491,7 +491,7 @@ def test_without_quorum_changes_are_refused_and_reads_have_a_note(place: AdminFi
 
     assert "no-quorum" == refused.value.report.code
     assert before is place.access.config()
-    assert any("may be old" in note for note in local.notes)
+    assert any("may be out of date" in note for note in local.notes)
 
 
 # --- events ----------------------------------------------------------------------------------------------------------

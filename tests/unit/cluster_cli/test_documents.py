@@ -51,14 +51,14 @@ def test_values_survive_a_round_trip(value: object) -> None:
 @pytest.mark.parametrize(
     ("data", "words"),
     [
-        (b"groups:\n\tWEB:\n", "line 2: a tab"),
+        (b"groups:\n\tWEB:\n", "line 2: it is indented with a tab"),
         (b"groups:\n  WEB:\n\t  Description: x\n", "a tab"),
         ("groups:\n  Büro:\n".encode("latin-1"), "line 2 is not UTF-8"),
-        (b"groups:\n  WEB: {}\n  web: {}\n", "line 3: 'web' stands there a second time"),
+        (b"groups:\n  WEB: {}\n  web: {}\n", "line 3: 'web' appears twice"),
         (b"a: &a {b: *a}\n", "refers to itself"),
         (b"a: !!python/object:os.system x\n", "line 1"),
         (b"a: !secret x\n", "line 1: YAML reads a value that starts with"),
-        (b"a: &x {b: 1}\nc:\n  <<: *x\n", "line 3: '<<'"),
+        (b"a: &x {b: 1}\nc:\n  <<: *x\n", "line 3: merge keys"),
         (b"a: 1\n---\nb: 2\n", "line 2"),
         (b"- a\n", "it has no sections"),
         (b"", "it has no sections"),

@@ -34,4 +34,4 @@ def test_the_reason_is_dropped_for_an_earlier_release() -> None:
     session.change("Group", "create", "B")
 
     assert node.made == [("Group", "create", "A"), ("Group", "create", "B")]
-    assert ["keeps no reason" in each for each in session.notes] == [True]
+    assert ["does not record reasons" in each for each in session.notes] == [True]

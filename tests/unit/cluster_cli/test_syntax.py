@@ -197,7 +197,7 @@ def test_create_with_prop_and_priv_is_one_action() -> None:
         ("group G /nonsense", "/nonsense"),
         ("DEMO nonsense", "the objects are: cluster, node"),
         (". group G extra", "extra"),
-        ("group G /on /off", "one thing"),
+        ("group G /on /off", "one action"),
         ("group G /on /on", "twice"),
         ("group /on", "name of a group"),
         ("res /create /group:G /type:T", "name of a resource"),

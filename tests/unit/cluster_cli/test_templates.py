@@ -59,10 +59,10 @@ def test_conditional_resources_are_created_only_if_their_value_is_set(added):
 
 BAD = [
     ("[values", "mine.toml cannot be used"),
-    (GOOD.replace("description", "text"), "says nothing of 'description'"),
-    (GOOD.replace("help =", "hlp ="), "'hlp' is none of: help, default, kind"),
-    (GOOD.replace("{note}", "{nota}"), "uses 'nota'"),
-    (GOOD.replace('when = "note"', 'when = "nota"'), "uses 'nota'"),
+    (GOOD.replace("description", "text"), "is missing the key 'description'"),
+    (GOOD.replace("help =", "hlp ="), "unknown key 'hlp'; the keys are: help, default, kind"),
+    (GOOD.replace("{note}", "{nota}"), "undeclared value 'nota'"),
+    (GOOD.replace('when = "note"', 'when = "nota"'), "undeclared value 'nota'"),
     (GOOD.replace('type = "IP Address"', ""), "'type'"),
 ]
 

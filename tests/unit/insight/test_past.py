@@ -16,19 +16,19 @@ def line(second, event, rest="because=why", node="A"):
 @pytest.mark.parametrize(
     ("log", "truth"),
     [
-        ([line(99, "node.releasing"), line(99, "fence.self", 'because="DB hangs"')], "end itself at .*: DB hangs"),
-        ([line(130, "node.releasing")], "not dead; it stood still"),
+        ([line(99, "node.releasing"), line(99, "fence.self", 'because="DB hangs"')], "self-fenced at .*: DB hangs"),
+        ([line(130, "node.releasing")], "did not crash; it was stalled"),
         (
             [line(80, "fence.self"), line(90, "node.admitted"), line(200, "service.started", "machine_up_ms=9000")],
-            "anew",
+            "rebooted",
         ),
         (
             [line(101, "service.started", "machine_up_ms=99000"), line(102, "node.admitted"), line(300, "fence.self")],
-            "ran on",
+            "kept running",
         ),
-        ([], "says nothing"),
+        ([], "has no entries"),
     ],
-    ids=["reset", "paused", "an earlier reset is not blamed", "nor a later one", "no word"],
+    ids=["reset", "paused", "an earlier reset is not blamed", "nor a later one", "no entries"],
 )
 def test_the_cause_of_a_node_loss_at_second_100(log, truth):
     assert re.search(truth, describe_node_loss("A", 100_000, log))

@@ -1,4 +1,4 @@
-// What pages are made of. Whatever is no element becomes text, so nothing that somebody has written is markup.
+// DOM helpers and widgets. Anything that is not an element is inserted as text, so user input is never markup.
 
 const TONES = { Online: "good", Up: "good", Failed: "bad", Down: "bad", Offline: "idle" };
 
@@ -16,7 +16,7 @@ export function h(what, ...parts) {
   return element;
 }
 
-// Replaces the content, unless it is the same; the keyboard stays where it was.
+// Replaces the content if it differs, and keeps the keyboard focus.
 export function fill(element, ...parts) {
   const made = h("div", ...parts);
   if (made.innerHTML === element.innerHTML) return;
@@ -32,8 +32,8 @@ export const groupLink = (name) => h("a", { href: `#group=${encodeURIComponent(n
 export const moment = (ms) => h("time.quiet", new Date(ms).toLocaleString([], { dateStyle: "short", timeStyle: "medium" }));
 export const field = (label, input, help = "") => h("label", label, help && h("span.quiet", help), input);
 export const choice = (words) => h("select", words.map((each) => h("option", { value: each }, each)));
-export const button = (label, onclick, whose = "") =>
-  h("button", { type: "button", onclick, "aria-label": whose ? `${label} ${whose}` : false }, label);
+export const button = (label, onclick, subject = "") =>
+  h("button", { type: "button", onclick, "aria-label": subject ? `${label} ${subject}` : false }, label);
 
 export function form(submitted, ...parts) {
   return h("form", { onsubmit: (event) => { event.preventDefault(); submitted(); } }, ...parts);
@@ -57,10 +57,10 @@ export function findings(found) {
   return found.length ? table(["Level", "Finding"], found.map(row)) : h("p", "Nothing found.");
 }
 
-// Shows what comes of a question, or why nothing does.
-export async function show(element, question) {
-  if (!element.firstChild) fill(element, h("p.quiet", "Asking…"));
-  try { fill(element, await question()); } catch (error) { fill(element, alarm(error.message)); }
+// Shows the result of a request, or its error.
+export async function show(element, request) {
+  if (!element.firstChild) fill(element, h("p.quiet", "Loading…"));
+  try { fill(element, await request()); } catch (error) { fill(element, alarm(error.message)); }
 }
 
 export function dialog(title, ...parts) {
@@ -70,16 +70,16 @@ export function dialog(title, ...parts) {
   return made;
 }
 
-export function tell(title, question) {
-  const told = h("div", { "aria-live": "polite" });
-  const open = dialog(title, told, h("div.row", button("Close", () => open.close())));
-  show(told, question);
+export function showDialog(title, request) {
+  const content = h("div", { "aria-live": "polite" });
+  const open = dialog(title, content, h("div.row", button("Close", () => open.close())));
+  show(content, request);
 }
 
-export async function download(name, question) {
+export async function download(name, request) {
   try {
-    const href = URL.createObjectURL(new Blob([await question()]));
+    const href = URL.createObjectURL(new Blob([await request()]));
     h("a", { href, download: name }).click();
     setTimeout(() => URL.revokeObjectURL(href), 60_000);
-  } catch (error) { tell(name, () => alarm(error.message)); }
+  } catch (error) { showDialog(name, () => alarm(error.message)); }
 }
