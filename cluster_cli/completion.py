@@ -8,7 +8,8 @@ from typing import Final
 
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.model.errors import ClusterError
-from cluster_cli.grammar.objects import CLUSTER, OBJECT_WORDS, OBJECTS
+from cluster_cli.grammar.objects import OBJECT_WORDS, OBJECTS
+from cluster_cli.grammar.objects.cluster import CLUSTER
 
 NAMED: Final = {"node": "Node", "group": "Group", "resource": "Resource", "network": "Network", "fence": "Fence"}
 GROUP_COMMANDS: Final = ("explain", "validate", "stress")

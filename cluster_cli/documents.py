@@ -14,6 +14,7 @@ from typing import Any, Final
 
 import yaml
 
+from clussvc.linux.files import replace_file
 from clussvc.model.user_input.text import read_text
 from cluster_cli.session import Failed
 
@@ -70,13 +71,8 @@ def _content(path: Path) -> bytes:
 def write(name: str, text: str) -> None:
     """Write a file atomically. Raises Failed."""
     path = Path(name)
-    new = path.with_name(f".{path.name}.{os.getpid()}")
     try:
-        try:
-            new.write_text(text, encoding="utf-8")
-            new.replace(path)
-        finally:
-            new.unlink(missing_ok=True)
+        replace_file(path, text.encode(), temporary=path.with_name(f".{path.name}.{os.getpid()}"))
     except OSError as problem:
         raise Failed(5, f"{name} cannot be written: {problem.strerror or problem}.", "no-file") from problem
 

@@ -17,6 +17,8 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
+from clussvc.linux.files import replace_file
+
 CERTIFICATE: Final = "certificate.pem"
 AUTHORITY: Final = "ca.pem"
 
@@ -55,7 +57,8 @@ def renew(directory: Path, request_renewal: Callable[[], Mapping[str, str]], nod
         made = request_renewal()
         if is_behind or _expiry(made["certificate"].encode()) > end + timedelta(days=1):
             for name, key in ((CERTIFICATE, "certificate"), (AUTHORITY, "ca")):
-                _exchange(directory / name, made[key])
+                temporary = directory / f".{name}.{os.getpid()}"  # Several commands may renew at the same time.
+                replace_file(directory / name, made[key].encode(), mode=0o600, durable=True, temporary=temporary)
         return ""
     except (OSError, ValueError, KeyError) as problem:
         if left >= WARN_BELOW:
@@ -77,14 +80,3 @@ def _issued_by_all(authorities: bytes, node: bytes) -> bool:
 
 def _expiry(certificate: bytes) -> datetime:
     return x509.load_pem_x509_certificate(certificate).not_valid_after_utc
-
-
-def _exchange(path: Path, text: str) -> None:
-    """At once, and readable for its owner only."""
-    new = path.with_name(f".{path.name}.{os.getpid()}")
-    try:
-        with os.fdopen(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as file:
-            file.write(text)
-        new.replace(path)
-    finally:
-        new.unlink(missing_ok=True)

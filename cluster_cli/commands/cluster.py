@@ -9,7 +9,7 @@ from typing import Any, Final
 from clussvc.admin.client import CERTIFICATE_FILES, certificate_end, certificate_folder, default_socket
 from clussvc.model.errors import ClusterError
 from cluster_cli import render
-from cluster_cli.commands import common, upkeep
+from cluster_cli.commands import common, maintenance
 from cluster_cli.grammar.syntax import Invocation, split_list
 from cluster_cli.render import Screen
 from cluster_cli.session import Failed, Session
@@ -24,13 +24,13 @@ def run(invocation: Invocation, session: Session) -> Screen:
     action = invocation.action
     match action.name:
         case "status" if invocation.has("hold") and not invocation.has("status"):
-            return upkeep.hold(invocation, session)
+            return maintenance.hold(invocation, session)
         case "rotatekeys" | "changepassword":
-            from cluster_cli.commands.upkeep import rotate_keys
+            from cluster_cli.commands.maintenance import rotate_keys
 
             return rotate_keys(invocation, session)
         case "backup" | "recover" | "update" | "outcome":
-            return getattr(upkeep, action.name)(invocation, session)  # type: ignore[no-any-return]
+            return getattr(maintenance, action.name)(invocation, session)  # type: ignore[no-any-return]
         case "status":
             return _status(session)
         case "create":
@@ -270,9 +270,9 @@ def _create(invocation: Invocation, session: Session) -> Screen:
     if not name:
         raise Failed(87, "/create needs the name of the new cluster: cluster NAME /create /ipaddr:IP.", "bad-argument")
     if invocation.has("nodes"):
-        from cluster_cli.commands import founding
+        from cluster_cli.commands import provisioning
 
-        return founding.create(invocation, session, name)
+        return provisioning.create(invocation, session, name)
     if not invocation.argument("ipaddress"):
         raise Failed(
             87, "/create needs /ipaddr:IP, the address at which other nodes reach this machine.", "bad-argument"
@@ -301,9 +301,9 @@ def _service(words: list[str], what: str, whom: str) -> Screen:
 
 def _add_nodes(invocation: Invocation, session: Session) -> Screen:
     if invocation.has("nodes"):
-        from cluster_cli.commands import founding
+        from cluster_cli.commands import provisioning
 
-        return founding.add(invocation, session)
+        return provisioning.add(invocation, session)
     named = (*split_list(invocation.action.argument or ""), *split_list(invocation.argument("node") or ""))
     names = [name for name in dict.fromkeys(named) if name] or [""]
     if len(names) > TOKENS_MAX:

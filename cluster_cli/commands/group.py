@@ -57,9 +57,9 @@ def run(invocation: Invocation, session: Session) -> Screen:
             session.change("Group", "set_owners", name, list(split_list(action.argument or "")))
             return _owners(session, name)
         case "hold":
-            from cluster_cli.commands import upkeep
+            from cluster_cli.commands import maintenance
 
-            return upkeep.hold(invocation, session)
+            return maintenance.hold(invocation, session)
         case "clearfailures":
             session.change("Group", "clear_failures", name)
             return status(session, name, None)

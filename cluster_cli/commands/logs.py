@@ -15,7 +15,7 @@ from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES, looks_secret
 from clussvc.model.service_log.lines import LogLine, parse_log_lines
 from clussvc.model.service_log.tracing import COMPONENTS, LOG_LEVELS
 from cluster_cli import documents, render
-from cluster_cli.commands import common, examining
+from cluster_cli.commands import common, validate
 from cluster_cli.commands.insight import number_argument
 from cluster_cli.grammar.syntax import Invocation, split_list
 from cluster_cli.render import Screen
@@ -96,7 +96,7 @@ def _archive(session: Session, path: Path, files: dict[str, str]) -> Screen:
     states = {kind: session.call(kind, "status") for kind in ("Cluster", "Node", "Group", "Resource", "NetInterface")}
     redact = _redaction(session)
     clean = [{**each, "text": redact(each["text"])} for each in found]
-    files["report.html"] = examining.report_page(session, "Report", clean)
+    files["report.html"] = validate.report_page(session, "Report", clean)
     for name, content in {
         "configuration.json": render.as_json(_masked(session.call("Configuration", "export"))),
         "states.json": render.as_json({**states, "statistics": session.call("Cluster", "statistics")}),

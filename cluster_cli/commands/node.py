@@ -8,7 +8,7 @@ import subprocess
 
 from clussvc.model.errors import ClusterError
 from cluster_cli import render
-from cluster_cli.commands import common, network, restarting, upkeep
+from cluster_cli.commands import common, hot_restart, maintenance, network
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
 from cluster_cli.session import Failed, Session, WaitState
@@ -38,13 +38,13 @@ def run(invocation: Invocation, session: Session) -> Screen:
             session.change("Node", "resume", name)
             return _table(session, _node_name(session, name))
         case "hold":
-            return upkeep.hold(invocation, session)
+            return maintenance.hold(invocation, session)
         case "start":
             return _start(invocation, session)
         case "stop":
             return _stop(invocation, session)
         case "restart":
-            return restarting.restart(_node_name(session, name), session)
+            return hot_restart.restart(_node_name(session, name), session)
         case "evict":
             known = _node_name(session, name)
             session.progress(f"Evicting node '{known}'...")

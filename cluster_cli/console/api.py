@@ -13,7 +13,7 @@ from typing import Any, Final
 from clussvc.admin.client import connect
 from clussvc.model.security.secrets import MASK, looks_secret, masked_text
 from cluster_cli import documents, drawings, render
-from cluster_cli.commands import examining
+from cluster_cli.commands import validate
 from cluster_cli.execution import run_command
 from cluster_cli.grammar.syntax import parse
 from cluster_cli.session import Failed, Session
@@ -79,7 +79,7 @@ def answer(socket_path: str, session_id: str, address: str, asked: Mapping[str, 
                 return {"resources": resources, "drawing": drawings.dependencies(resources)}
             case {"file": "report"}:
                 found = [*session.call("Insight", "diagnose"), *session.call("Insight", "validate")]
-                return examining.report_page(session, "Report", found)
+                return validate.report_page(session, "Report", found)
             case {"file": "configuration"}:
                 return documents.to_yaml(session.call("Configuration", "export"))
         raise Failed(87, "The console does not know this request; reload the page.", "bad-argument")

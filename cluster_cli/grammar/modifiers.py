@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from cluster_cli.grammar.objects import ANY_ACTION, ANY_CHANGE, ObjectSpec, OptionSpec
+from cluster_cli.grammar.spec import ANY_ACTION, ANY_CHANGE, ObjectSpec, OptionSpec
 
 
 class ModifierProblems(NamedTuple):

@@ -18,7 +18,9 @@ from typing import Final
 
 from clussvc.model.user_input.text import DASHES, normalize_name, without_quotes
 from cluster_cli.grammar import modifiers
-from cluster_cli.grammar.objects import CLUSTER, LATER_OBJECTS, OBJECT_WORDS, OBJECTS, Argument, ObjectSpec, OptionSpec
+from cluster_cli.grammar.objects import LATER_OBJECTS, OBJECT_WORDS, OBJECTS
+from cluster_cli.grammar.objects.cluster import CLUSTER
+from cluster_cli.grammar.spec import Argument, ObjectSpec, OptionSpec
 
 
 class SyntaxProblem(Exception):

@@ -6,10 +6,10 @@ from contextlib import AbstractContextManager
 from unittest.mock import patch
 
 from clussvc.admin.handlers import registry
-from clussvc.admin.handlers.cluster import ClusterServant
+from clussvc.admin.handlers.cluster import ClusterHandler
 
 
-class EarlierCluster(ClusterServant):
+class EarlierCluster(ClusterHandler):
     """The Cluster object without ``progress``."""
 
     progress = None  # type: ignore[assignment]

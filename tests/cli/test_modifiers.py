@@ -9,7 +9,8 @@ import pytest
 
 from clussvc.admin.server import AdminServer
 from cluster_cli import nlb_main
-from cluster_cli.grammar.objects import ANY_ACTION, ANY_CHANGE, OBJECTS
+from cluster_cli.grammar.objects import OBJECTS
+from cluster_cli.grammar.spec import ANY_ACTION, ANY_CHANGE
 from cluster_cli.main import execute
 from tests.cli.fake_access import FakeAccess
 

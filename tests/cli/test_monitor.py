@@ -18,7 +18,7 @@ import pyte
 import pytest
 
 from clussvc.admin.handlers import registry
-from clussvc.admin.handlers.cluster import ClusterServant
+from clussvc.admin.handlers.cluster import ClusterHandler
 from clussvc.admin.server import AdminServer
 from clussvc.model.user_input.text import width
 from cluster_cli.monitor.layout import Cursor, MonitorData, cut, page, wrapped
@@ -201,7 +201,7 @@ def test_a_dumb_terminal_gets_the_view_once(socket):
 
 
 def test_a_node_of_an_earlier_release_is_reported(access, tmp_path, monkeypatch):
-    class Earlier(ClusterServant):
+    class Earlier(ClusterHandler):
         overview = None
 
     monkeypatch.setitem(registry.HANDLERS, "Cluster", Earlier)

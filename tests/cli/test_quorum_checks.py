@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from clussvc.admin.checks import quorum_checks
-from clussvc.admin.handlers.cluster import ClusterServant
+from clussvc.admin.handlers.cluster import ClusterHandler
 from clussvc.admin.roles import Caller, Role
 from clussvc.global_update.updates import SetWitness
 from clussvc.groups.reporting.resilience import tolerates_node_failure
@@ -14,7 +14,7 @@ from tests.cli.fake_access import FakeAccess
 
 
 def servant(access):
-    return ClusterServant(access, Caller(who="root", role=Role.ADMINISTRATOR), {})
+    return ClusterHandler(access, Caller(who="root", role=Role.ADMINISTRATOR), {})
 
 
 @pytest.mark.parametrize(

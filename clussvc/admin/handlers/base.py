@@ -95,17 +95,25 @@ def change(role: Role) -> Callable[[F], F]:
     return _exposed(role, changes=True)
 
 
+def _api_name(method: Callable[..., Any]) -> str:
+    """Return a method's name as clients know it, such as ``Group.create``.
+
+    Request ids contain a digest of this name, so it must be the same in every release.
+    """
+    return method.__qualname__.replace("Handler.", ".")
+
+
 def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
     def decorate(method: F) -> F:
         signature = inspect.signature(method)
 
         @functools.wraps(method)
-        def call(self: Servant, *args: Any, **kwargs: Any) -> Plain:
+        def call(self: Handler, *args: Any, **kwargs: Any) -> Plain:
             if changes and self.in_batch:
                 return respond(self, *args, **kwargs)
             return _with_chunking(self, functools.partial(respond, self), args, kwargs)
 
-        def respond(self: Servant, /, *args: Any, **kwargs: Any) -> Plain:
+        def respond(self: Handler, /, *args: Any, **kwargs: Any) -> Plain:
             if "behalf" in kwargs:
                 caller = on_behalf(self.caller, kwargs.pop("behalf"), self.access.console_sessions().caller_of)
                 self = type(self)(self.access, caller, self.kinds)
@@ -114,10 +122,10 @@ def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
                 by_value = self.caller.role is Role.ADMINISTRATOR
                 answer = redact_answer(answer, self.access.redactor(), (args, kwargs), by_value=by_value)
             if changes and "report" in answer and not self.in_batch:
-                _log_refusal(self.caller, method.__qualname__, args[1:2], answer["report"])
+                _log_refusal(self.caller, _api_name(method), args[1:2], answer["report"])
             return answer
 
-        def attempt(self: Servant, /, *args: Any, **kwargs: Any) -> Plain:
+        def attempt(self: Handler, /, *args: Any, **kwargs: Any) -> Plain:
             try:
                 self.require(role)
                 request, self._redacts_output = None, not changes and method.__name__ != "fingerprint"
@@ -130,7 +138,7 @@ def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
                     request, args = self.request_id(args[0]), args[1:]
                 arguments = _checked(signature, method, args, kwargs)
                 if request is not None:
-                    request = self.bound_request_id(request, method.__qualname__.replace("Servant", ""), arguments)
+                    request = self.bound_request_id(request, _api_name(method), arguments)
                     if request in self.config.recent:
                         return self.answer(self.config.recent[request])
                 result = method(self, **arguments)
@@ -143,9 +151,8 @@ def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
                 return {"report": dto.error_of(error)}
             except Exception:
                 # A bug. Log the traceback, and tell the client only where to find it.
-                log.exception("admin.defect in %s", method.__qualname__)
-                name = method.__qualname__
-                message = f"An internal error occurred in {name}; see the service log for details."
+                log.exception("admin.defect in %s", _api_name(method))
+                message = f"An internal error occurred in {_api_name(method)}; see the service log for details."
                 return {"report": {"code": "internal-error", "status": 1, "message": message, "severity": "error"}}
 
         call._role = role  # type: ignore[attr-defined]
@@ -155,26 +162,26 @@ def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
     return decorate
 
 
-def _with_chunking(servant: Servant, respond: Callable[..., Plain], args: tuple[Any, ...], kwargs: Plain) -> Plain:
+def _with_chunking(handler: Handler, respond: Callable[..., Plain], args: tuple[Any, ...], kwargs: Plain) -> Plain:
     """Answer a call whose request or answer may be too large for one message; see :mod:`clussvc.admin.chunking`."""
     try:
         if "download" in kwargs:
-            return servant.transfers.download(kwargs["download"])
+            return handler.transfers.download(kwargs["download"])
         if "upload" in kwargs:
-            servant.require(Role.ADMINISTRATOR)
-            return servant.transfers.upload(kwargs["upload"])
+            handler.require(Role.ADMINISTRATOR)
+            return handler.transfers.upload(kwargs["upload"])
         if "uploaded" in kwargs:
-            args, kwargs = servant.transfers.uploaded()
+            args, kwargs = handler.transfers.uploaded()
     except Refused as refused:
         return {"report": dto.report_of(refused.report)}
     except ClusterError as error:
         return {"report": dto.error_of(error)}
-    return servant.transfers.fit(respond(*args, **kwargs))
+    return handler.transfers.fit(respond(*args, **kwargs))
 
 
 def _log_refusal(caller: Caller, method: str, about: tuple[Any, ...], report: Plain) -> None:
     """Log a refusal for ``cluster explain /refusals``."""
-    what = " ".join([method.replace("Servant", ""), *(repr(each[:100]) for each in about if isinstance(each, str))])
+    what = " ".join([method, *(repr(each[:100]) for each in about if isinstance(each, str))])
     if structlog.is_configured():
         message = f"{caller.who} requested {what}: {report['message']}"
         structlog.get_logger().info("admin.refused", message=message, **{USER_TEXT: True})
@@ -190,7 +197,7 @@ def _checked(
     try:
         bound = signature.bind(None, *args, **kwargs)
     except TypeError as problem:
-        raise Refused(reports.bad_argument(f"{method.__qualname__}: {problem}.")) from problem
+        raise Refused(reports.bad_argument(f"{_api_name(method)}: {problem}.")) from problem
     hints = _hints_of(method)
     checked = {}
     bound.apply_defaults()  # A retry may spell out a default, and is still the same request.
@@ -198,7 +205,7 @@ def _checked(
         try:
             checked[name] = from_plain(hints[name], value)
         except ClusterError as problem:
-            message = f"{method.__qualname__}: argument {name}: {problem.message}"
+            message = f"{_api_name(method)}: argument {name}: {problem.message}"
             raise Refused(reports.bad_argument(message)) from problem
     return checked
 
@@ -210,10 +217,10 @@ def is_locked_out(config: Config, caller: Caller) -> bool:
     return claims_more or is_revoked(config, caller.who, caller.key)
 
 
-class Servant:
+class Handler:
     """Base class of the API objects. Holds the cluster access and the caller, and looks up names."""
 
-    def __init__(self, access: ClusterAccess, caller: Caller, kinds: Mapping[str, type[Servant]]) -> None:
+    def __init__(self, access: ClusterAccess, caller: Caller, kinds: Mapping[str, type[Handler]]) -> None:
         """``kinds`` has all handler classes by object name, for batches that span several objects."""
         self.access = access
         self.caller = caller
@@ -337,9 +344,9 @@ class Servant:
         known = getattr(kind, method, None)
         if kind is None or not getattr(known, "_changes", False) or method in _BATCH_METHODS:
             return None
-        servant = kind(access, self.caller, self.kinds)
-        servant.in_batch = True
-        return getattr(servant, method)
+        handler = kind(access, self.caller, self.kinds)
+        handler.in_batch = True
+        return getattr(handler, method)
 
     def catch_up(self) -> None:
         """Wait until this node has applied every change that any node has acknowledged so far."""

@@ -10,7 +10,7 @@ from typing import Any
 from clussvc import __version__
 from clussvc.admin.checks import quorum_checks
 from clussvc.admin.checks.names import resolve_name
-from clussvc.admin.handlers.base import DeferredUpdate, Refused, Servant, change, query
+from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
 from clussvc.admin.handlers.properties import private_changes_of, private_rows
 from clussvc.admin.handlers.waiting import wait_for_operation
 from clussvc.admin.many import Change, prepare
@@ -66,7 +66,7 @@ def _check(refusal: Report | None) -> None:
         raise Refused(refusal)
 
 
-class ClusterServant(Servant):
+class ClusterHandler(Handler):
     """The cluster as a whole."""
 
     @query()

@@ -8,7 +8,7 @@ import time
 from typing import Any, Final, cast
 
 from clussvc.admin.document import BadDocument, changes_to, document_of
-from clussvc.admin.handlers.base import DeferredUpdate, Refused, Servant, change, query
+from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
 from clussvc.admin.many import Change, DryRun, WhatIfRun, prepare
 from clussvc.admin.redaction import UnprivilegedAccess
 from clussvc.admin.restore import restoring
@@ -38,7 +38,7 @@ _CHANGED: Final = Report(
 )
 
 
-class ConfigurationServant(Servant):
+class ConfigurationHandler(Handler):
     """The configuration as a whole."""
 
     @query()
@@ -94,12 +94,12 @@ class ConfigurationServant(Servant):
 
         return DeferredUpdate(build)
 
-    def _previewer(self) -> ConfigurationServant:
+    def _previewer(self) -> ConfigurationHandler:
         """Return the handler for previews. For a lower role, it can preview any change but knows no secrets."""
         if self.caller.role is Role.ADMINISTRATOR:
             return self
         access = cast("ClusterAccess", UnprivilegedAccess(self.access))
-        return ConfigurationServant(access, Caller(who=self.caller.who, role=Role.ADMINISTRATOR), self.kinds)
+        return ConfigurationHandler(access, Caller(who=self.caller.who, role=Role.ADMINISTRATOR), self.kinds)
 
     def _preview(self, changes: list[Change], *, always: bool = False, restores: bool = False) -> Plain:
         if not changes and not always:

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.admin.console_sessions import LINK
-from clussvc.admin.handlers.base import WHO_LENGTH_MAX, Refused, Servant, query
+from clussvc.admin.handlers.base import WHO_LENGTH_MAX, Handler, Refused, query
 from clussvc.admin.roles import Caller, Role, find_role
 from clussvc.admin.views.dto import Plain
 from clussvc.model.records import Author
@@ -16,7 +16,7 @@ from clussvc.model.reports import Report, bad_argument
 _USED_LINK: Final = Report(code="access-denied", status=5, message="This link has expired or was already used.")
 
 
-class ConsoleAccess(Servant):
+class ConsoleAccess(Handler):
     """Base class of the Upkeep handler, with the methods for console sessions."""
 
     @query(Role.ADMINISTRATOR)
@@ -36,7 +36,7 @@ class ConsoleAccess(Servant):
         else:
             caller = Caller(who=who, role=find_role(role), address=address, key=key, ends_ms=ends_ms)
         try:
-            Servant(self.access, caller, self.kinds).require(Role.READ_ONLY)
+            Handler(self.access, caller, self.kinds).require(Role.READ_ONLY)
         except Refused:
             self._refused_sign_in(f"the revoked or expired certificate of {caller.who[:WHO_LENGTH_MAX]}", address)
             raise

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.admin.handlers.base import Refused, Servant, query
+from clussvc.admin.handlers.base import Handler, Refused, query
 from clussvc.admin.views import dto
 from clussvc.admin.views.dto import Plain
 from clussvc.admin.wire import POLL_EVENTS_MAX, POLL_WAIT_MS_MAX
@@ -14,7 +14,7 @@ from clussvc.model import reports
 from clussvc.model.records import EVERYTHING, GAP, HistoryEntry, Selection
 
 
-class EventStreamServant(Servant):
+class EventStreamHandler(Handler):
     """The event history. A cursor ensures that no event is lost or repeated across reconnects."""
 
     @query()

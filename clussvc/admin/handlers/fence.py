@@ -8,7 +8,7 @@ from typing import Any
 
 from clussvc.admin import fencing
 from clussvc.admin.checks.names import resolve_name
-from clussvc.admin.handlers.base import DeferredUpdate, Refused, Servant, change, query
+from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
 from clussvc.admin.handlers.properties import common_rows, private_rows, raise_if_refused
 from clussvc.admin.roles import Role
 from clussvc.admin.values import Assigned, common_changes, private_changes
@@ -23,7 +23,7 @@ from clussvc.model.ids import FenceDeviceId
 from clussvc.model.monitor_messages import PropertyValue
 
 
-class FenceServant(Servant):
+class FenceHandler(Handler):
     """Fence devices, which power nodes off."""
 
     @query()

@@ -7,7 +7,7 @@ from typing import Any
 
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
 from clussvc.admin.checks.promotion import target_refusal, with_best_placement
-from clussvc.admin.handlers.base import DeferredUpdate, Refused, Servant, change, query
+from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
 from clussvc.admin.handlers.properties import common_rows, private_changes_of, private_rows, without_instances
 from clussvc.admin.roles import Role
 from clussvc.admin.values import Assigned, common_changes
@@ -22,7 +22,7 @@ from clussvc.model.states import MoveCause
 from clussvc.resources.checkpoints import unsaved_warnings
 
 
-class GroupServant(Servant):
+class GroupHandler(Handler):
     """Resource groups."""
 
     @query()

@@ -11,7 +11,7 @@ from typing import Final
 from clussvc.admin.checks import quorum_checks
 from clussvc.admin.checks.probes import with_probes
 from clussvc.admin.console_sessions import LINK
-from clussvc.admin.handlers.base import Refused, Servant, query
+from clussvc.admin.handlers.base import Handler, Refused, query
 from clussvc.admin.handlers.evidence import Evidence, Sections
 from clussvc.admin.roles import Role
 from clussvc.admin.views.dto import Plain
@@ -35,7 +35,7 @@ SHOWN_MAX: Final = 10
 ABOUT: Final = ("", "outage", "changes", "refusals")
 
 
-class InsightServant(Servant):
+class InsightHandler(Handler):
     """Explanations and troubleshooting."""
 
     @query()

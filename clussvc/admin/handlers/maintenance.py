@@ -26,7 +26,7 @@ ROUNDS_MAX: Final = 12
 PIECE_BYTES: Final = 1 << 20
 
 
-class UpkeepServant(ConsoleAccess):
+class UpkeepHandler(ConsoleAccess):
     """Maintenance operations."""
 
     _backup = b""

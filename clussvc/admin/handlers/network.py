@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.admin.handlers.base import Refused, Servant, change, query
+from clussvc.admin.handlers.base import Handler, Refused, change, query
 from clussvc.admin.handlers.properties import common_rows, private_changes_of, private_rows
 from clussvc.admin.roles import Role
 from clussvc.admin.values import Assigned, common_changes
@@ -16,7 +16,7 @@ from clussvc.model.config import PING_TARGETS, Network
 from clussvc.model.reports import bad_argument
 
 
-class NetworkServant(Servant):
+class NetworkHandler(Handler):
     """The networks that connect the nodes with each other and with clients."""
 
     @query()
@@ -81,7 +81,7 @@ class NetworkServant(Servant):
         return [self.network(name)] if name else list(self.config.all_networks)
 
 
-class NetInterfaceServant(Servant):
+class NetInterfaceHandler(Handler):
     """The network interfaces of the nodes."""
 
     @query()

@@ -14,7 +14,7 @@ from dataclasses import replace
 from ipaddress import ip_address
 from typing import Any
 
-from clussvc.admin.handlers.base import Refused, Servant, change, query
+from clussvc.admin.handlers.base import Handler, Refused, change, query
 from clussvc.admin.roles import Role
 from clussvc.admin.views.dto import Plain
 from clussvc.admin.views.nlb_findings import config_mismatches, failed_hosts, host_findings
@@ -45,7 +45,7 @@ from clussvc.nlb.control import (
 from clussvc.nlb.mac import mac_text
 
 
-class NlbServant(Servant):
+class NlbHandler(Handler):
     """Network load balancing (NLB) clusters."""
 
     # --- desired state ------------------------------------------------------------------------------------------------

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 
 from clussvc.admin import fencing
-from clussvc.admin.handlers.base import Refused, Servant, change, query
+from clussvc.admin.handlers.base import Handler, Refused, change, query
 from clussvc.admin.handlers.properties import common_rows, private_changes_of, private_rows
 from clussvc.admin.roles import Role
 from clussvc.admin.values import Assigned, common_changes
@@ -20,7 +20,7 @@ from clussvc.model.ids import RequestId
 from clussvc.model.reports import Report
 
 
-class NodeServant(Servant):
+class NodeHandler(Handler):
     """Cluster nodes."""
 
     @query()

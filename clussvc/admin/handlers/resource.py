@@ -13,7 +13,7 @@ from clussvc.admin.checks.network_names import name_notes, name_refusal
 from clussvc.admin.checks.ocf_identity import instance_refusal, with_instance
 from clussvc.admin.checks.port_rule_references import delete_update, rename_update
 from clussvc.admin.checks.promotion import force_refusal, possible_owners, with_best_placement
-from clussvc.admin.handlers.base import DeferredUpdate, Refused, Servant, change, query
+from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
 from clussvc.admin.handlers.properties import common_rows, private_rows, raise_if_refused, without_instances
 from clussvc.admin.list_values import comma_notes
 from clussvc.admin.roles import Role
@@ -33,7 +33,7 @@ from clussvc.nlb.config.properties import TYPE_NAME as BALANCING
 from clussvc.resources.checkpoints import checkpoints_of, normalize_path, size_of, unsaved_warnings
 
 
-class ResourceServant(Servant):
+class ResourceHandler(Handler):
     """Resources."""
 
     @query()

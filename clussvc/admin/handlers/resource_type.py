@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.admin.handlers.base import Refused, Servant, change, query
+from clussvc.admin.handlers.base import Handler, Refused, change, query
 from clussvc.admin.handlers.properties import private_rows, raise_if_refused
 from clussvc.admin.roles import Role
 from clussvc.admin.values import Assigned, common_changes, private_changes
@@ -18,7 +18,7 @@ from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.resources.known_types import known_types, type_names
 
 
-class ResourceTypeServant(Servant):
+class ResourceTypeHandler(Handler):
     """Resource types."""
 
     @query()

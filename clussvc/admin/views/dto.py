@@ -6,7 +6,7 @@ live view. Reports and errors are passed on unchanged: code, status, message, se
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import asdict
 from typing import Any, Final
 
@@ -310,8 +310,3 @@ def change_of(one: ValueChange) -> Plain:
 def names_of(config: Config, nodes: Iterable[NodeId]) -> list[str]:
     """Return the names of the nodes, in the given order."""
     return [config.node_name(node) for node in nodes]
-
-
-def sorted_by_name(items: Iterable[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
-    """As tables show them."""
-    return sorted(items, key=lambda item: str(item["name"]).casefold())

@@ -60,6 +60,13 @@ def test_a_request_id_belongs_to_one_change(place, local):
     local.change("Group", "create", "B", request="the-same")
 
 
+def test_the_stored_request_id_does_not_depend_on_class_names(place, local):
+    """A retry may reach a node of another release, which must compute the same digest."""
+    local.change("Group", "create", "A", request="the-same-id")
+
+    assert "the-same-id§78d573e9204d" in place.access.config().recent
+
+
 def test_an_agent_keeps_its_name_at_creation_as_its_identity(place, local):
     def create(name, **more):
         local.change("Resource", "create", name, "OCF Agent", "G", False, [], assigned(Agent="test/absent", **more))

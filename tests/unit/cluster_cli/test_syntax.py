@@ -8,7 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster_cli.grammar.objects import OBJECTS, Argument
+from cluster_cli.grammar.objects import OBJECTS
+from cluster_cli.grammar.spec import Argument
 from cluster_cli.grammar.syntax import FORMATS, Assignment, Invocation, SyntaxProblem, parse, split_list, usage
 
 

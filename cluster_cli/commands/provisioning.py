@@ -2,82 +2,20 @@
 
 from __future__ import annotations
 
-import contextlib
 import ipaddress
 import json
-import secrets
-from concurrent.futures import ThreadPoolExecutor
-from dataclasses import asdict, dataclass
-from typing import Any
 
 from clussvc.admin.client import certificate_folder
 from clussvc.global_update.checks.names import check_name
-from clussvc.insight import candidates
-from clussvc.insight.findings import FAIL, PASS, worst_first
-from clussvc.insight.network_paths import Networks, path_findings, paths_from
-from clussvc.model.ids import NODES_MAX
-from clussvc.model.settings import find_profile
-from clussvc.setup.node_config import DEFAULT_PORT
+from clussvc.insight.findings import FAIL, PASS
 from cluster_cli import ssh
-from cluster_cli.commands import certificates, examining, node
-from cluster_cli.grammar.syntax import Invocation, split_list
+from cluster_cli.commands import certificates, node, validate
+from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
 from cluster_cli.session import STATUS_PENDING, Failed, Session, WaitState
+from cluster_cli.survey import Survey, survey
 
 UP_WITHIN_S = 120.0
-
-
-@dataclass(frozen=True, slots=True)
-class Survey:
-    """The findings about the machines, and the settings that were chosen for them."""
-
-    hosts: dict[str, str]
-    """The ssh host for each node name."""
-    networks: Networks
-    port: int
-    profile: str
-    findings: list[dict[str, Any]]
-
-    def node_arguments(self, name: str) -> list[str]:
-        """Return a node's arguments for ``clussvc create`` and ``clussvc join``."""
-        return [
-            f"--node={name}",
-            f"--port={self.port}",
-            *(f"--address={each[name]}" for each in self.networks.values()),
-        ]
-
-
-def survey(invocation: Invocation, cluster: str = "", subnets: tuple[str, ...] = ()) -> Survey:
-    """Inspect the machines of ``/nodes`` and the networks between them, without changing anything."""
-    hosts = list(filter(None, split_list(invocation.argument("nodes") or "")))
-    port, word = invocation.argument("port") or str(DEFAULT_PORT), secrets.token_hex(16)
-    if not 0 < len(hosts) <= NODES_MAX or not port.isdecimal() or not 0 < int(port) < 65_536:
-        raise Failed(87, f"Name 1 to {NODES_MAX} machines, and a port from 1 to 65535.", "bad-argument")
-    with ThreadPoolExecutor(len(hosts)) as pool, contextlib.ExitStack() as stack:
-        lines = [stack.enter_context(ssh.open_survey(host)) for host in hosts]
-        replies = list(
-            pool.map(lambda ask: ask({"topic": "facts", "cluster": cluster}) | ask({"topic": "clock"}), lines)
-        )
-        if len({each["name"].casefold() for each in replies}) < len(hosts):
-            names = ", ".join(each["name"] for each in replies)
-            raise Failed(87, f"The machines have the host names {names}; each needs a distinct name.", "bad-argument")
-        facts = {each["name"]: each for each in replies}
-        queries, networks = dict(zip(facts, lines, strict=True)), candidates.common_networks(facts, subnets)
-        listen = {"topic": "listen", "word": word, "port": int(port)}
-        listeners = {
-            name: ask({**listen, "addresses": [each[name] for each in networks.values()]})
-            for name, ask in queries.items()
-        }
-        measured = pool.map(
-            lambda name: queries[name]({"topic": "ways", "word": word, "ways": paths_from(name, networks, listeners)}),
-            queries,
-        )
-        paths = [way for each in measured for way in each["ways"]]
-    timing = find_profile(invocation.argument("profile") or candidates.timing_for(facts, paths).profile)
-    found = worst_first(
-        [*candidates.candidate_findings(facts, networks, listeners, timing), *path_findings(paths, timing.lease_ms)]
-    )
-    return Survey(dict(zip(facts, hosts, strict=True)), networks, int(port), timing.profile, [*map(asdict, found)])
 
 
 def create(invocation: Invocation, session: Session, name: str) -> Screen:
@@ -129,9 +67,9 @@ def _validated(invocation: Invocation, session: Session, cluster: str, subnets: 
         )
     session.progress("Validating the machines...")
     found = survey(invocation, cluster, subnets)
-    text = "\n".join(examining.lines([each for each in found.findings if each["level"] != PASS]))
+    text = "\n".join(validate.lines([each for each in found.findings if each["level"] != PASS]))
     if any(each["level"] == FAIL for each in found.findings):
-        raise Failed(examining.NOT_VALID, f"{text}\nNothing was done.", "not-valid")
+        raise Failed(validate.NOT_VALID, f"{text}\nNothing was done.", "not-valid")
     session.progress(text)
     return found
 

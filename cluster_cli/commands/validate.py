@@ -25,7 +25,7 @@ NOT_VALID: Final = 13
 def run(invocation: Invocation, session: Session) -> Screen:
     """Run the command."""
     if invocation.has("nodes"):
-        from cluster_cli.commands.founding import survey
+        from cluster_cli.survey import survey
 
         title, found = "Validation", survey(invocation, invocation.cluster or "").findings
     elif invocation.object == "validate":
