@@ -40,7 +40,7 @@ def test_its_whole_life(machine):
     assert "/pause /drain" in sh("cluster /update")
     assert "systemctl restart" in sh("cluster node /pause /drain; cluster /update")
     program = sh("pgrep -x sleep")
-    assert "ran on" in sh("cluster node /restart")
+    assert "kept running" in sh("cluster node /restart")
     assert "/1-2/" in sh(f"cat /proc/{before['MainPID']}/cmdline") and sh("pgrep -x sleep") == program
     assert "monitors keep running release 1-1" in sh("cluster node 2>&1")
     sh("systemctl restart clussvc; cluster admincert x /folder:- /wait:50")

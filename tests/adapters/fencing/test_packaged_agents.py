@@ -107,7 +107,7 @@ def test_every_agent_can_be_configured() -> None:
         given = least(agent)
         made = create(agent, given, verify=agent not in BELIEVED, validates=False)
         if agent == "fence_heuristics_ping":
-            assert "switches nothing off" in made["message"]
+            assert "does not fence" in made["message"]
             continue
         parameter = metadata()[agent].machine_parameter
         assert made == given | ({parameter: "NODE2"} if parameter else {}), agent
@@ -141,7 +141,7 @@ def test_old_names_are_the_same_parameters() -> None:
     old = {"ipaddr": "1", "login": "admin", "passwd": "secret", "port": "7"}
     assert create("fence_apc", old) == old
     refused = create("fence_apc", old | {"plug": "8"}, validates=False)
-    assert "takes it for the same as port" in refused["message"]
+    assert "it is a synonym of port" in refused["message"]
 
 
 def test_agents_that_leave_a_machine_running_are_known() -> None:

@@ -81,4 +81,7 @@ def test_validation_names_the_nodes_that_see_no_reservations(tmp_path):
     seen = {"A": {"/dev/a": True, "/dev/b": True}, "B": {"/dev/a": True, "/dev/b": False}}
     seen["C"] = {str(each): reports_reservations(str(each)) for each in (tmp_path, tmp_path / "none")}
     good, bad = reservation_findings({node: {"disks": disks} for node, disks in seen.items()})
-    assert (good.level, bad.level) == ("pass", "warning") and "/dev/b shows no persistent reservations to B" in bad.text
+    assert (good.level, bad.level) == (
+        "pass",
+        "warning",
+    ) and "/dev/b offers no persistent reservations to B" in bad.text

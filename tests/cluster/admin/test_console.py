@@ -57,7 +57,7 @@ def sees(page, text, where="main"):
 def test_a_move_a_failure_and_the_loss_of_quorum(cluster, page):
     first, second, third = cluster.lab.nodes
     places = page.get_by_role("row").filter(has_text="WEB").get_by_role("cell")
-    sees(page, "Any one node may fail: yes")
+    sees(page, "Tolerates one node failure: yes")
     picture(page, "now")
     press(page, "Move WEB")
     page.get_by_role("combobox").select_option("NODE2")
@@ -66,15 +66,15 @@ def test_a_move_a_failure_and_the_loss_of_quorum(cluster, page):
     sees(page, "WEB: NODE1 -> NODE2", "dialog")
     assert cluster.group(on=first).node == "NODE1"
     picture(page, "move")
-    press(page, "Do it")
+    press(page, "Apply")
     expect(places).to_have_text(["ready", "Online", "ready", "Move"])
 
     second.mute()
-    sees(page, "Any one node may fail: no")
+    sees(page, "Tolerates one node failure: no")
     page.emulate_media(color_scheme="dark")
     press(page, "WEB", "link")
     sees(page, "Node NODE2 went down")
-    sees(page, "Clients missed WEB")
+    sees(page, "WEB was down for")
     picture(page, "group")
     press(page, "History", "link")
     expect(page.get_by_role("button", name="Node NODE2 went down").last).to_be_visible()
@@ -92,12 +92,12 @@ def test_a_move_a_failure_and_the_loss_of_quorum(cluster, page):
 def test_a_new_service_that_two_people_edit(cluster, page):
     program = f"{ODD} Program"
     press(page, "New service", "link")
-    page.get_by_label("Name of the group").fill(ODD)
+    page.get_by_label("Group name").fill(ODD)
     page.locator("[name=program]").fill("nope")
     page.locator("[name=address]").fill(f"{NETWORK}.208/24")
     picture(page, "new")
     press(page, "Review")
-    press(page, "Do it")
+    press(page, "Apply")
     sees(page, f"{program} cannot run on NODE2")
     press(page, ODD, "link")
     for other in (True, False):
@@ -107,7 +107,7 @@ def test_a_new_service_that_two_people_edit(cluster, page):
         sees(page, "sleep 1", "dialog")
         if other:
             cluster.command("res", program, "/priv", "CommandLine=sleep 2")
-        press(page, "Do it")
+        press(page, "Apply")
         if other:
             sees(page, "'sleep 2'", "dialog [role=alert]")
             page.reload()
@@ -126,23 +126,23 @@ def test_a_new_service_that_two_people_edit(cluster, page):
     press(page, "Maintenance", "link")
     for step, state in (("Drain", "Paused"), ("Resume", "Up")):
         press(page, f"{step} NODE1")
-        press(page, "Do it")
+        press(page, "Apply")
         sees(page, f"NODE1 {state}")
         expect(page.locator("dialog")).to_have_count(0)
         picture(page, step)
     for step, said in (
-        ("Hold for an hour", "is in maintenance mode until"),
-        ("End the hold", "is no longer in maintenance mode"),
+        ("Maintenance mode for 1 hour", "is in maintenance mode until"),
+        ("End maintenance mode", "is no longer in maintenance mode"),
     ):
         press(page, step)
         sees(page, said, "dialog")
-        press(page, "Do it")
+        press(page, "Apply")
         expect(page.locator("dialog")).to_have_count(0)
 
     for words in (("res", program), ("res", f"{ODD} IP"), ("group", ODD)):
         cluster.command(*words, "/delete")
     press(page, "Sign out root")
-    sees(page, "Your visit has ended")
+    sees(page, "Your session has ended")
 
 
 def test_who_is_let_in_and_may_do_what(cluster, tmp_path):
@@ -155,12 +155,12 @@ def test_who_is_let_in_and_may_do_what(cluster, tmp_path):
         return json.loads(subprocess.run(cluster.lab.enter_client(*words), capture_output=True).stdout or "{}")
 
     link = {"ticket": cluster.command("/console", on=node).strip().partition("=")[2]}
-    assert "Only the pages" in post("/enter", link, source="https://elsewhere.example")["error"]
+    assert "own pages" in post("/enter", link, source="https://elsewhere.example")["error"]
     root = post("/enter", link)["ok"]["pass"]
-    assert "was used" in post("/enter", link)["error"]
+    assert "already used" in post("/enter", link)["error"]
     assert "has ended" in post("/ask", {"ask": ["Node", "status"]}, visit="guess")["error"]
-    assert "for the terminal" in post("/ask", {"words": [f"/export:{tmp_path}/x"]}, visit=root)["error"]
-    assert "cannot be understood" in post("/ask", [1], visit=root)["error"]
+    assert "in a terminal" in post("/ask", {"words": [f"/export:{tmp_path}/x"]}, visit=root)["error"]
+    assert "is malformed" in post("/ask", [1], visit=root)["error"]
 
     cluster.command("admincert", "ann", "/role:read-only", f"/folder:{tmp_path}")
     ann = post("/enter", {}, "--cert", tmp_path / "certificate.pem", "--key", tmp_path / "key.pem")["ok"]["pass"]
@@ -183,7 +183,7 @@ def test_who_is_let_in_and_may_do_what(cluster, tmp_path):
         eventually(lambda: post("/enter", {}).get("passwords"), "it takes passwords")
         assert post("/enter", {"account": "bob", "password": "right"})["ok"]["role"] == "operator"
         for account, password in (("bob", "wrong"), ("eve", "right"), ("old", "right")):
-            assert "does not let you in" in post("/enter", {"account": account, "password": password})["error"]
+            assert "Sign-in failed" in post("/enter", {"account": account, "password": password})["error"]
     finally:
         node.run("umount", *(f"/etc/{name}" for name in accounts))
         cluster.command("/priv:ConsolePort,ConsolePasswords", "/usedefault")

@@ -62,7 +62,7 @@ def test_from_the_plan_to_the_recovery(folder):
         first, of_other = trusted.read_text(), sh(authority, other)
         assert sh("cluster /cluster:SHOP,MAIL /rotatekeys /whatif").count("Nothing was changed") == 2
         assert (sh(authority, two), sh(authority, other)) == (first, of_other)
-        assert sh("cluster /cluster:SHOP,MAIL /rotatekeys").count("New keys are on") == 2
+        assert sh("cluster /cluster:SHOP,MAIL /rotatekeys").count("The keys were rotated on") == 2
         assert sh(authority, other) != of_other
         assert sh("cluster /cluster:SHOP,MAIL node").count(" Up") == 3
         other.crash()

@@ -37,7 +37,7 @@ def service(cluster, name, kind, *values):
 
 @pytest.mark.parametrize(
     ("fault", "truth"),
-    [("crash", "its machine was started anew"), ("mute", "NODE1 was not dead"), ("kill_service", "NODE1 ran on")],
+    [("crash", "the machine rebooted"), ("mute", "NODE1 did not crash"), ("kill_service", "NODE1 kept running")],
 )
 def test_why_did_it_move_and_what_became_of_the_node(cluster, fault, truth):
     first, second, _ = cluster.lab.nodes
@@ -46,10 +46,10 @@ def test_why_did_it_move_and_what_became_of_the_node(cluster, fault, truth):
     cluster.wait_group(second.name, on=second)
     told = cluster.command("explain", "WEB", "/last", on=second)
     assert "Node NODE1 went down" in told and "moved from NODE1 to NODE2" in told, told
-    assert "nobody knows yet" in told and "Resource WEB IP is online on NODE2" in told, told
-    missed_s = float(re.search(r"Clients missed WEB for about ([\d.]+) s", told)[1])
+    assert "it is not yet known" in told and "Resource WEB IP is online on NODE2" in told, told
+    missed_s = float(re.search(r"WEB was down for about ([\d.]+) s", told)[1])
     assert missed_s >= (0 if fault == "kill_service" else 1.2)
-    assert "may not be switched off" in cluster.command("explain", "NODE3", on=second)
+    assert "cannot be shut down safely" in cluster.command("explain", "NODE3", on=second)
 
     cluster.put_in_order()
     assert truth in cluster.command("explain", "NODE1", "/last", on=second)
@@ -62,8 +62,8 @@ def test_why_not_online_who_changed_this_and_did_that_do_it(cluster):
         cluster.command("group", "BILLING", "/online", "/wait:60")
         cluster.command("group", "WEB", "/prop", "Description=innocent")
         cluster.command("res", app, "/fail")
-        wait_until(lambda: "Clients missed" in cluster.command("explain", "BILLING", "/last"), "it is back")
-        assert "Nothing of BILLING was changed" in cluster.command("explain", "BILLING", "/last")
+        wait_until(lambda: "BILLING was down for" in cluster.command("explain", "BILLING", "/last"), "it is back")
+        assert "BILLING was not changed" in cluster.command("explain", "BILLING", "/last")
 
         cluster.command("res", app, "/priv", "CommandLine=sleeep 1000", "/reason:CHG-17")
         cluster.command("res", app, "/fail")
@@ -72,7 +72,7 @@ def test_why_not_online_who_changed_this_and_did_that_do_it(cluster):
         assert "changed CommandLine of BILLING App" in cluster.command("explain", "BILLING", "/last")
         # Its exit code is about what other tests have done to this cluster, too.
         diagnose = partial(typed, cluster.lab[1].socket, ["diagnose"])
-        wait_until(lambda: "BILLING App fails again and again" in diagnose().stdout, "it is a pattern")
+        wait_until(lambda: "BILLING App fails repeatedly" in diagnose().stdout, "it is a pattern")
 
         told = cluster.command("explain", app, "/changes").splitlines()[0]
         assert "from 'sleep 1000' to 'sleeep 1000'" in told and "CHG-17" in told
@@ -91,20 +91,22 @@ def test_why_not_there_why_not_home_and_is_all_well(cluster):
         assert "/run/app.py cannot be read" in cluster.command("explain", "MAIL", "/node:NODE3")
         assert "NODE1 can take it" in cluster.command("explain", "MAIL", "/node:NODE1")
         told = cluster.command("explain", "MAIL")
-        assert "CHG-18" in told and "To bring it home: cluster group MAIL /moveto:NODE1" in told
+        assert "CHG-18" in told and "To fail back: cluster group MAIL /moveto:NODE1" in told
 
         told = cluster.command("explain", on=third)
         assert "groups are online" in told and "MAIL App cannot run on NODE3" in told, told
-        assert "MAIL App is another one on NODE1 than on NODE2" in told
+        assert "MAIL App differs between NODE1 and NODE2" in told
         assert typed(first.socket, ("validate", "MAIL")).returncode == 13
 
         assert typed(third.socket, ("group", "MAIL", "/delete")).returncode
-        assert "asked for Group.delete 'MAIL'" in cluster.command("explain", "MAIL", "/refusals")
+        assert "requested Group.delete 'MAIL'" in cluster.command("explain", "MAIL", "/refusals")
 
 
 def test_may_i_switch_it_off_and_what_if_the_switch_dies(cluster):
     told = cluster.command("explain", "NODE1")
-    assert "may be switched off" in told and "WEB to NODE2" in told and "not every other node may fail" in told, told
+    assert "can be shut down safely" in told and "WEB to NODE2" in told and "not tolerate every further node" in told, (
+        told
+    )
     told = cluster.command("explain", "Cluster Network 1")
     assert "clients would not reach WEB" in told and "no node would hold quorum" in told, told
 

@@ -55,7 +55,7 @@ def test_the_backup_of_another_cluster_changes_nothing(cluster, tmp_path):
     assert typed(cluster.lab[1].socket, [f"/restore:{file}"]).returncode == 3
     own = read_backup(file)
     file.write_bytes(pack_backup(replace(own, config=replace(own.config, cluster="other"))))
-    assert "is of another cluster" in typed(cluster.lab[1].socket, [f"/restore:{file}", "/yes"]).stderr
+    assert "is a backup of another cluster" in typed(cluster.lab[1].socket, [f"/restore:{file}", "/yes"]).stderr
 
 
 def test_a_backup_brings_passwords_back_without_showing_them(cluster, tmp_path):
@@ -81,7 +81,9 @@ def test_keys_are_exchanged_without_anything_else_happening(cluster):
     first, second, _ = cluster.lab.nodes
     worker, known = cluster.process(first, WORKER), len(second.log.read_text())
     for node in cluster.lab.nodes:
-        assert "New keys are on NODE1, NODE2, NODE3" in cluster.command("/rotatekeys", "/reason:CHG-9", on=node)
+        assert "The keys were rotated on NODE1, NODE2, NODE3" in cluster.command(
+            "/rotatekeys", "/reason:CHG-9", on=node
+        )
     assert cluster.command("events", "/limit:20").count("CHG-9") == 3
     assert cluster.process(first, WORKER) == worker
     assert "node.down" not in second.log.read_text()[known:]
@@ -96,7 +98,7 @@ def test_the_service_restarts_under_its_resources(cluster):
     first = cluster.lab[1]
     before, known = (cluster.process(first, WORKER), first.monitors()), len(first.log.read_text())
     with ahead_of_other_tests(first.service()):
-        assert "ran on" in cluster.command("node", "NODE1", "/restart")
+        assert "kept running" in cluster.command("node", "NODE1", "/restart")
     assert "service.resumed" in first.log.read_text()[known:]
     assert (cluster.process(first, WORKER), first.monitors()) == before
     assert "loopback" in cluster.command("/prop")

@@ -85,7 +85,7 @@ def test_one_host_serves_while_the_switch_drops_heartbeats(farm: Farm) -> None:
         farm.lab.on_switch("nft", "delete table bridge lossy")
     farm.wait_converged(*HOSTS)
     assert set(HOSTS) == set(farm.answers())
-    assert "Nothing is wrong" in farm.nlb("diagnose")
+    assert "No problems were found" in farm.nlb("diagnose")
     eventually(lambda: "no longer reports" in farm.cluster.command("events"), "the warning is cleared")
 
 
@@ -157,7 +157,7 @@ def test_applying_an_export_leaves_the_commanded_states_alone(farm: Farm, tmp_pa
     saved.write_text(farm.cluster.command("/export"))
     farm.nlb("start", f"{VIP}:NODE3")
     farm.nlb("stop", f"{VIP}:NODE2")
-    assert "Nothing has to be changed" in farm.lab[1].cluster(f"/apply:{saved}", "/yes").stdout
+    assert "Nothing needs to be changed" in farm.lab[1].cluster(f"/apply:{saved}", "/yes").stdout
     assert "HostStates" not in saved.read_text()
     farm.wait_converged("NODE1", "NODE3")
     farm.nlb("start", f"{VIP}:NODE2")

@@ -124,7 +124,7 @@ def test_what_nobody_on_its_machine_can_end_is_ended_before_it_runs_elsewhere(
 def test_fencing_by_hand(cluster: Cluster, strip: PowerStrip) -> None:
     """The node is healthy; its groups move at once."""
     first, second, _ = cluster.lab.nodes
-    assert "answers to node 'NODE2'" in cluster.command("fence", "STRIP NODE1", "/test", on=second)
+    assert "responds to node 'NODE2'" in cluster.command("fence", "STRIP NODE1", "/test", on=second)
     cluster.command("node", first.name, "/fence", on=second)
     assert strip.switched == [first.name]
     cluster.wait_group(second.name, on=second)
@@ -222,4 +222,4 @@ def test_a_node_says_why_it_has_reset_itself(cluster: Cluster) -> None:
     cluster.command("group", "STUCK", "/off", "/wait:60")
     cluster.command("res", "DB", "/delete")
     cluster.command("group", "STUCK", "/delete")
-    assert "NODE3 had to end itself" in said and "DB" in said, said
+    assert "NODE3 self-fenced" in said and "DB" in said, said

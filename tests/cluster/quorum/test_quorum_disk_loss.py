@@ -66,12 +66,15 @@ def test_a_standby_without_the_disk_is_reported_everywhere(formed: Cluster, disk
     assert f"Seen by NODE1 reached Seen by NODE2 quorum disk {disk} does not answer" in output(first, "/quorum")
     validation = output(first, "validate")
     assert "FAIL quorum NODE2 cannot use the quorum disk" in validation
-    assert "Any one node may fail" not in validation
+    assert "The cluster tolerates the failure of any one node" not in validation
     assert "every group would stop" in output(first, "simulate", "node", "NODE1", "down")
     assert "NODE2 could not use the quorum disk" in output(first, "diagnose")
 
     shell(second, f"umount {disk.parent}")
-    eventually(lambda: "Any one node may fail" in output(first, "simulate", "any", "node", "down"), "it recovers")
+    eventually(
+        lambda: "The cluster tolerates the failure of any one node" in output(first, "simulate", "any", "node", "down"),
+        "it recovers",
+    )
 
 
 def test_a_file_replaced_by_a_copy_keeps_one_owner_and_every_change(formed: Cluster, disk: Path) -> None:

@@ -89,7 +89,7 @@ def restart(database):
 
 def test_new_machines_get_the_old_data(database):
     answers(database, database.lab.nodes, "table old", "7")
-    shows(database, "The copy on NODE3 streams timeline")
+    shows(database, "The replica on NODE3 streams timeline")
 
 
 @pytest.mark.parametrize("fault", FAULTS)
@@ -374,7 +374,7 @@ def test_a_stale_replica_is_not_promoted_after_a_forced_quorum(database):
         "the status has the cause",
     )
     assert "f" != database.ask(stale, "select pg_is_in_recovery()")
-    assert "The quorum was forced" in stale.cluster("res", "SQL Leader", f"/forceleader:{stale.name}").stderr
+    assert "Quorum was forced" in stale.cluster("res", "SQL Leader", f"/forceleader:{stale.name}").stderr
 
     for node in (other, leader):
         database.boot(node)

@@ -86,7 +86,7 @@ def test_what_another_node_runs_is_refused_with_the_name_of_that_node(cluster: C
         assert report.returncode != 0
         shown = " ".join(report.stdout.split())
         assert [name for name in resources if f"'{name}' is already active on NODE2" not in shown] == []
-        assert ("on NODE1" in shown, "on NODE3" in shown, "NODE2 lacks nothing" in shown) == (False, False, False)
+        assert ("on NODE1" in shown, "on NODE3" in shown, "NODE2 passed all checks" in shown) == (False, False, False)
 
         exported = cluster.command("/export")
         (tmp_path / "online.yaml").write_text(re.sub(r"(?s)(AGENT:.*?PersistentState:) 0", r"\1 1", exported))
