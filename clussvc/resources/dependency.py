@@ -110,30 +110,3 @@ def find_cycle(graph: Graph, resource: ResourceId, provider: ResourceId) -> tupl
         step = came_from[step]
     path.append(resource)
     return tuple(reversed(path))
-
-
-def online_waves(graph: Graph) -> tuple[tuple[ResourceId, ...], ...]:
-    """The resources in waves: each wave needs only earlier ones, so its members may come online side by side.
-
-    Read backwards it is the order of going offline. Providers outside of the graph are taken as given. The graph must
-    be free of circles, which the log guarantees; a circle is a broken invariant.
-    """
-    lacking = {
-        resource: sum(1 for provider in dict.fromkeys(providers) if provider in graph)
-        for resource, providers in graph.items()
-    }
-    dependents = reversed_graph(graph)
-    position = {resource: number for number, resource in enumerate(graph)}
-    waves: list[tuple[ResourceId, ...]] = []
-    wave = [resource for resource, count in lacking.items() if count == 0]
-    while wave:
-        waves.append(tuple(wave))
-        following = []
-        for resource in wave:
-            for dependent in dependents[resource]:
-                lacking[dependent] -= 1
-                if lacking[dependent] == 0:
-                    following.append(dependent)
-        wave = sorted(following, key=position.__getitem__)
-    assert sum(map(len, waves)) == len(graph), "the dependencies form a circle"
-    return tuple(waves)

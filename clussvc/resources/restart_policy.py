@@ -23,8 +23,8 @@ from dataclasses import dataclass
 from enum import Enum, unique
 
 DO_NOT_RESTART = 0
-RESTART_ONLY = 1
 RESTART_AND_FAIL_OVER = 2
+"""Values of RestartAction. The value 1 restarts a resource without failing its group over."""
 
 RESTART_BACKOFF_MS = (0, 10, 40, 160, 640, 2_500, 10_000, 30_000)
 """Delay before the restart after the first, second, ... consecutive failure. The last value repeats."""

@@ -16,6 +16,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.storage.mounts import mounts
 from clussvc.model.errors import ClusterError
 
 REMOVE_RETRY_S: Final = 0.005
@@ -130,7 +131,7 @@ def _process_of(thread: int) -> int:
 def own_group() -> ControlGroup:
     """Return this process's cgroup. Raises ClusterError(``no-cgroups``) with the reason if it is unusable."""
     path = _own_path()
-    if path is None or not any(_mounts()):
+    if path is None or not any(_cgroup_mounts()):
         raise _unusable("no file system of type cgroup2 is mounted")
     for group in _visible_groups(path):
         # With namespaces, the path may lead to another cgroup of the same name.
@@ -149,7 +150,7 @@ def find_group(name: str) -> ControlGroup | None:
 
 def _visible_groups(path: str) -> Iterator[ControlGroup]:
     """Yield every location at which the cgroup with this path is mounted."""
-    for root, mount_point in _mounts():
+    for root, mount_point in _cgroup_mounts():
         if path == root or root == "/" or path.startswith(f"{root}/"):
             yield ControlGroup(Path(mount_point + "/" + path.removeprefix(root if root != "/" else "").lstrip("/")))
 
@@ -178,16 +179,9 @@ def _own_path() -> str | None:
     return None
 
 
-def _mounts() -> Iterator[tuple[str, str]]:
+def _cgroup_mounts() -> Iterator[tuple[str, str]]:
     """Yield the root and the mount point of each cgroup2 mount."""
     with contextlib.suppress(OSError):
-        for line in Path("/proc/self/mountinfo").read_text().splitlines():
-            mount, _, file_system = line.partition(" - ")
-            fields = mount.split(" ")
-            if file_system.startswith("cgroup2 ") and len(fields) > 4:
-                yield _plain(fields[3]), _plain(fields[4]).rstrip("/")
-
-
-def _plain(field: str) -> str:
-    r"""Blanks and the like are written as ``\040``."""
-    return re.sub(r"\\([0-7]{3})", lambda found: chr(int(found[1], 8)), field)
+        for mount in mounts():
+            if mount.kind == "cgroup2":
+                yield mount.root, mount.point.rstrip("/")

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from clussvc.linux.storage.mounts import mount_over, unescaped
+from clussvc.linux.storage.mounts import mount_over, mounts, unescaped
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN
 
 TOOL_TIMEOUT_S = 10.0
@@ -103,7 +103,7 @@ def examine(path: str) -> DeviceFacts:
     used_by = loop_device_using(path, sys) or swap_using(path, swaps)
     hints: tuple[str, ...] = ()
     if number is not None:
-        used_by = block_used_by(number, sys, Path("/proc/self/mountinfo").read_text(), swaps) or used_by
+        used_by = block_used_by(number, sys, None, swaps) or used_by
         size_bytes = _block_bytes(number, sys)
         if (stable := stable_name(path)) != path and re.fullmatch(r"/dev/(sd|nvme|vd|dm-)[^/]*", path):
             hints = (f"{path} may be another disk after the next start; {stable} never is",)
@@ -139,20 +139,16 @@ def swap_using(path: str, swaps: str) -> str:
     return "it is used as swap" if any(os.path.realpath(name) == wanted for name in names) else ""
 
 
-def block_used_by(number: tuple[int, int], sys: Path, mountinfo: str, swaps: str) -> str:
+def block_used_by(number: tuple[int, int], sys: Path, mountinfo: str | None, swaps: str) -> str:
     """Where a block device or one of its partitions is mounted or used as swap, or what is built on it."""
     directory = sys / "dev" / "block" / "{}:{}".format(*number)
     parts = [directory, *(entry.parent for entry in directory.glob("*/partition"))]
     mounted: dict[str, str] = {}
-    for line in mountinfo.splitlines():
-        fields = line.split()
-        if len(fields) > 4:
-            mounted[fields[2]] = fields[4]
-            # Btrfs and others mount under a number that is no device's; the name behind the dash is.
-            source = line.partition(" - ")[2].split()[1:2]
-            mounted.update(
-                (os.path.basename(os.path.realpath(name)), fields[4]) for name in source if name.startswith("/dev/")
-            )
+    for mount in mounts(mountinfo):
+        mounted[mount.device] = mount.point
+        # Btrfs and others use an anonymous device number, so only the source identifies the device.
+        if mount.source.startswith("/dev/"):
+            mounted[os.path.basename(os.path.realpath(mount.source))] = mount.point
     swapping = {Path(line.split()[0]).name for line in swaps.splitlines()[1:] if line.strip()}
     for part in parts:
         try:

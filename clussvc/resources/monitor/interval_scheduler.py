@@ -1,88 +1,87 @@
-"""APScheduler on the monotonic clock: jobs at an interval, whatever becomes of the time of day.
+"""Periodic jobs on the monotonic clock, timed by APScheduler's triggers.
 
-APScheduler plans by dates. Here every job gets the date that its moment on the monotonic clock has at present, and when
-somebody sets the clock, all dates are moved along before the scheduler looks at them. So a clock that is set back by an
-hour delays nothing for an hour, and one that jumps from 1970 to today makes nothing due half a century of times.
+APScheduler's own schedulers read the wall clock, so setting it back by an hour would suspend the health checks for an
+hour. Its triggers take the current time as an argument, and here they are given the monotonic clock.
 """
 
 from __future__ import annotations
 
 import threading
 import time
+import traceback
 from collections.abc import Callable
-from datetime import UTC, datetime, timedelta
-from typing import Final
+from dataclasses import dataclass
+from datetime import UTC, datetime
 
-from apscheduler.executors.debug import DebugExecutor
-from apscheduler.jobstores.memory import MemoryJobStore
-from apscheduler.schedulers.background import BackgroundScheduler
-from apscheduler.triggers.base import BaseTrigger
-
-CLOCK_STEP_S: Final = 0.01
-"""A wall clock that has gained or lost this much against the monotonic one has been set, or has drifted that far."""
-
-AWAY_S_MAX: Final = 2.0
-"""How long the scheduler sleeps at most. It may have reckoned with a date that was set in that very moment."""
+from apscheduler.triggers.interval import IntervalTrigger
 
 
-class _Every(BaseTrigger):  # type: ignore[misc]
-    """Due at an interval. What was missed is not made up for: the next time is always still to come."""
+@dataclass(slots=True, kw_only=True)
+class _Job:
+    work: Callable[[], None]
+    trigger: IntervalTrigger
+    due: datetime
 
-    __slots__ = ("interval",)
-
-    def __init__(self, interval_s: float) -> None:
-        self.interval = timedelta(seconds=interval_s)
-
-    def get_next_fire_time(self, previous_fire_time: datetime | None, now: datetime) -> datetime:
-        """See BaseTrigger."""
-        following = (previous_fire_time or now) + self.interval
-        return following if following > now else now + self.interval
+    def reschedule(self, now: datetime) -> None:
+        """Set the next run. Missed runs are not made up for: after them, the interval starts again now."""
+        self.due = self.trigger.get_next_fire_time(self.due, now)
+        if self.due <= now:
+            self.due = self.trigger.get_next_fire_time(now, now)
 
 
-class IntervalScheduler(BackgroundScheduler):  # type: ignore[misc]
-    """Runs jobs in its own thread, so they must return at once."""
+class IntervalScheduler:
+    """Runs jobs one after another in its own thread, so they must not block. May be called from any thread."""
 
     def __init__(self) -> None:
-        self._planning = threading.Lock()
-        """Nothing may be planned by the old date while the dates are moved."""
-        self._date_s = time.time() - time.monotonic()
-        """The date, in seconds since 1970, at which the monotonic clock began, as far as the plans know."""
-        super().__init__(
-            jobstores={"default": MemoryJobStore()},
-            executors={"default": DebugExecutor()},
-            job_defaults={"coalesce": True, "max_instances": 1, "misfire_grace_time": None},
-            jobstore_retry_interval=10,
-            timezone=UTC,
-            daemon=True,
-        )
+        self._jobs: dict[str, _Job] = {}
+        self._changed = threading.Condition()
+        self._stopped = False
+
+    def start(self) -> None:
+        """Start the scheduler thread."""
+        threading.Thread(target=self._run, name="scheduler", daemon=True).start()
+
+    def stop(self) -> None:
+        """Stop the scheduler thread without waiting for it."""
+        with self._changed:
+            self._stopped = True
+            self._changed.notify()
 
     def every(self, interval_s: float, name: str, work: Callable[[], None]) -> None:
-        """Run ``work`` at an interval from now on, in place of what had that name before."""
-        with self._planning:
-            first_s = self._date_s + time.monotonic() + interval_s
-            self.add_job(
-                work,
-                trigger=_Every(interval_s),
-                id=name,
-                name=name,
-                next_run_time=datetime.fromtimestamp(first_s, UTC),
-                replace_existing=True,
-            )
+        """Run ``work`` periodically, starting one interval from now. Replaces the job of the same name."""
+        now = _now()
+        trigger = IntervalTrigger(seconds=interval_s, start_date=now, timezone=UTC)
+        with self._changed:
+            self._jobs[name] = _Job(work=work, trigger=trigger, due=trigger.get_next_fire_time(now, now))
+            self._changed.notify()
 
-    def _process_jobs(self) -> float:
-        """Run what is due; how long to sleep afterwards, on the monotonic clock."""
-        self._move_along()
-        wait_s: float | None = super()._process_jobs()
-        return AWAY_S_MAX if wait_s is None else min(wait_s, AWAY_S_MAX)
+    def remove(self, name: str) -> None:
+        """Remove a job. A run that is already due may still happen."""
+        with self._changed:
+            del self._jobs[name]
 
-    def _move_along(self) -> None:
-        with self._planning:
-            date_s = time.time() - time.monotonic()
-            if abs(date_s - self._date_s) < CLOCK_STEP_S:
-                return
-            moved = timedelta(seconds=date_s - self._date_s)
-            self._date_s = date_s
-            now = datetime.fromtimestamp(date_s + time.monotonic(), UTC)
-            for job in self.get_jobs():
-                # One that ran just when the clock was set is planned by the new date already.
-                job.modify(next_run_time=min(job.next_run_time + moved, now + job.trigger.interval))
+    def _run(self) -> None:
+        while due := self._wait_for_due_jobs():
+            for job in due:
+                try:
+                    job.work()
+                except Exception:  # noqa: BLE001 -- one failing job must not stop all health checks
+                    traceback.print_exc()
+
+    def _wait_for_due_jobs(self) -> list[_Job]:
+        """Wait until jobs are due, reschedule them and return them. Returns an empty list after ``stop``."""
+        with self._changed:
+            while not self._stopped:
+                now = _now()
+                jobs = sorted(self._jobs.values(), key=lambda job: job.due)
+                if due := [job for job in jobs if job.due <= now]:
+                    for job in due:
+                        job.reschedule(now)
+                    return due
+                self._changed.wait((jobs[0].due - now).total_seconds() if jobs else None)
+        return []
+
+
+def _now() -> datetime:
+    """Return the monotonic clock as a date, which is what triggers calculate with."""
+    return datetime.fromtimestamp(time.monotonic(), UTC)

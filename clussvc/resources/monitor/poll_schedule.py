@@ -9,7 +9,6 @@ schedule does not depend on the wall clock (see :mod:`.interval_scheduler`).
 
 from __future__ import annotations
 
-import logging
 import threading
 import zlib
 from collections.abc import Callable, Sequence
@@ -67,17 +66,15 @@ class PollSchedule:
         self._intervals: dict[Poll, int] = {}
         self._rounds: dict[int, _Round] = {}
         self._lock = threading.Lock()
-        # Each run of each job would be a line otherwise.
-        logging.getLogger("apscheduler").setLevel(logging.ERROR)
         self._scheduler = IntervalScheduler()
 
     def start(self) -> None:
         """Start the scheduler thread."""
-        self._scheduler.start(paused=False)
+        self._scheduler.start()
 
     def stop(self) -> None:
         """Stop the scheduler thread."""
-        self._scheduler.shutdown(wait=False)
+        self._scheduler.stop()
 
     def every(self, interval_ms: int, name: str, work: Callable[[], None]) -> None:
         """Run ``work`` periodically in the scheduler thread, where it must not block."""
@@ -110,7 +107,7 @@ class PollSchedule:
                     if not round_.empty:
                         continue
                     del self._rounds[interval_ms]
-                self._scheduler.remove_job(_job_id(round_))
+                self._scheduler.remove(_job_id(round_))
 
     def _add_job(self, round_: _Round) -> None:
         interval_s = round_.interval_ms / len(round_.parts) / 1000

@@ -12,7 +12,6 @@ from clussvc.resources.dependency import (
     connected,
     dependents_closure,
     find_cycle,
-    online_waves,
     providers_closure,
 )
 
@@ -39,12 +38,6 @@ def test_connected_follows_dependencies_in_both_directions() -> None:
     assert ("other",) == connected(WEB, R("other"))
 
 
-def test_waves_start_what_can_start() -> None:
-    """Independent branches share a wave."""
-    assert (("disk", "ip", "other"), ("name",), ("share",), ("app",)) == online_waves(WEB)
-    assert () == online_waves({})
-
-
 def test_cycles_are_returned_as_paths() -> None:
     """Each resource on the path depends on the next one."""
     assert ("ip", "app", "share", "name", "ip") == find_cycle(WEB, R("ip"), R("app"))
@@ -55,7 +48,7 @@ def test_cycles_are_returned_as_paths() -> None:
 def test_long_chains_do_not_exhaust_the_stack() -> None:
     names = [R(f"r{number}") for number in range(8_000)]
     chain: GraphDict = {name: tuple(names[at - 1 : at]) for at, name in enumerate(names)}
-    assert 8_000 == len(online_waves(chain)) == len(providers_closure(chain, names[-1:]))
+    assert 8_000 == len(providers_closure(chain, names[-1:]))
     circle = find_cycle(chain, names[0], names[-1])
     assert circle is not None
     assert 8_001 == len(circle)
@@ -90,8 +83,3 @@ def test_closures_and_cycles_match_a_naive_implementation(edges: GraphDict, data
         assert (one, two) == path[:2] or one == two
         assert one == path[-1]
         assert all(after in edges[before] for before, after in pairwise(path[1:]))
-    acyclic: GraphDict = {name: tuple(each for each in needs if each < name) for name, needs in edges.items()}
-    waves = online_waves(acyclic)
-    level = {name: number for number, wave in enumerate(waves) for name in wave}
-    assert set(acyclic) == set(level)
-    assert all(level[each] < level[name] for name, needs in acyclic.items() for each in needs)

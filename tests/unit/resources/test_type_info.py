@@ -126,7 +126,7 @@ def test_invalid_values_are_named(type_name, values, words):
         ({"Address": "ff02::1"}, "cannot have that address"),
         ({"Address": "::1"}, "cannot have that address"),
         ({"Address": "::ffff:10.0.0.9"}, "cannot have that address"),
-        ({"Address": "2001:db8::"}, "subnet-router anycast"),
+        ({"Address": "2001:db8::"}, "any router of"),
         ({"Address": "2001:db8::10", "PrefixLength": 128}, "1..127"),
         ({"Address": "2001:db8::10", "Network": "no such/name"}, "network interface"),
     ],

@@ -13,7 +13,6 @@ directory. Two running monitors never share a directory.
 from __future__ import annotations
 
 import contextlib
-import logging
 import os
 import select
 import selectors
@@ -26,6 +25,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
+
+import structlog
 
 from clussvc.linux.syscalls import boottime_ms, monotonic_ms
 from clussvc.model.errors import ClusterError
@@ -47,7 +48,7 @@ START_FACTOR: Final = 10
 BUSY_FACTOR: Final = 10
 """Timeout multiplier for a monitor that is busy throughout, as with hundreds of starts on a loaded machine."""
 
-_log = logging.getLogger(__name__)
+_log = structlog.get_logger()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -413,7 +414,7 @@ class _MonitorProcess:
             why = f"the resource monitor (process {self.process.pid}) was killed because {self._killed_because}"
         if running:
             why += f"; entry points were running for {', '.join(running)}"
-        _log.warning("%s", why)
+        _log.warning("monitor.exited", because=why)
         culprit = self._gil_holder or (running[0] if len(running) == 1 else None)
         return MonitorDied(why=why, culprit=culprit, held=self._gil_holder is not None, running=tuple(running))
 

@@ -9,6 +9,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from clussvc.linux.files import replace_file
+
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 _DEFAULT_DIRECTORY = "default"
 
@@ -34,10 +36,8 @@ def mark_dirty(run_dir: Path, monitor: str) -> None:
     boot = _boot_id()
     if _is_dirty(directory, boot):
         return
-    fresh = directory / "occupied.new"
-    fresh.write_text(boot)
     # A service that dies here must not leave an empty marker.
-    fresh.replace(_marker(directory))
+    replace_file(_marker(directory), boot.encode())
 
 
 def mark_clean(run_dir: Path, monitor: str) -> None:

@@ -20,6 +20,7 @@ import time
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.files import replace_file
 from clussvc.resources.monitor.failsafe.dirty_marker import dirty_monitors
 
 SEND_DELAYS_S: Final = (0.0, 0.01, 0.04)
@@ -36,11 +37,9 @@ _FILE = "will.json"
 def write_will(run_dir: Path, datagram: bytes, targets: tuple[tuple[str, int], ...]) -> None:
     """Store the datagram to send to these addresses and ports when the service is dead. Raises OSError."""
     run_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
-    fresh = run_dir / f"{_FILE}.new"
-    with open(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w", encoding="ascii") as file:
-        json.dump({"datagram": datagram.hex(), "targets": targets}, file)
+    will = json.dumps({"datagram": datagram.hex(), "targets": targets})
     # A service that dies here leaves the old will or the new one, never a partial one.
-    fresh.replace(run_dir / _FILE)
+    replace_file(run_dir / _FILE, will.encode(), mode=0o600)
 
 
 class ParentService:

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import contextlib
 import json
-import os
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
+from clussvc.linux.files import replace_file
 from clussvc.model.ids import ResourceId
 
 
@@ -38,9 +38,7 @@ class UndoLog:
         """Store a record, replacing the resource's previous one."""
         path = self._path(record.resource)
         text = json.dumps({"resource": record.resource, "type": record.type, "made": dict(record.made)})
-        scratch = path.with_suffix(".new")
-        scratch.write_text(text, encoding="utf-8")
-        os.replace(scratch, path)
+        replace_file(path, text.encode())
 
     def read(self, resource: ResourceId) -> UndoRecord | None:
         """Return the record of a resource, or None."""

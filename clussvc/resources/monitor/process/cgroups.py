@@ -29,6 +29,7 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote
 
+from clussvc.linux.files import replace_file
 from clussvc.linux.process.cgroups import ControlGroup, own_group
 from clussvc.linux.process.tree import KILL_ROUND_MS, RESOURCE_MARKER, marker_of
 from clussvc.model.errors import ClusterError
@@ -193,9 +194,7 @@ class MonitorCgroups:
         if not groups:
             self._file.unlink(missing_ok=True)
             return
-        fresh = self._file.with_suffix(".new")
-        fresh.write_text("".join(f"{group.path}\n" for group in groups))
-        fresh.replace(self._file)
+        replace_file(self._file, "".join(f"{group.path}\n" for group in groups).encode())
 
 
 def _kill(group: ControlGroup) -> None:

@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.files import replace_file
 from clussvc.linux.process.tree import started_at
 
 _BOOT_ID: Final = Path("/proc/sys/kernel/random/boot_id")
@@ -49,6 +50,4 @@ class EscapedPids:
             self._file.unlink(missing_ok=True)
             return
         lines = [_BOOT_ID.read_text().strip(), *(f"{pid} {started}" for pid, started in found.items())]
-        fresh = self._file.with_suffix(".new")
-        fresh.write_text("\n".join(lines) + "\n")
-        fresh.replace(self._file)
+        replace_file(self._file, ("\n".join(lines) + "\n").encode())

@@ -22,8 +22,8 @@ from typing import Any, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.monitor import handle
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.resources.types import config_check
 from clussvc.resources.types.base import STILL_RUNNING, Finished, Resource, ResourceType, text_property
 from clussvc.resources.types.service import systemctl
 from clussvc.resources.types.service.init_script import InitScript, check_installed
@@ -187,7 +187,7 @@ def _run(words: Sequence[str], limit_ms: int) -> Finished:
                 "command-stuck", f"{words[0]} did not end within {limit_ms} ms", retryable=True
             ) from error
         output.seek(0)
-        return handle.CommandResult(
+        return config_check.Finished(
             status=done.returncode, output=output.read(OUTPUT_MAX).decode(errors="replace").strip()
         )
 

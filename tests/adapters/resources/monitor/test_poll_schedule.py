@@ -71,7 +71,7 @@ def test_watching_again_does_not_delay_polls() -> None:
 
 
 class Dates:
-    """The time of day, for the scheduler and for the library beneath it, as somebody sets it."""
+    """A wall clock that the test can set, as seen by the scheduler and by APScheduler."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.moved_s = 0.0
@@ -83,7 +83,8 @@ class Dates:
                 return datetime.fromtimestamp(real() + dates.moved_s, tz)
 
         monkeypatch.setattr("clussvc.resources.monitor.interval_scheduler.time.time", lambda: real() + dates.moved_s)
-        monkeypatch.setattr("apscheduler.schedulers.base.datetime", Moved)
+        monkeypatch.setattr("apscheduler.triggers.interval.datetime", Moved)
+        monkeypatch.setattr("clussvc.resources.monitor.interval_scheduler.datetime", Moved)
 
 
 @pytest.mark.parametrize("moved_s", [-3600, 3600, -50 * YEAR_S, 50 * YEAR_S])
@@ -117,7 +118,7 @@ def test_polls_of_many_resources_are_batched() -> None:
         resources = [ResourceId(f"r{number}") for number in range(500)]
         for resource in resources:
             polls.schedule.watch(resource, 5_000, 0)
-        assert 1 == len(polls.schedule._scheduler.get_jobs())
+        assert 1 == len(polls.schedule._scheduler._jobs)
         (round_,) = polls.schedule._rounds.values()
         for _ in range(TICKS_MAX):
             polls.schedule._tick(round_)
@@ -127,6 +128,6 @@ def test_polls_of_many_resources_are_batched() -> None:
         assert max(polls.beats) < 3 * len(resources) / TICKS_MAX, "they are spread"
         for resource in resources:
             polls.schedule.forget(resource)
-        assert [] == polls.schedule._scheduler.get_jobs()
+        assert not polls.schedule._scheduler._jobs
     finally:
         polls.schedule.stop()

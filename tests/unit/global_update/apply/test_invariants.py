@@ -6,6 +6,7 @@ are accepted and many are stale.
 
 from __future__ import annotations
 
+import graphlib
 from collections.abc import Callable
 from dataclasses import replace
 
@@ -112,7 +113,7 @@ from clussvc.model.settings import FAILOVER_HISTORY_MAX, JOIN_TOKENS_MAX, RECENT
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.wording import plain_wording
 from clussvc.resources.checkpoints import checkpoint_id
-from clussvc.resources.dependency import graph_of, online_waves
+from clussvc.resources.dependency import graph_of
 from tests.unit.global_update.world import CORE, SECRET, SQL, WEB, parallel_nodes, resource, three_nodes
 
 BASE = three_nodes().do(resource(ResourceId("r4"), SQL), resource(ResourceId("r5"), SQL)).config
@@ -395,7 +396,7 @@ def check_configuration(config: Config) -> None:
         assert each.group in config.groups
         assert all(config.resources[provider].group == each.group for provider in each.depends_on)
         assert all(node in config.nodes for node in each.possible_owners or ())
-    online_waves(graph_of(config.resources.values()))
+    graphlib.TopologicalSorter(graph_of(config.resources.values())).prepare()  # Raises if there is a cycle.
     for kind in (config.nodes, config.groups, config.resources):
         names = [thing.name.casefold() for thing in kind.values()]
         assert len(names) == len(set(names))
