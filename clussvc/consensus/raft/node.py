@@ -521,7 +521,7 @@ class RaftNode:
     def _check_members(self) -> None:
         mine, theirs = self._members.current() - {self._node_id}, self._guard.all_others
         if mine != theirs:
-            raise RaftFatal(f"the library counts {sorted(theirs)} as other members, the log says {sorted(mine)}")
+            raise RaftFatal(f"the library has the other members {sorted(theirs)}, but the log has {sorted(mine)}")
 
     # --- State machine, snapshots and fatal errors --------------------------------------------------------------------
 

@@ -1,4 +1,4 @@
-"""A probe asks a node whether the service of a resource is active there although the cluster did not start it."""
+"""Probes: check whether a resource's service is active on a node although the cluster did not start it."""
 
 from __future__ import annotations
 
@@ -20,7 +20,9 @@ class Evidence(Enum):
     CERTAIN = "certain"
     """The service is active on this node."""
     REPORTED = "reported"
-    """A check says so, but it might say so anywhere. It counts only if as many nodes give the opposite answer."""
+    """A check reports the service as active, but might do so on any node. It counts only if as many nodes report the
+    opposite.
+    """
     CLAIMED = "claimed"
     """The kernel reports a device as busy, but its user is not visible. Nodes that share a kernel all report that."""
     SIMILAR = "similar"
@@ -47,7 +49,7 @@ class ResourceProbe:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Activity:
-    """What a probe has found on one node."""
+    """The result of a probe on one node."""
 
     text: str
     """A clause such as "/dev/sdb is mounted at /mnt"."""

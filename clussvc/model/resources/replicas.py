@@ -48,7 +48,7 @@ class WalPosition:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WalHistory:
-    """What the cluster has recorded about a replicated database. It needs functional level 2."""
+    """The recorded WAL position and timelines of a replicated database. It needs functional level 2."""
 
     position: WalPosition | None = None
     """Every in-sync node has reached it, and a node is promoted only if its data contain it."""

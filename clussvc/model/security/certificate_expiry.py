@@ -16,5 +16,7 @@ def has_expired(end_ms: int, clocks_ms: Sequence[int], nodes: int) -> bool:
 
 
 def issue_time_ms(clocks_ms: Sequence[int]) -> int:
-    """The median of the clocks. Of two it is the later one: a certificate that ends late locks nobody out."""
+    """Return the median of the clocks. Of two, it is the later one, because a certificate that expires late locks no
+    one out.
+    """
     return sorted(clocks_ms)[len(clocks_ms) // 2]

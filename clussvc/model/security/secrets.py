@@ -16,7 +16,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.settings import PROPERTY_BYTES_MAX
 
 MASK: Final = "***"
-"""What is shown in place of a secret."""
+"""The text shown in place of a secret."""
 SECRET_PROPERTIES: Final = "SecretProperties"  # noqa: S105
 """The common property that lists the private properties which the user has marked as secret."""
 

@@ -45,7 +45,7 @@ _HOST: Final = r"(?P<host>[\w.-]+|\[[0-9A-Fa-f:.]+\])(?::(?P<port>[0-9]{1,5}))?"
 
 
 def event_patterns(text: str) -> list[str]:
-    """The words of NotifyEvents."""
+    """Split NotifyEvents into its patterns."""
     return re.findall(r"[^\s,;]+", text.casefold())
 
 

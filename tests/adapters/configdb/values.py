@@ -78,7 +78,7 @@ def every_field(cls: type[Any], **given: st.SearchStrategy[Any]) -> st.SearchStr
 
 _BY_TYPE["tuple[Interface, ...]"] = st.lists(every_field(Interface), max_size=2).map(tuple)
 _BY_TYPE["tuple[ReplicaStatus, ...]"] = st.lists(every_field(ReplicaStatus), max_size=2).map(tuple)
-_BY_TYPE["History | None"] = st.none() | st.builds(
+_BY_TYPE["WalHistory | None"] = st.none() | st.builds(
     WalHistory, position=every_field(WalPosition), allotted=st.integers(0, 9)
 )
 

@@ -161,7 +161,7 @@ class Follower:
     def send_reply(self, peer: int, message: Mapping[str, Any]) -> None:
         """Rewrite and send the library's reply to the current append."""
         context = self._reply
-        assert context is not None, "the library answered an append that nobody sent"
+        assert context is not None, "the library replied to an append that was never delivered"
         next_index, success, reset = message["next_node_idx"], message["success"], message["reset"]
         if success and context.verified is not None:
             next_index = context.verified + 1

@@ -13,7 +13,7 @@ from tests.unit.groups.samples import cluster, node
 DISK = Quorum(kind=QuorumKind.DISK, device="/dev/sdb", disk="0" * 15 + "1", sectors=25_600, generation=3, hold_ms=5_000)
 
 
-def test_the_listed_nodes_are_the_voters_and_nobody_is_declared_down() -> None:
+def test_listed_nodes_become_the_voters_and_no_node_is_declared_down() -> None:
     before = cluster(node(1), node(2), node(3), node(4), node(5))
     after = with_forced_quorum(before, voters=frozenset({NodeId(1), NodeId(4)}), generation=1_800_000_000)
     assert after.voters == {1, 4}
