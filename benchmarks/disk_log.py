@@ -151,7 +151,7 @@ def measure(place: str, entries: int) -> dict[str, Any]:
             state_machine=_State(),
             index=0,
             send=lambda node, frame: None,
-            tell=lambda news: held.set() if isinstance(news, DiskLeaseRenewed) else None,
+            notify=lambda news: held.set() if isinstance(news, DiskLeaseRenewed) else None,
             on_leader_changed=lambda leader, leads: None,
             on_fatal=lambda error: print(f"the log failed: {error}"),
         )

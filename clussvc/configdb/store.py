@@ -527,13 +527,13 @@ def _assign_positions(objects: Mapping[Any, Any], before: Mapping[Any, int]) -> 
     positions: dict[Any, int] = {}
     last, free = -1, max(before.values(), default=-1) + 1
     for key in objects:
-        place = before.get(key)
-        if place is None:
-            place, free = free, free + 1
-        if place <= last:
+        position = before.get(key)
+        if position is None:
+            position, free = free, free + 1
+        if position <= last:
             positions = {each: number for number, each in enumerate(objects, start=free)}
             return positions, [each for each in objects if each in before]
-        positions[key] = last = place
+        positions[key] = last = position
     return positions, []
 
 

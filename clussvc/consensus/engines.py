@@ -145,10 +145,10 @@ class RaftEngine:
 
     kind = FrameKind.RAFT
 
-    def __init__(self, raft: RaftThread, leader_changed: LeaderChanged, forgotten: Callable[[], str]) -> None:
-        """``forgotten`` returns why this node counts as reverted, or an empty string."""
+    def __init__(self, raft: RaftThread, leader_changed: LeaderChanged, revert_reason: Callable[[], str]) -> None:
+        """``revert_reason`` returns why this node counts as reverted, or an empty string."""
         self._raft = raft
-        self._revert_reason = forgotten
+        self._revert_reason = revert_reason
         self._leader_changed = leader_changed
         self.start, self.stop = raft.start, raft.stop
         self.receive, self.propose = raft.receive, raft.propose

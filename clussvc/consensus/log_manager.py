@@ -69,17 +69,17 @@ class LogManager:
         quorum: Quorum,
         *,
         cluster_id: str,
-        makers: LogFactory,
+        factory: LogFactory,
         send: Callable[[int, FrameKind, bytes], None],
-        tell: Callable[[PeerOnOldLog | QuorumChangeReceived], None],
+        notify: Callable[[PeerOnOldLog | QuorumChangeReceived], None],
         die: Callable[[str], None],
     ) -> None:
         self._engine: LogEngine | None = engine
         self._quorum = quorum
         self._cluster_id = cluster_id
-        self._factory = makers
+        self._factory = factory
         self._send = send
-        self._notify = tell
+        self._notify = notify
         self._die = die
         self._lock = threading.RLock()
         self._former: tuple[int, LogEngine] | None = None
@@ -281,8 +281,8 @@ class LogManager:
                 return
         else:
             data = codec.encode_config(action.config)
-        for piece in split_state(generation=quorum.generation, index=index, snapshot=replicated, data=data):
-            self._send_message(action.node, piece)
+        for chunk in split_state(generation=quorum.generation, index=index, snapshot=replicated, data=data):
+            self._send_message(action.node, chunk)
 
     def peer_connected(self, node: int) -> None:
         """Handle a new transport connection to a node."""

@@ -25,19 +25,19 @@ class ReplicatedState:
 
     def __init__(
         self,
-        tell: Callable[[Committed | ConfigInstalled], None],
+        notify: Callable[[Committed | ConfigInstalled], None],
         config: Config | None = None,
         *,
         generation: int = 0,
-        life: tuple[int, int] = (0, 0),
+        node_and_boot: tuple[int, int] = (0, 0),
     ) -> None:
         """Create the state machine for the log of quorum ``generation``.
 
-        ``config`` is the initial state for a log that stores none itself. ``life`` is this node's number and boot
-        counter.
+        ``config`` is the initial state for a log that stores none itself.
+        ``node_and_boot`` is this node's number and boot counter.
         """
-        self._node_and_boot = life
-        self._notify = tell
+        self._node_and_boot = node_and_boot
+        self._notify = notify
         self._config = config
         self._generation = generation
         self.malformed = 0

@@ -39,7 +39,7 @@ def with_audit_details(before: Config, after: Config, records: Sequence[Record],
     if changes and not records:
         # The update produced no event, but a restore must be able to find the change.
         one = changes[0]
-        records = event_records(f"{one.kind}.changed", f"{one.object} was changed.", kind=one.kind, thing=one.object)
+        records = event_records(f"{one.kind}.changed", f"{one.object} was changed.", kind=one.kind, subject=one.object)
     if not records:
         return ()
     first, *others = records
@@ -107,8 +107,8 @@ def _of_object(
             if then != now:
                 yield _value_change(kind, named.name, known.name, display_value(known, then), display_value(known, now))
         return
-    both = [{} if thing is None else values_of(config, thing) for config, thing in (old, new)]
-    secrets = {PRIVATE + name for config, thing in (old, new) if thing for name in wholly_secret(config, thing)}
+    both = [{} if obj is None else values_of(config, obj) for config, obj in (old, new)]
+    secrets = {PRIVATE + name for config, obj in (old, new) if obj for name in wholly_secret(config, obj)}
     for each in dict.fromkeys((*both[0], *both[1])):
         if both[0].get(each) != both[1].get(each):
             yield _value_change(kind, named.name, each, both[0].get(each), both[1].get(each), secret=each in secrets)

@@ -73,9 +73,9 @@ def resource_instances(config: Config, resource: Resource) -> list[Resource]:
     """Return the resource's counterpart in each instance of its parallel group, by number. Empty for other groups."""
     found = []
     for instance in config.instances_of(resource.group):
-        copy = config.resources.get(ResourceId(f"{resource.id}{INSTANCE_SIGN}{instance.instance}"))
-        if copy is not None:
-            found.append(copy)
+        counterpart = config.resources.get(ResourceId(f"{resource.id}{INSTANCE_SIGN}{instance.instance}"))
+        if counterpart is not None:
+            found.append(counterpart)
     return found
 
 
@@ -98,20 +98,20 @@ def primary_resources_of(config: Config, parent: Resource) -> Iterator[tuple[Res
                 yield each, leads[each.type]
 
 
-def primary_resource_of(config: Config, copy: Resource) -> Resource | None:
+def primary_resource_of(config: Config, counterpart: Resource) -> Resource | None:
     """Return the primary resource that manages this replica, or None if there is none or this is not a replica."""
-    if copy.instance_of is None:
+    if counterpart.instance_of is None:
         return None
-    return next((each for each, _ in primary_resources_of(config, config.resources[copy.instance_of])), None)
+    return next((each for each, _ in primary_resources_of(config, config.resources[counterpart.instance_of])), None)
 
 
-def check_no_instance(config: Config, thing: Group | Resource) -> Report | None:
+def check_no_instance(config: Config, obj: Group | Resource) -> Report | None:
     """Return the refusal to change an instance directly, or None if the object is not an instance."""
-    if thing.instance_of is None:
+    if obj.instance_of is None:
         return None
-    if isinstance(thing, Group):
-        return instance_read_only("group", thing.name, config.groups[GroupId(thing.instance_of)].name)
-    return instance_read_only("resource", thing.name, config.resources[ResourceId(thing.instance_of)].name)
+    if isinstance(obj, Group):
+        return instance_read_only("group", obj.name, config.groups[GroupId(obj.instance_of)].name)
+    return instance_read_only("resource", obj.name, config.resources[ResourceId(obj.instance_of)].name)
 
 
 def check_not_reserved(config: Config, kind: str, name: str, identifier: str = "") -> Report | None:
@@ -214,7 +214,7 @@ def _add(config: Config, parent: Group, present: list[Group], count: int) -> tup
     for instance in added:
         message = f"Instance {instance.name} of group {parent.name} was added."
         because = f"{parent.name} should run on {len(present) + count} nodes"
-        records += event_records("group.instance_added", message, kind="group", thing=instance.name, because=because)
+        records += event_records("group.instance_added", message, kind="group", subject=instance.name, because=because)
     return with_groups(config, added), records
 
 
@@ -245,7 +245,9 @@ def _remove(config: Config, parent: Group, present: list[Group], count: int) -> 
     for each in chosen:
         if each.id in gone:
             message = f"Instance {each.name} of group {parent.name} was removed."
-            records += event_records("group.instance_removed", message, kind="group", thing=each.name, because=because)
+            records += event_records(
+                "group.instance_removed", message, kind="group", subject=each.name, because=because
+            )
     config = replace(
         config,
         groups={known: each for known, each in config.groups.items() if known not in gone},
@@ -264,7 +266,7 @@ def _inherit(config: Config, parent: Group, resources: list[Resource]) -> Config
     longer has.
     """
     groups: list[Group] = []
-    copies: list[Resource] = []
+    inherited: list[Resource] = []
     lost: set[ResourceId] = set()
     for instance in config.instances_of(parent.id):
         number = instance.instance
@@ -278,8 +280,8 @@ def _inherit(config: Config, parent: Group, resources: list[Resource]) -> Config
             copied = replace(copied, failover=None)
         if copied != instance:
             groups.append(copied)
-        copies += [each for each in made if each != config.resources.get(each.id)]
-    config = with_resources(with_groups(config, groups), copies)
+        inherited += [each for each in made if each != config.resources.get(each.id)]
+    config = with_resources(with_groups(config, groups), inherited)
     if not lost:
         return config
     return replace(config, resources={known: each for known, each in config.resources.items() if known not in lost})

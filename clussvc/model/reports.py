@@ -109,7 +109,7 @@ def type_missing(group: str, node: str, resource: str, type_name: str) -> Report
     )
 
 
-def claimed_twice(resource: str, kind: str, thing: str, other: str, *, shared: bool = False) -> Report:
+def claimed_twice(resource: str, kind: str, item: str, other: str, *, shared: bool = False) -> Report:
     """An address, disk, name or port is already in use. ``shared`` means that one user has it on several
     nodes at once.
     """
@@ -117,7 +117,7 @@ def claimed_twice(resource: str, kind: str, thing: str, other: str, *, shared: b
     return Report(
         code=f"{kind}-in-use",
         status=5057,
-        message=f"Resource {resource!r} cannot have the {kind} {thing}: it belongs to {other}.{why} Choose"
+        message=f"Resource {resource!r} cannot have the {kind} {item}: it belongs to {other}.{why} Choose"
         f" another {kind} for one of them. Nothing was changed.",
     )
 

@@ -399,11 +399,11 @@ class ClusterService(Runtime):
             self._log_storage.open_first(stored, quorum, self._lost_log),
             quorum,
             cluster_id=self._node_config.cluster_id,
-            makers=LogFactory(
+            factory=LogFactory(
                 begin=self._begin_log, discard=self._log_storage.discard, snapshot=self._log_storage.snapshot
             ),
             send=lambda node, kind, payload: _ignore(self._streams.send(node, kind, payload)),
-            tell=self._inbox.put,
+            notify=self._inbox.put,
             die=self.die,
         )
 

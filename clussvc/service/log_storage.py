@@ -197,14 +197,14 @@ class LogStorage:
             node_id=file.node_id,
             cluster_id=file.cluster_id,
             members=members,
-            folder=folder,
+            directory=folder,
             first_boot=first_boot,
             joining=joining,
             begun=begun,
-            past=PriorProgress(applied=applied, reverted=bool(rollback.reverted_reason)),
-            on_past=keep_past,
+            prior=PriorProgress(applied=applied, reverted=bool(rollback.reverted_reason)),
+            on_progress=keep_past,
             state_machine=ReplicatedState(
-                context.notify, generation=generation, life=(NodeId(file.node_id), self._boot)
+                context.notify, generation=generation, node_and_boot=(NodeId(file.node_id), self._boot)
             ),
             settings=settings,
             send=lambda node, frame: context.send(generation, FrameKind.RAFT, node, frame),
@@ -228,7 +228,7 @@ class LogStorage:
             state_machine=ReplicatedState(context.notify, config, generation=generation),
             index=index,
             send=lambda node, frame: context.send(generation, FrameKind.DISK_LOG, node, frame),
-            tell=lambda event: context.notify(FromLog(generation=generation, event=event)),
+            notify=lambda event: context.notify(FromLog(generation=generation, event=event)),
             on_leader_changed=lambda leader, leads: self._leader_changed(generation, leader, leads, frozenset()),
             on_fatal=context.failed,
             reset_log=reset_log,

@@ -86,7 +86,7 @@ class DiskLogThread:
         state_machine: DiskStateMachine,
         index: int,
         send: Callable[[int, bytes], None],
-        tell: Callable[[DiskEvent], None],
+        notify: Callable[[DiskEvent], None],
         on_leader_changed: Callable[[int | None, bool], None],
         on_fatal: Callable[[Exception], None],
         born_ms: int | None = None,
@@ -98,7 +98,7 @@ class DiskLogThread:
         """
         self._node = node_id
         self._send_frame = send
-        self._notify = tell
+        self._notify = notify
         self._on_leader_changed = on_leader_changed
         self._on_fatal = on_fatal
         self._log = QuorumDiskLog(
@@ -208,14 +208,14 @@ class DiskLogThread:
     def propose(self, command: bytes, timeout_s: float, done: Done) -> None:
         """Propose a command. ``done`` may run before this method returns."""
 
-        def tell(fate: CommandResult, detail: str) -> None:
+        def notify(fate: CommandResult, detail: str) -> None:
             done(Outcome(kind=_KINDS[fate], detail=detail))
 
         def propose(now_ms: int) -> None:
-            self._log.propose(command, timeout_ms=int(timeout_s * 1000), done=tell, now_ms=now_ms)
+            self._log.propose(command, timeout_ms=int(timeout_s * 1000), done=notify, now_ms=now_ms)
 
         if not self._enqueue(propose, at_once=True):
-            tell(CommandResult.NOT_APPLIED, "this node's replicated log is overloaded or has stopped")
+            notify(CommandResult.NOT_APPLIED, "this node's replicated log is overloaded or has stopped")
 
     @property
     def leader(self) -> int | None:

@@ -26,7 +26,7 @@ from clussvc.quorum.disk.messages import (
     SnapshotChunk,
 )
 
-IMAGE_PIECES_MAX: Final = 1_024
+IMAGE_CHUNKS_MAX: Final = 1_024
 _MARK, _SLOT = "mark:", "slot"
 
 _LAYOUTS: Final[tuple[tuple[type[Any], type[Any]], ...]] = (
@@ -91,10 +91,10 @@ def _from_fields(number: int, fields: tuple[Any, ...]) -> LogMessage:
     if cls is Entries:
         return Entries(epoch=fields[0], first_index=fields[1], commands=fields[2])
     if cls is SnapshotChunk:
-        epoch, index, piece, total, data = fields
-        if not piece < total <= IMAGE_PIECES_MAX:
-            raise ValueError(f"piece {piece} of {total}")
-        return SnapshotChunk(epoch=epoch, index=index, number=piece, total=total, data=data)
+        epoch, index, chunk, total, data = fields
+        if not chunk < total <= IMAGE_CHUNKS_MAX:
+            raise ValueError(f"piece {chunk} of {total}")
+        return SnapshotChunk(epoch=epoch, index=index, number=chunk, total=total, data=data)
     if cls is Forward:
         return Forward(boot=fields[0], request=fields[1], command=fields[2])
     boot, request, fate, index, detail = fields

@@ -107,7 +107,7 @@ class RaftNode:
         node_id: int,
         cluster_id: str,
         members: frozenset[int],
-        folder: Path,
+        directory: Path,
         first_boot: bool,
         state_machine: StateMachine,
         settings: RaftSettings,
@@ -118,10 +118,10 @@ class RaftNode:
         joining: bool = False,
         begun: bool = False,
         storage: Storage | None = None,
-        past: PriorProgress = NO_PRIOR_PROGRESS,
+        prior: PriorProgress = NO_PRIOR_PROGRESS,
         wall_s: Callable[[], float] = lambda: 0.0,
     ) -> None:
-        """Open or create the journal in ``folder``, and restore the snapshot next to it.
+        """Open or create the journal in ``directory``, and restore the snapshot next to it.
 
         ``begun`` means that this node has never taken part in this log and starts from :func:`initial_snapshot`.
         ``members`` and ``joining`` are used only at the first boot and are then stored. For a new cluster, ``members``
@@ -142,7 +142,7 @@ class RaftNode:
         self._now_s = now_s
         self._on_fatal = on_fatal
         self._storage = storage if storage is not None else DiskStorage()
-        self._snapshot_path = folder / SNAPSHOT_NAME
+        self._snapshot_path = directory / SNAPSHOT_NAME
         self._failure = FatalErrorLatch()
         self._closed = self._replaying = False
         self._applied = self._snapshots_written = self._snapshots_installed = 0
@@ -152,34 +152,34 @@ class RaftNode:
         self._fallback_from_s = float("inf")
         """When the leader's step-down timeout switches to the changed times."""
         self._inbox = FrameQueue(frames_max=settings.inbox_frames_max, bytes_max=settings.inbox_bytes_max)
-        snapshot = self._open_journal(folder, members, first_boot=first_boot, joining=joining, begun=begun)
+        snapshot = self._open_journal(directory, members, first_boot=first_boot, joining=joining, begun=begun)
         self._context = NodeContext(now_s=now_s, rng=rng, journal=self._journal)
         try:
             reconcile(self._journal, snapshot, self._snapshot_path)
             base = self._journal.identity.members if snapshot is None else snapshot.members
             self._members = RaftMembers(self._journal, frozenset(base), self._failure, now_s)
-            self._guard = self._make_guard(send, rng, wall_s, past, snapshot)
-            self._raft = self._start_library(folder, snapshot)
+            self._guard = self._make_guard(send, rng, wall_s, prior, snapshot)
+            self._raft = self._start_library(directory, snapshot)
         except BaseException:
             self._journal.close()
             raise
         self._proposals.attach(self._guard, self._raft)
 
     def _open_journal(
-        self, folder: Path, members: frozenset[int], *, first_boot: bool, joining: bool, begun: bool
+        self, directory: Path, members: frozenset[int], *, first_boot: bool, joining: bool, begun: bool
     ) -> Snapshot | None:
         """Open the journal and return the snapshot stored next to it, if any."""
-        folder.mkdir(parents=True, exist_ok=True)
+        directory.mkdir(parents=True, exist_ok=True)
         identity = JournalIdentity(
             cluster_id=self._cluster_id, node_id=self._node_id, members=tuple(sorted(members)), joining=joining
         )
         snapshot = self._stored_snapshot()
-        if snapshot is not None and first_boot and not begun and self._storage.read(folder / JOURNAL_NAME) is None:
+        if snapshot is not None and first_boot and not begun and self._storage.read(directory / JOURNAL_NAME) is None:
             raise ClusterError(
                 "folder-not-empty",
-                f"{self._snapshot_path} exists without a journal. A new node needs an empty directory {folder}.",
+                f"{self._snapshot_path} exists without a journal. A new node needs an empty directory {directory}.",
             )
-        self._journal = Journal(folder / JOURNAL_NAME, identity, self._storage, create=first_boot)
+        self._journal = Journal(directory / JOURNAL_NAME, identity, self._storage, create=first_boot)
         return snapshot
 
     def _make_guard(
@@ -187,7 +187,7 @@ class RaftNode:
         send: Callable[[int, bytes], None],
         rng: random.Random,
         wall_s: Callable[[], float],
-        past: PriorProgress,
+        prior: PriorProgress,
         snapshot: Snapshot | None,
     ) -> Guard:
         return Guard(
@@ -203,12 +203,12 @@ class RaftNode:
             on_reminder=self._reminded,
             joining=self._journal.identity.joining,
             # The only member of a log has acknowledged nothing to other nodes.
-            has_forgotten=past.reverted and self._members.current() != {self._node_id},
+            reverted=prior.reverted and self._members.current() != {self._node_id},
             wall_s=wall_s,
-            seen=self._index_of_command(past.applied, snapshot),
+            seen=self._index_of_command(prior.applied, snapshot),
         )
 
-    def _start_library(self, folder: Path, snapshot: Snapshot | None) -> Any:
+    def _start_library(self, directory: Path, snapshot: Snapshot | None) -> Any:
         settings = self._settings
         configuration = self._library_settings = SyncObjConf(
             autoTick=False,
@@ -224,7 +224,7 @@ class RaftNode:
             logCompactionBatchSize=65_536,
             logCompactionSplit=False,
             useFork=False,
-            journalFile=str(folder / JOURNAL_NAME),
+            journalFile=str(directory / JOURNAL_NAME),
             fullDumpFile=str(self._snapshot_path),
             serializer=self._write_snapshot,
             deserializer=self._load_snapshot,
@@ -233,9 +233,9 @@ class RaftNode:
             password=None,
         )
         with node_context(self._context):
-            return self._first_tick(folder, snapshot, configuration)
+            return self._first_tick(directory, snapshot, configuration)
 
-    def _first_tick(self, folder: Path, snapshot: Snapshot | None, configuration: SyncObjConf) -> Any:
+    def _first_tick(self, directory: Path, snapshot: Snapshot | None, configuration: SyncObjConf) -> Any:
         """Create the library node and run its first tick, which restores the snapshot. Nothing may be received before
         this.
         """
@@ -258,7 +258,7 @@ class RaftNode:
         try:
             raft.doTick(0)
         except RaftFatal as error:
-            raise ClusterError("log-unusable", f"The replicated log in {folder} cannot be used: {error}") from error
+            raise ClusterError("log-unusable", f"The replicated log in {directory} cannot be used: {error}") from error
         finally:
             self._replaying = False
         # A single member becomes the leader, commits and applies the entries after the snapshot in the same tick.

@@ -45,7 +45,7 @@ class RaftThread:
         node_id: int,
         cluster_id: str,
         members: frozenset[int],
-        folder: Path,
+        directory: Path,
         first_boot: bool,
         state_machine: StateMachine,
         settings: RaftSettings,
@@ -55,18 +55,18 @@ class RaftThread:
         joining: bool = False,
         begun: bool = False,
         storage: Storage | None = None,
-        past: PriorProgress = NO_PRIOR_PROGRESS,
-        on_past: Callable[[RaftPosition, bool], None] = lambda reached, has_forgotten: None,
+        prior: PriorProgress = NO_PRIOR_PROGRESS,
+        on_progress: Callable[[RaftPosition, bool], None] = lambda reached, has_forgotten: None,
     ) -> None:
         """See :class:`RaftNode`. The state is restored on the caller's thread, so that errors are raised immediately.
 
-        ``on_past`` is called with the node's position and whether it is reverted, whenever either changes.
+        ``on_progress`` is called with the node's position and whether it is reverted, whenever either changes.
         """
         self._node = RaftNode(
             node_id=node_id,
             cluster_id=cluster_id,
             members=members,
-            folder=folder,
+            directory=directory,
             first_boot=first_boot,
             state_machine=state_machine,
             settings=settings,
@@ -77,11 +77,11 @@ class RaftThread:
             joining=joining,
             begun=begun,
             storage=storage,
-            past=past,
+            prior=prior,
             wall_s=time.time,
         )
         self._settings = settings
-        self._on_progress = on_past
+        self._on_progress = on_progress
         self._reported_progress: tuple[RaftPosition, bool] | None = None
         self._on_leader_changed = on_leader_changed
         self._reported_leader: tuple[int | None, bool] = (None, False)
@@ -245,10 +245,10 @@ class RaftThread:
                 self._node.receive(sender, frame)
             self._node.step()
             self._view = _View(self._node)
-            past = self._node.reached, self._node.reverted
-            if past != self._reported_progress:
-                self._reported_progress = past
-                self._on_progress(*past)
+            prior = self._node.reached, self._node.reverted
+            if prior != self._reported_progress:
+                self._reported_progress = prior
+                self._on_progress(*prior)
             self._report_leader()
 
     def _next_step_s(self) -> float:

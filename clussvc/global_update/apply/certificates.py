@@ -66,11 +66,11 @@ def record_audit(config: Config, update: RecordAudit) -> Result:
     node = config.node_name(update.node)
     name = f"audit.{update.action}"
     events = event_records(
-        name, update.message, kind="cluster", thing=config.name, because="", severity=severity, node=node
+        name, update.message, kind="cluster", subject=config.name, because="", severity=severity, node=node
     )
     return Accepted(config=config, records=events)
 
 
 def _accepted(config: Config, after: tuple[Certificate, ...], message: str) -> Accepted:
-    events = event_records("cluster.certificate", message, kind="cluster", thing=config.name)
+    events = event_records("cluster.certificate", message, kind="cluster", subject=config.name)
     return Accepted(config=replace(config, certificates=after), records=events)

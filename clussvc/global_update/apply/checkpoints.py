@@ -59,7 +59,7 @@ def set_checkpoints(config: Config, update: SetCheckpoints) -> Result:
     message = f"Checkpoints of resource {resource.name} were changed: {'; '.join(changes)}."
     return Accepted(
         config=replace(config, checkpoints=checkpoints),
-        records=event_records("resource.checkpoints", message[:1_000], kind="resource", thing=resource.name),
+        records=event_records("resource.checkpoints", message[:1_000], kind="resource", subject=resource.name),
     )
 
 

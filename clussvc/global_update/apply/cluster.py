@@ -104,7 +104,7 @@ def create_cluster(request: RequestId, update: CreateCluster) -> Result:
     return Accepted(
         config=with_types(config, update.types),
         records=event_records(
-            "cluster.formed", message, kind="cluster", thing=update.name, event_id=1061, node=update.node_name
+            "cluster.formed", message, kind="cluster", subject=update.name, event_id=1061, node=update.node_name
         ),
     )
 
@@ -116,7 +116,7 @@ def set_level(config: Config, update: SetLevel) -> Result:
     message = f"Cluster {config.name} is now at functional level {update.level}; older releases can no longer join it."
     return Accepted(
         config=with_types(replace(config, level=update.level), update.types),
-        records=event_records("cluster.level", message, kind="cluster", thing=config.name),
+        records=event_records("cluster.level", message, kind="cluster", subject=config.name),
     )
 
 
@@ -142,7 +142,7 @@ def set_cluster_properties(config: Config, update: SetClusterProperties) -> Resu
     names = ", ".join((*update.common, *update.private)) or "nothing"
     message = f"Properties of cluster {config.name} were set: {names}."
     return Accepted(
-        config=changed, records=event_records("cluster.properties", message, kind="cluster", thing=config.name)
+        config=changed, records=event_records("cluster.properties", message, kind="cluster", subject=config.name)
     )
 
 
@@ -172,7 +172,7 @@ def add_join_token(config: Config, update: AddJoinToken, at_ms: int) -> Result:
     message = f"A single-use join token was created for {audience}."
     return Accepted(
         config=replace(config, tokens=tokens),
-        records=event_records("cluster.token", message, kind="cluster", thing=config.name),
+        records=event_records("cluster.token", message, kind="cluster", subject=config.name),
     )
 
 
@@ -183,18 +183,18 @@ def rename(config: Config, update: Rename) -> Result:
         return bad or _renamed(replace(config, name=update.name), "cluster", config.name, update.name)
     if update.kind not in _FINDERS:
         return bad_argument(f"{update.kind!r} cannot be renamed; only a cluster or a {', '.join(_FINDERS)} can.")
-    thing = _FINDERS[update.kind](config, update.id)
-    if isinstance(thing, Report):
-        return thing
-    bad = check_new_name(config, update.kind, update.name, instead_of=thing.name)
-    if isinstance(thing, Group | Resource):
-        bad = bad or check_no_instance(config, thing) or check_not_reserved(config, update.kind, update.name)
-        parent = config.groups[thing.group] if isinstance(thing, Resource) else thing
+    obj = _FINDERS[update.kind](config, update.id)
+    if isinstance(obj, Report):
+        return obj
+    bad = check_new_name(config, update.kind, update.name, instead_of=obj.name)
+    if isinstance(obj, Group | Resource):
+        bad = bad or check_no_instance(config, obj) or check_not_reserved(config, update.kind, update.name)
+        parent = config.groups[obj.group] if isinstance(obj, Resource) else obj
         if parent.parallel or config.instances_of(parent.id):
-            bad = bad or check_instance_names_free(config, update.kind, update.name, thing.id)
+            bad = bad or check_instance_names_free(config, update.kind, update.name, obj.id)
     if bad is not None:
         return bad
-    changed = replace(thing, name=update.name)
+    changed = replace(obj, name=update.name)
     if isinstance(changed, Node):
         renamed = with_node(config, changed)
     elif isinstance(changed, Group):
@@ -207,12 +207,12 @@ def rename(config: Config, update: Rename) -> Result:
             for each, of in primary_resources_of(config, changed)
         ]
         renamed = with_resources(config, [*primaries, changed])
-    return _renamed(renamed, update.kind, thing.name, update.name)
+    return _renamed(renamed, update.kind, obj.name, update.name)
 
 
 def _renamed(config: Config, kind: str, old: str, new: str) -> Accepted:
     message = f"The {kind} {old} was renamed to {new}."
-    return Accepted(config=config, records=event_records(f"{kind}.renamed", message, kind=kind, thing=new))
+    return Accepted(config=config, records=event_records(f"{kind}.renamed", message, kind=kind, subject=new))
 
 
 def _node_of(config: Config, text: str) -> Node | Report:

@@ -42,7 +42,7 @@ def create_fence_device(config: Config, update: CreateFenceDevice) -> Result:
     message = f"Fence device {device.name} was created: {device.agent} can power off node {node.name}."
     return Accepted(
         config=_with_device(config, device),
-        records=event_records("fence.created", message, kind="fence", thing=device.name, node=node.name),
+        records=event_records("fence.created", message, kind="fence", subject=device.name, node=node.name),
     )
 
 
@@ -56,7 +56,7 @@ def delete_fence_device(config: Config, update: DeleteFenceDevice) -> Result:
     return Accepted(
         config=replace(config, fence_devices=left),
         records=event_records(
-            "fence.deleted", message, kind="fence", thing=device.name, node=config.node_name(device.node)
+            "fence.deleted", message, kind="fence", subject=device.name, node=config.node_name(device.node)
         ),
     )
 
@@ -74,7 +74,7 @@ def set_fence_device_properties(config: Config, update: SetFenceDeviceProperties
     return Accepted(
         config=_with_device(config, changed),
         records=event_records(
-            "fence.properties", message, kind="fence", thing=device.name, node=config.node_name(device.node)
+            "fence.properties", message, kind="fence", subject=device.name, node=config.node_name(device.node)
         ),
     )
 
@@ -93,7 +93,7 @@ def record_fencing(config: Config, update: RecordFencing) -> Result:
     return Accepted(
         config=config,
         records=event_records(
-            name, message, kind="node", thing=node, because=update.because, severity=severity, node=node
+            name, message, kind="node", subject=node, because=update.because, severity=severity, node=node
         ),
     )
 

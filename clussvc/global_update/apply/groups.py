@@ -83,7 +83,7 @@ def create_group(config: Config, update: CreateGroup) -> Result:
     group = Group(id=update.group, name=update.name, move=move, released_because="the group was created")
     return Accepted(
         config=with_groups(config, [group]),
-        records=event_records("group.created", f"Group {group.name} was created.", kind="group", thing=group.name),
+        records=event_records("group.created", f"Group {group.name} was created.", kind="group", subject=group.name),
     )
 
 
@@ -105,7 +105,7 @@ def delete_group(config: Config, update: DeleteGroup) -> Result:
         return group_not_empty(group.name, held)
     return Accepted(
         config=replace(config, groups={known: other for known, other in config.groups.items() if known != group.id}),
-        records=event_records("group.deleted", f"Group {group.name} was deleted.", kind="group", thing=group.name),
+        records=event_records("group.deleted", f"Group {group.name} was deleted.", kind="group", subject=group.name),
     )
 
 
@@ -146,7 +146,7 @@ def set_group_properties(config: Config, update: SetGroupProperties) -> Result:
     message = f"Properties of group {group.name} were set: {names}."
     return Accepted(
         config=with_groups(config, [changed, *updated_instances]),
-        records=event_records("group.properties", message, kind="group", thing=group.name),
+        records=event_records("group.properties", message, kind="group", subject=group.name),
     )
 
 
@@ -158,7 +158,9 @@ def _check_type_change(config: Config, group: Group, changed: Group) -> Report |
     if group.move is not None or any(each.move is not None for each in config.instances_of(group.id)):
         return group_type_in_use(group.name, wanted, "it is moving")
     resources = [*config.resources_of(group.id)]
-    resources += [copy for resource in resources for copy in resource_instances(config, resource)]
+    resources += [
+        instance_resource for resource in resources for instance_resource in resource_instances(config, resource)
+    ]
     for resource in resources:
         if resource.state is not ResourceState.OFFLINE or resource.persistent_state:
             state = "wanted online" if resource.persistent_state else resource.state.value
@@ -230,7 +232,7 @@ def set_preferred_owners(config: Config, update: SetPreferredOwners) -> Result:
     message = f"Preferred owners of group {group.name} are now {', '.join(names) or 'not set'}."
     return Accepted(
         config=with_groups(config, [replace(group, preferred_owners=update.nodes)]),
-        records=event_records("group.owners", message, kind="group", thing=group.name),
+        records=event_records("group.owners", message, kind="group", subject=group.name),
     )
 
 
@@ -259,7 +261,7 @@ def online_group(config: Config, update: OnlineGroup) -> Result:
     message = f"Group {group.name} was requested to come online{where}."
     return Accepted(
         config=with_resources(with_groups(config, [wanted]), resources),
-        records=event_records("group.wanted_online", message, kind="group", thing=group.name, event_id=1200),
+        records=event_records("group.wanted_online", message, kind="group", subject=group.name, event_id=1200),
     )
 
 
@@ -291,7 +293,7 @@ def _online_instances(config: Config, group: Group, update: OnlineGroup) -> Resu
             "group.wanted_online",
             f"Group {group.name} was requested to come online on {len(instances)} nodes.",
             kind="group",
-            thing=group.name,
+            subject=group.name,
             event_id=1200,
         ),
     )
@@ -335,7 +337,7 @@ def clear_failures(config: Config, update: ClearFailures) -> Result:
             "group.failures_cleared",
             f"The fail counts of group {group.name} were reset.",
             kind="group",
-            thing=group.name,
+            subject=group.name,
         ),
     )
 
@@ -359,7 +361,7 @@ def offline_group(config: Config, update: OfflineGroup) -> Result:
             "group.wanted_offline",
             f"Group {group.name} was requested to go offline.",
             kind="group",
-            thing=group.name,
+            subject=group.name,
             event_id=1203,
         ),
     )

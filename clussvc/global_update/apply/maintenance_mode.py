@@ -15,8 +15,8 @@ def set_maintenance_mode(config: Config, update: SetMaintenanceMode) -> Result:
 
     An expiry is ignored if the period was extended in the meantime. Refreshing the remaining time produces no event.
     """
-    before, thing = config.holds.get(update.key, 0), maintenance_target(config, update.key)
-    until_ms = update.until_ms if thing else 0
+    before, target = config.holds.get(update.key, 0), maintenance_target(config, update.key)
+    until_ms = update.until_ms if target else 0
     if (before == until_ms and not update.left_ms) or update.expired_ms not in (0, before):
         return Accepted(config=config)
     holds = {key: end for key, end in sorted({**config.holds, update.key: until_ms}.items()) if end}
@@ -24,13 +24,15 @@ def set_maintenance_mode(config: Config, update: SetMaintenanceMode) -> Result:
         key: ms for key, ms in sorted({**config.holds_left, update.key: update.left_ms}.items()) if ms and key in holds
     }
     after, kind = replace(config, holds=holds, holds_left=left), update.key.partition("/")[0]
-    if thing is None or (update.left_ms and update.expired_ms):
+    if target is None or (update.left_ms and update.expired_ms):
         return Accepted(config=after)
     description = (
-        describe_maintenance(after, update.key) if until_ms else f"{kind} {thing.name} is no longer in maintenance mode"
+        describe_maintenance(after, update.key)
+        if until_ms
+        else f"{kind} {target.name} is no longer in maintenance mode"
     )
     because = "the maintenance period expired" if update.expired_ms else BY_ADMINISTRATOR
     return Accepted(
         config=after,
-        records=event_records(f"{kind}.hold", f"The {description}.", kind=kind, thing=thing.name, because=because),
+        records=event_records(f"{kind}.hold", f"The {description}.", kind=kind, subject=target.name, because=because),
     )

@@ -65,7 +65,7 @@ def admit_node(config: Config, update: AdmitNode) -> Result:
     return Accepted(
         config=admitted,
         records=event_records(
-            "node.added", message, kind="node", thing=node.name, because=because, event_id=1007, node=node.name
+            "node.added", message, kind="node", subject=node.name, because=because, event_id=1007, node=node.name
         ),
     )
 
@@ -99,7 +99,7 @@ def set_node_addresses(config: Config, update: SetNodeAddresses) -> Result:
             "node.addresses",
             message,
             kind="node",
-            thing=node.name,
+            subject=node.name,
             because="its configuration file was changed",
             node=node.name,
         ),
@@ -138,7 +138,7 @@ def set_voter(config: Config, update: SetVoter) -> Result:
             "node.voter",
             message,
             kind="node",
-            thing=node.name,
+            subject=node.name,
             because=_vote_change_reason(node, update),
             node=node.name,
         ),
@@ -184,7 +184,7 @@ def evict_node(config: Config, update: EvictNode) -> Result:
     message = f"Node {node.name} is being evicted from cluster {config.name}."
     return Accepted(
         config=with_node(config, replace(node, evicting=True)),
-        records=event_records("node.evicting", message, kind="node", thing=node.name, node=node.name),
+        records=event_records("node.evicting", message, kind="node", subject=node.name, node=node.name),
     )
 
 
@@ -214,7 +214,7 @@ def remove_node(config: Config, update: RemoveNode) -> Result:
             "node.evicted",
             message,
             kind="node",
-            thing=node.name,
+            subject=node.name,
             event_id=1011,
             severity=Severity.WARNING,
             node=node.name,

@@ -71,7 +71,7 @@ def set_network_properties(config: Config, update: SetNetworkProperties) -> Resu
     names = ", ".join((*update.common, *update.private)) or "nothing"
     message = f"Properties of network {network.name} were set: {names}."
     return Accepted(
-        config=after, records=event_records("network.properties", message, kind="network", thing=network.name)
+        config=after, records=event_records("network.properties", message, kind="network", subject=network.name)
     )
 
 
@@ -92,7 +92,7 @@ def set_network_priorities(config: Config, update: SetNetworkPriorities) -> Resu
     names = ", ".join(internal[each] for each in update.networks)
     message = f"The order of the internal networks is now {names}."
     return Accepted(
-        config=config, records=event_records("network.priorities", message, kind="cluster", thing=config.name)
+        config=config, records=event_records("network.priorities", message, kind="cluster", subject=config.name)
     )
 
 
@@ -185,9 +185,9 @@ def _with_subnets(config: Config, node: Node, interfaces: tuple[Interface, ...])
     for network in config.all_networks:
         if network.position >= len(interfaces) or not interfaces[network.position].prefix:
             continue
-        told = interfaces[network.position]
+        reported = interfaces[network.position]
         others = [each for each in config.nodes.values() if each.id < node.id and has_reported_subnet(each, network)]
-        subnet = subnet_of(told.address, told.prefix)
+        subnet = subnet_of(reported.address, reported.prefix)
         if subnet is None or others:
             continue
         address, prefix = str(subnet.network_address), subnet.prefixlen
@@ -254,7 +254,7 @@ def _contact_events(before: Config, after: Config, network: Network) -> list[Rec
                 "network.contact-lost" if lost else "network.contact-restored",
                 f"Node {node.name} {verb} node {peer.name} on network {network.name}.",
                 kind="network",
-                thing=network.name,
+                subject=network.name,
                 because="its heartbeats stopped arriving on that network"
                 if lost
                 else "its heartbeats arrive on that network again",
@@ -266,7 +266,7 @@ def _contact_events(before: Config, after: Config, network: Network) -> list[Rec
 
 
 def _interface_changed(config: Config, network: Network, node: Node, state: InterfaceState) -> tuple[Record, ...]:
-    thing = f"{network.name} - {node.name}"
+    subject = f"{network.name} - {node.name}"
     if state is InterfaceState.UNAVAILABLE:
         return ()
     if state is InterfaceState.FAILED:
@@ -275,7 +275,7 @@ def _interface_changed(config: Config, network: Network, node: Node, state: Inte
             "interface.failed",
             f"The interface of node {node.name} on network {network.name} failed: {why}.",
             kind="network",
-            thing=thing,
+            subject=subject,
             because=why,
             event_id=1127,
             severity=Severity.ERROR,
@@ -287,7 +287,7 @@ def _interface_changed(config: Config, network: Network, node: Node, state: Inte
             "interface.unreachable",
             f"The interface of node {node.name} on network {network.name} is unreachable: {why}.",
             kind="network",
-            thing=thing,
+            subject=subject,
             because=why,
             event_id=1126,
             severity=Severity.WARNING,
@@ -297,7 +297,7 @@ def _interface_changed(config: Config, network: Network, node: Node, state: Inte
         "interface.up",
         f"The interface of node {node.name} on network {network.name} is up.",
         kind="network",
-        thing=thing,
+        subject=subject,
         because="it works and reaches all other working interfaces",
         node=node.name,
     )
@@ -316,7 +316,7 @@ def _network_changed(network: Network, was: NetworkState, now: NetworkState) -> 
         name,
         f"Network {network.name} {description}: {why}.",
         kind="network",
-        thing=network.name,
+        subject=network.name,
         because=why,
         event_id=event_id,
         severity=severity,

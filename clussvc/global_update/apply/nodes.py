@@ -93,7 +93,7 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
     return Accepted(
         config=released,
         records=event_records(
-            "node.up", message, kind="node", thing=node.name, because=because, event_id=1062, node=node.name
+            "node.up", message, kind="node", subject=node.name, because=because, event_id=1062, node=node.name
         ),
     )
 
@@ -144,7 +144,7 @@ def _count_loss(config: Config, node: Node, at_ms: int) -> tuple[Node, tuple[Rec
         "node.quarantined",
         message,
         kind="node",
-        thing=node.name,
+        subject=node.name,
         because=f"it failed {len(losses)} times within {config.quarantine_period_s} s",
         event_id=1672,
         severity=Severity.ERROR,
@@ -166,7 +166,7 @@ def clear_quarantine(config: Config, update: ClearQuarantine) -> Result:
             "node.quarantine-cleared",
             f"The quarantine of node {node.name} was cleared.",
             kind="node",
-            thing=node.name,
+            subject=node.name,
             node=node.name,
         ),
     )
@@ -228,7 +228,7 @@ def fencing_failed(config: Config, update: FencingFailed) -> Result:
             "node.fencing-failed",
             message,
             kind="node",
-            thing=node.name,
+            subject=node.name,
             because=update.because,
             severity=Severity.ERROR,
             node=node.name,
@@ -250,7 +250,7 @@ def report_node_fault(config: Config, update: ReportNodeFault) -> Result:
             "node.trouble",
             f"{update.because}.",
             kind="node",
-            thing=node.name,
+            subject=node.name,
             because=update.because,
             severity=Severity.WARNING,
             node=node.name,
@@ -285,7 +285,7 @@ def _declare_down(config: Config, node: Node, at_ms: int, *, because: str, stopp
             "node.stopped" if stopped else "node.down",
             f"Node {node.name} {verb}: {because}.",
             kind="node",
-            thing=node.name,
+            subject=node.name,
             because=because,
             event_id=1063 if stopped else 1135,
             severity=Severity.INFORMATION if stopped else Severity.ERROR,
@@ -326,7 +326,7 @@ def stop_node(config: Config, update: StopNode) -> Result:
     stopping = with_groups(with_node(config, replace(node, stopping=True)), leaving)
     message = f"Node {node.name} is stopping and handing over its groups."
     return Accepted(
-        config=stopping, records=event_records("node.stopping", message, kind="node", thing=node.name, node=node.name)
+        config=stopping, records=event_records("node.stopping", message, kind="node", subject=node.name, node=node.name)
     )
 
 
@@ -346,7 +346,7 @@ def pause_node(config: Config, update: PauseNode) -> Result:
     message = f"Node {node.name} is paused: it keeps its groups and accepts no new ones."
     return Accepted(
         config=with_node(config, replace(node, paused=True, drained=drained)),
-        records=event_records("node.paused", message, kind="node", thing=node.name, node=node.name),
+        records=event_records("node.paused", message, kind="node", subject=node.name, node=node.name),
     )
 
 
@@ -361,7 +361,7 @@ def resume_node(config: Config, update: ResumeNode) -> Result:
     resumed = replace(node, paused=False, drained=())
     return Accepted(
         config=_mark_for_failback(with_node(config, resumed), resumed),
-        records=event_records("node.resumed", message, kind="node", thing=node.name, node=node.name),
+        records=event_records("node.resumed", message, kind="node", subject=node.name, node=node.name),
     )
 
 
@@ -382,5 +382,5 @@ def set_node_properties(config: Config, update: SetNodeProperties) -> Result:
     message = f"Properties of node {node.name} were set: {names}."
     return Accepted(
         config=with_node(config, changed),
-        records=event_records("node.properties", message, kind="node", thing=node.name, node=node.name),
+        records=event_records("node.properties", message, kind="node", subject=node.name, node=node.name),
     )

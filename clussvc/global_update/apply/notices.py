@@ -86,7 +86,7 @@ def _record(name: str, resource: Resource, node: str, what: str, text: str, seve
         name,
         f"Resource {resource.name} {what}: {text.rstrip('.')}.",
         kind="resource",
-        thing=resource.name,
+        subject=resource.name,
         because=text,
         severity=severity,
         node=node,

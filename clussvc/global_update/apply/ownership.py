@@ -74,7 +74,7 @@ def move_group(config: Config, update: MoveGroup, at_ms: int) -> Result:
             "group.moving",
             message,
             kind="group",
-            thing=group.name,
+            subject=group.name,
             because=update.because,
             node=config.node_name(group.owned) if group.owned is not None else "",
         ),
@@ -138,7 +138,7 @@ def assign_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
     return Accepted(
         config=all_offline(with_groups(config, [assigned]), [group.id]),
         records=event_records(
-            name, message, kind="group", thing=group.name, because=update.because, event_id=event_id, node=new
+            name, message, kind="group", subject=group.name, because=update.because, event_id=event_id, node=new
         ),
     )
 
@@ -166,7 +166,7 @@ def group_released(config: Config, update: GroupReleased) -> Result:
             "group.released",
             f"{name} released group {group.name}: {update.because}.",
             kind="group",
-            thing=group.name,
+            subject=group.name,
             because=update.because,
             node=name,
         ),
@@ -193,7 +193,7 @@ def request_failover(config: Config, update: RequestFailover, at_ms: int) -> Res
             "group.failover_wanted",
             f"Group {group.name} requests a failover from {owner}: resource {resource.name}: {update.because}.",
             kind="group",
-            thing=group.name,
+            subject=group.name,
             because=update.because,
             severity=Severity.WARNING,
             node=owner,
@@ -217,7 +217,7 @@ def deny_failover(config: Config, update: DenyFailover, at_ms: int) -> Result:
             "group.failover_denied",
             f"Group {group.name} stays on {owner}{kept}: {update.because}.",
             kind="group",
-            thing=group.name,
+            subject=group.name,
             because=update.because,
             event_id=1254 if update.halt or used_up else 0,
             severity=Severity.ERROR,

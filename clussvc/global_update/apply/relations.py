@@ -76,7 +76,7 @@ def add_dependency(config: Config, update: AddDependency) -> Result:
     message = f"Resource {resource.name} now depends on {provider.name}."
     return Accepted(
         config=with_resources(config, [changed]),
-        records=event_records("resource.dependency_added", message, kind="resource", thing=resource.name),
+        records=event_records("resource.dependency_added", message, kind="resource", subject=resource.name),
     )
 
 
@@ -100,7 +100,7 @@ def remove_dependency(config: Config, update: RemoveDependency) -> Result:
     message = f"Resource {resource.name} no longer depends on {provider.name}."
     return Accepted(
         config=with_resources(config, [changed]),
-        records=event_records("resource.dependency_removed", message, kind="resource", thing=resource.name),
+        records=event_records("resource.dependency_removed", message, kind="resource", subject=resource.name),
     )
 
 
@@ -120,7 +120,7 @@ def set_alternatives(config: Config, update: SetAlternatives) -> Result:
     message = f"The dependency alternatives of resource {resource.name} were changed."
     return Accepted(
         config=with_resources(config, [changed]),
-        records=event_records("resource.alternatives", message, kind="resource", thing=resource.name),
+        records=event_records("resource.alternatives", message, kind="resource", subject=resource.name),
     )
 
 
@@ -146,7 +146,7 @@ def add_possible_owner(config: Config, update: AddPossibleOwner) -> Result:
     message = f"Resource {resource.name} may now run on {node.name}."
     return Accepted(
         config=with_resources(config, [changed]),
-        records=event_records("resource.owner_added", message, kind="resource", thing=resource.name, node=node.name),
+        records=event_records("resource.owner_added", message, kind="resource", subject=resource.name, node=node.name),
     )
 
 
@@ -178,7 +178,9 @@ def remove_possible_owner(config: Config, update: RemovePossibleOwner) -> Result
     message = f"Resource {resource.name} may no longer run on {node.name}."
     return Accepted(
         config=changed,
-        records=event_records("resource.owner_removed", message, kind="resource", thing=resource.name, node=node.name),
+        records=event_records(
+            "resource.owner_removed", message, kind="resource", subject=resource.name, node=node.name
+        ),
     )
 
 
@@ -208,7 +210,7 @@ def move_resource(config: Config, update: MoveResource) -> Result:
     message = f"Moved from group {source.name} to group {target.name}: {names}."
     return Accepted(
         config=changed,
-        records=event_records("resource.moved", message, kind="resource", thing=resource.name),
+        records=event_records("resource.moved", message, kind="resource", subject=resource.name),
     )
 
 

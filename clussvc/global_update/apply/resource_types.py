@@ -68,7 +68,7 @@ def register_type(config: Config, update: RegisterType) -> Result:
         registered = replace(known, declaration=new)
     return Accepted(
         config=replace(config, types={**config.types, new.name.casefold(): registered}),
-        records=event_records("type.registered", message, kind="resourcetype", thing=new.name),
+        records=event_records("type.registered", message, kind="resourcetype", subject=new.name),
     )
 
 
@@ -99,7 +99,7 @@ def delete_type(config: Config, update: DeleteType) -> Result:
     message = f"Resource type {known.name} was deleted."
     return Accepted(
         config=replace(config, types=left),
-        records=event_records("type.deleted", message, kind="resourcetype", thing=known.name),
+        records=event_records("type.deleted", message, kind="resourcetype", subject=known.name),
     )
 
 
@@ -124,7 +124,7 @@ def set_type_properties(config: Config, update: SetTypeProperties) -> Result:
     message = f"Properties of resource type {known.name} were set: {names}."
     return Accepted(
         config=replace(config, types={**config.types, known.name.casefold(): changed}),
-        records=event_records("type.properties", message, kind="resourcetype", thing=known.name),
+        records=event_records("type.properties", message, kind="resourcetype", subject=known.name),
     )
 
 
@@ -149,7 +149,7 @@ def report_missing_types(config: Config, update: ReportMissingTypes) -> Result:
             "node.types",
             message,
             kind="node",
-            thing=node.name,
+            subject=node.name,
             because="the node checked its installed types" if lacking else BY_ADMINISTRATOR,
             severity=Severity.WARNING if new else Severity.INFORMATION,
             node=node.name,
@@ -179,7 +179,7 @@ def report_unready(config: Config, update: ReportUnready) -> Result:
             "node.unready" if new else "node.ready",
             message if new else ready,
             kind="node",
-            thing=node.name,
+            subject=node.name,
             because="the node ran its readiness checks",
             severity=Severity.WARNING if new else Severity.INFORMATION,
             node=node.name,

@@ -101,7 +101,7 @@ def create_resource(config: Config, update: CreateResource) -> Result:
     message = f"Resource {resource.name} of type {info.name} was created in group {group.name}."
     return Accepted(
         config=with_resources(config, as_unproven(config, [resource])),
-        records=event_records("resource.created", message, kind="resource", thing=resource.name),
+        records=event_records("resource.created", message, kind="resource", subject=resource.name),
     )
 
 
@@ -153,7 +153,7 @@ def delete_resource(config: Config, update: DeleteResource) -> Result:
         left = with_groups(left, [replace(group, failover=None)])
     message = f"Resource {resource.name} was deleted from group {group.name}."
     return Accepted(
-        config=left, records=event_records("resource.deleted", message, kind="resource", thing=resource.name)
+        config=left, records=event_records("resource.deleted", message, kind="resource", subject=resource.name)
     )
 
 
@@ -198,7 +198,7 @@ def set_resource_properties(config: Config, update: SetResourceProperties) -> Re
     because = update.because or BY_ADMINISTRATOR
     return Accepted(
         config=with_resources(config, everywhere),
-        records=event_records("resource.properties", message, kind="resource", thing=resource.name, because=because),
+        records=event_records("resource.properties", message, kind="resource", subject=resource.name, because=because),
     )
 
 
@@ -240,7 +240,9 @@ def online_resource(config: Config, update: OnlineResource) -> Result:
     )
     return Accepted(
         config=with_groups(changed, [live]),
-        records=event_records("resource.wanted_online", message, kind="resource", thing=resource.name, because=because),
+        records=event_records(
+            "resource.wanted_online", message, kind="resource", subject=resource.name, because=because
+        ),
     )
 
 
@@ -268,7 +270,7 @@ def _online_instances(config: Config, group: Group, resource: Resource) -> Resul
     )
     return Accepted(
         config=with_groups(changed, [replace(group, persistent_state=True)]),
-        records=event_records("resource.wanted_online", message, kind="resource", thing=resource.name),
+        records=event_records("resource.wanted_online", message, kind="resource", subject=resource.name),
     )
 
 
@@ -296,7 +298,7 @@ def offline_resource(config: Config, update: OfflineResource) -> Result:
     message = f"Resource {resource.name} was requested to go offline{_with_others(own[1:], 'its dependents')}."
     return Accepted(
         config=with_resources(config, changed),
-        records=event_records("resource.wanted_offline", message, kind="resource", thing=resource.name),
+        records=event_records("resource.wanted_offline", message, kind="resource", subject=resource.name),
     )
 
 
@@ -321,5 +323,5 @@ def fail_resource(config: Config, update: FailResource) -> Result:
     message = f"A failure of resource {resource.name} was requested."
     return Accepted(
         config=with_resources(config, [replace(resource, fail_ticket=resource.fail_ticket + 1)]),
-        records=event_records("resource.fail_asked", message, kind="resource", thing=resource.name),
+        records=event_records("resource.fail_asked", message, kind="resource", subject=resource.name),
     )

@@ -103,7 +103,7 @@ class Member:
             state_machine=self.entries,
             index=0,
             send=lambda node, frame: None,
-            tell=self.told,
+            notify=self.told,
             on_leader_changed=lambda leader, leads: None,
             on_fatal=self.fatal,
         )

@@ -484,7 +484,7 @@ class Member:
             state_machine=self,
             index=0,
             send=lambda to, frame: None,
-            tell=self.told,
+            notify=self.told,
             on_leader_changed=lambda leader, leads: None,
             on_fatal=self.failed.append,
             standby_reads=False,

@@ -22,13 +22,13 @@ def test_nothing_acknowledged_is_lost_under_random_faults(make_world: MakeWorld,
     snapshots.
     """
     world = make_world(5 if seed % 4 == 3 else 3, seed=seed, settings=SMALL_LOG)
-    storm(world, random.Random(seed), seconds=10.0)
+    inject_faults(world, random.Random(seed), seconds=10.0)
     world.converge()
     kinds = [outcome.kind for outcome in world.outcomes.values()]
     assert kinds.count(OutcomeKind.COMMITTED) > 25, "the storm left nothing to lose"
 
 
-def storm(world: World, rng: random.Random, *, seconds: float) -> None:
+def inject_faults(world: World, rng: random.Random, *, seconds: float) -> None:
     """Inject faults and propose commands for a while."""
     world.network.fifo = rng.random() < 0.5
     world.network.loss = rng.choice([0.0, 0.02, 0.1])

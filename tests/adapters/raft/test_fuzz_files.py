@@ -75,7 +75,7 @@ def outcome(data: bytes) -> tuple[int, str | None, list[Entry]] | ClusterError:
         return found
 
 
-def is_honest(written: Written, data: bytes) -> bool:
+def loses_nothing_silently(written: Written, data: bytes) -> bool:
     """Return whether the journal is refused with a remedy, or lacks at most its newest batch and has nothing extra."""
     found = outcome(data)
     if isinstance(found, ClusterError):
@@ -106,14 +106,14 @@ def common(one: list[Entry], other: list[Entry]) -> list[Entry]:
 def test_changed_byte_causes_no_silent_loss(written: Written, place: int, change: int) -> None:
     data = bytearray(written.data)
     data[place % len(data)] ^= change
-    assert is_honest(written, bytes(data))
+    assert loses_nothing_silently(written, bytes(data))
 
 
 @settings(max_examples=100, deadline=None)
 @given(place=st.integers(0, 10**6), extra=st.binary(min_size=1, max_size=80))
 def test_inserted_bytes_cause_no_silent_loss(written: Written, place: int, extra: bytes) -> None:
     place %= len(written.data) + 1
-    assert is_honest(written, written.data[:place] + extra + written.data[place:])
+    assert loses_nothing_silently(written, written.data[:place] + extra + written.data[place:])
 
 
 @settings(max_examples=100, deadline=None)
@@ -122,7 +122,7 @@ def test_removed_bytes_cause_no_silent_loss(written: Written, place: int, count:
     """Bytes are removed anywhere but at the end, where it would look like a torn write."""
     place %= len(written.data) - 450
     if place + count < written.records[-6]:
-        assert is_honest(written, written.data[:place] + written.data[place + count :])
+        assert loses_nothing_silently(written, written.data[:place] + written.data[place + count :])
 
 
 @settings(max_examples=100, deadline=None)
@@ -133,7 +133,7 @@ def test_duplicated_record_causes_no_silent_loss(written: Written, number: int, 
     record = written.record(number)
     places = [at for at in written.records if at <= written.records[-6]]
     place = places[target % len(places)]
-    assert is_honest(written, written.data[:place] + record * copies + written.data[place:])
+    assert loses_nothing_silently(written, written.data[:place] + record * copies + written.data[place:])
     if number < len(written.records) - 7:
         assert isinstance(outcome(written.data + record * copies), ClusterError)
 
@@ -219,7 +219,7 @@ def test_a_damaged_snapshot_file_is_refused(seed: int) -> None:
         assert "snapshot-damaged" == error.code
 
 
-def sealed(body: bytes) -> bytes:
+def with_valid_header(body: bytes) -> bytes:
     """Return the body with a valid header."""
     return struct.pack("<8sIQ", b"CLSNAP\x00\x01", crc32c(body), len(body)) + body
 
@@ -242,7 +242,7 @@ def test_a_sealed_snapshot_with_an_odd_body(field: str, value: object, whole: bo
     """With any field of any type, the snapshot is read or refused, and no other exception is raised."""
     fields = msgspec.msgpack.decode(GOOD[HEAD_BYTES:])
     fields[field] = value
-    refusal(sealed(msgspec.msgpack.encode(value if whole else fields)))
+    refusal(with_valid_header(msgspec.msgpack.encode(value if whole else fields)))
 
 
 @pytest.mark.parametrize(
@@ -257,7 +257,7 @@ def test_a_sealed_snapshot_with_an_odd_body(field: str, value: object, whole: bo
 )
 def test_unusual_msgpack_errors_are_refused(body: bytes) -> None:
     """Decoding uses less than 1 MB beyond the input."""
-    data = sealed(body)
+    data = with_valid_header(body)
     tracemalloc.start()
     try:
         error = refusal(data)

@@ -73,7 +73,7 @@ anything = st.recursive(
 
 
 @st.composite
-def bent(draw: st.DrawFn) -> bytes:
+def mistyped(draw: st.DrawFn) -> bytes:
     """Draw a message with one field of arbitrary type and value, or with a missing or extra field."""
     fields = msgspec.msgpack.decode(wire.encode(draw(st.sampled_from(MESSAGES)))[1:])
     place = draw(st.integers(0, len(fields) - 1))
@@ -106,7 +106,7 @@ def broken(draw: st.DrawFn) -> bytes:
     return bytes(data)
 
 
-frames = bent() | broken()
+frames = mistyped() | broken()
 
 
 def is_refused(frame: bytes) -> bool:
@@ -180,7 +180,7 @@ def in_a_world(story: Callable[[World], None], *, compaction_entries: int = 1_00
 def test_node_survives_garbage_frames(rubbish: list[bytes]) -> None:
     """Each frame is counted, the leader stays, and commands proposed meanwhile are committed."""
 
-    def story(world: World) -> None:
+    def scenario(world: World) -> None:
         leader, term = world.lead(), world.node(world.lead()).statistics().term
         peer = min(world.founders - {leader})
         before = {node_id: drops(world, node_id).get("unreadable frame", 0) for node_id in (leader, peer)}
@@ -194,7 +194,7 @@ def test_node_survives_garbage_frames(rubbish: list[bytes]) -> None:
         for node_id, count in before.items():
             assert len(rubbish) == drops(world, node_id)["unreadable frame"] - count
 
-    in_a_world(story)
+    in_a_world(scenario)
 
 
 naturals = st.integers(0, 30) | st.integers(0, 2**62)
@@ -222,7 +222,7 @@ def stale_messages(term: int) -> st.SearchStrategy[wire.Message]:
 def test_old_messages_change_nothing_and_are_counted(data: st.DataObject) -> None:
     """The leader and the term stay, nothing is lost, and each message is counted under a reason."""
 
-    def story(world: World) -> None:
+    def scenario(world: World) -> None:
         leader = world.lead()
         term = world.node(leader).statistics().term
         peer = min(world.founders - {leader})
@@ -235,7 +235,7 @@ def test_old_messages_change_nothing_and_are_counted(data: st.DataObject) -> Non
         world.commit(peer, b"after")
         assert (leader, term) == (world.holder(), world.node(leader).statistics().term)
 
-    in_a_world(story)
+    in_a_world(scenario)
 
 
 # --- snapshots from a peer -------------------------------------------------------------------------------------------
@@ -269,7 +269,7 @@ def send_snapshot(world: World, leader: int, peer: int, blob: bytes, *, transfer
 def test_damaged_snapshots_of_a_peer_are_refused_and_counted(seed: int) -> None:
     """The snapshot is changed, truncated, extended, foreign, not the announced one, or has an unsafe entry."""
 
-    def story(world: World) -> None:
+    def scenario(world: World) -> None:
         rng = random.Random(seed)
         leader = world.lead()
         peer = min(world.founders - {leader})
@@ -292,7 +292,7 @@ def test_damaged_snapshots_of_a_peer_are_refused_and_counted(seed: int) -> None:
         assert 0 == world.node(peer).statistics().snapshots_installed
         world.commit(leader, b"after")
 
-    in_a_world(story)
+    in_a_world(scenario)
 
 
 def test_endless_chunks_use_no_memory(make_world: MakeWorld) -> None:
@@ -327,7 +327,7 @@ def test_frames_beyond_the_queue_limit_are_counted(tmp_path: Path) -> None:
         node_id=1,
         cluster_id="threads",
         members=frozenset({1}),
-        folder=tmp_path,
+        directory=tmp_path,
         first_boot=True,
         state_machine=state,
         settings=RaftSettings(inbox_frames_max=3, inbox_bytes_max=100),

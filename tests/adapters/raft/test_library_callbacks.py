@@ -31,7 +31,7 @@ def all_pass(sender: int, receiver: int, frame: Any) -> bool:
 # --- S10 -------------------------------------------------------------------------------------------------------------
 
 
-def a_request_of_an_earlier_life_is_answered(cluster: Cluster) -> list[bytes]:
+def a_request_of_an_earlier_process_is_answered(cluster: Cluster) -> list[bytes]:
     """Return the commands that are acknowledged although they never reached the leader.
 
     The leader still has a request from the node's previous process in its queue, and sends the answer to the new
@@ -67,13 +67,13 @@ def a_request_of_an_earlier_life_is_answered(cluster: Cluster) -> list[bytes]:
 def test_s10_stock_library_fails(tmp_path: Path) -> None:
     """Requests are numbered from one in each process, so the answer completes a different command."""
     with stock(tmp_path, 3) as cluster:
-        assert [b"second life"] == a_request_of_an_earlier_life_is_answered(cluster)
+        assert [b"second life"] == a_request_of_an_earlier_process_is_answered(cluster)
 
 
 def test_s10_ours(tmp_path: Path) -> None:
     """Requests carry the id of their boot."""
     with ours(tmp_path, 3) as cluster:
-        assert [] == a_request_of_an_earlier_life_is_answered(cluster)
+        assert [] == a_request_of_an_earlier_process_is_answered(cluster)
 
 
 # --- exceptions ------------------------------------------------------------------------------------------------------

@@ -19,7 +19,7 @@ MODULES = ("replication", "journal", "elections", "callbacks", "security")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Finding:
+class Defect:
     """A library defect. Its tests are ``test_STEM_stock_library_fails`` and ``test_STEM_ours``."""
 
     number: str
@@ -28,8 +28,8 @@ class Finding:
     stem: str
 
 
-FINDINGS = tuple(
-    Finding(number=number, module=module, stem=stem, sentence=sentence)
+DEFECTS = tuple(
+    Defect(number=number, module=module, stem=stem, sentence=sentence)
     for number, module, stem, sentence in (
         ("S1", "replication", "s1", "acknowledges what no majority holds when a snapshot chunk arrives"),
         ("S2", "replication", "s2", "discards the whole journal after a crash between snapshot and trim"),
@@ -68,24 +68,24 @@ def module_of(name: str) -> ModuleType:
     return importlib.import_module(f"tests.adapters.raft.test_library_{name}")
 
 
-@pytest.mark.parametrize("finding", FINDINGS, ids=lambda finding: finding.stem)
-def test_each_defect_has_both_tests(finding: Finding) -> None:
-    module = module_of(finding.module)
-    for name in (f"test_{finding.stem}_stock_library_fails", f"test_{finding.stem}_ours"):
-        assert callable(getattr(module, name, None)), f"{finding.number}, {finding.sentence}: {name} is missing"
+@pytest.mark.parametrize("defect", DEFECTS, ids=lambda defect: defect.stem)
+def test_each_defect_has_both_tests(defect: Defect) -> None:
+    module = module_of(defect.module)
+    for name in (f"test_{defect.stem}_stock_library_fails", f"test_{defect.stem}_ours"):
+        assert callable(getattr(module, name, None)), f"{defect.number}, {defect.sentence}: {name} is missing"
 
 
 def test_each_test_pair_is_in_the_table() -> None:
     """The table covers every test of these modules, and includes S1 to S13."""
-    stems = {(finding.module, finding.stem) for finding in FINDINGS}
+    stems = {(defect.module, defect.stem) for defect in DEFECTS}
     for name in MODULES:
         for test in (word for word in vars(module_of(name)) if word.startswith("test_")):
             words = test.removeprefix("test_")
             assert any(
                 module == name and words.startswith((f"{stem}_ours", f"{stem}_stock_library_fails"))
                 for module, stem in stems
-            ), f"{test} belongs to no finding"
-    assert {f"S{number}" for number in range(1, 14)} <= {finding.number for finding in FINDINGS}
+            ), f"{test} belongs to no defect"
+    assert {f"S{number}" for number in range(1, 14)} <= {defect.number for defect in DEFECTS}
 
 
 def test_installed_library_is_the_tested_version() -> None:

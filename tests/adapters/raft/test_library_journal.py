@@ -191,34 +191,34 @@ def flip(path: Path, place: int) -> None:
     path.write_bytes(data)
 
 
-def place_of(path: Path, index: int) -> int:
+def offset_of(path: Path, index: int) -> int:
     """Return the offset of an entry's payload."""
     return path.read_bytes().index(b"command %d" % index)
 
 
-def rot_in_a_command(path: Path) -> None:
+def corrupt_a_command(path: Path) -> None:
     """Flip one bit of a command."""
-    flip(path, place_of(path, 50))
+    flip(path, offset_of(path, 50))
 
 
-def rot_in_an_index(path: Path) -> None:
+def corrupt_an_index(path: Path) -> None:
     """Flip one bit of an entry's index. In both formats it is 17 bytes before the command, with the type byte
     between.
     """
-    flip(path, place_of(path, 50) - 17)
+    flip(path, offset_of(path, 50) - 17)
 
 
-def rot_in_the_head(path: Path) -> None:
+def corrupt_the_header(path: Path) -> None:
     """Corrupt the first byte of the file."""
     flip(path, 0)
 
 
-def rot_in_a_length(path: Path) -> None:
+def corrupt_a_length(path: Path) -> None:
     """Overwrite the four bytes of a length field with a huge value."""
     data = bytearray(path.read_bytes())
-    place = place_of(path, 50)
-    marker = data.rfind(b"\xf5JR\n", 0, place)
-    at = marker + 4 if marker >= 0 else place - 21
+    offset = offset_of(path, 50)
+    marker = data.rfind(b"\xf5JR\n", 0, offset)
+    at = marker + 4 if marker >= 0 else offset - 21
     data[at : at + 4] = struct.pack("<I", 2**31)
     path.write_bytes(data)
 
@@ -233,7 +233,7 @@ def gone(path: Path) -> None:
     path.unlink()
 
 
-DAMAGES = [rot_in_a_command, rot_in_an_index, rot_in_the_head, rot_in_a_length, gone]
+DAMAGES = [corrupt_a_command, corrupt_an_index, corrupt_the_header, corrupt_a_length, gone]
 
 
 @pytest.mark.parametrize("damage", DAMAGES, ids=lambda damage: damage.__name__)
@@ -243,7 +243,7 @@ def test_s6_stock_library_fails(tmp_path: Path, damage: Callable[[Path], None]) 
     damage(tmp_path / "journal")
 
     found = held(stock_journal(tmp_path))
-    assert (found == entries(1, COUNT)) == (damage is rot_in_the_head), "only a foreign head does no harm by itself"
+    assert (found == entries(1, COUNT)) == (damage is corrupt_the_header), "only a foreign head does no harm by itself"
 
 
 def test_s6_stock_library_fails_on_an_empty_file(tmp_path: Path) -> None:
@@ -270,13 +270,13 @@ def term_and_vote(journal: FileJournal | Journal) -> tuple[int, str | None]:
     return found
 
 
-def rot_in_the_vote(path: Path) -> None:
+def corrupt_the_vote(path: Path) -> None:
     """Corrupt the term and vote, which our journal keeps in its first records."""
     data = path.read_bytes()
     flip(path, data.index(b"\xf5JR\n", 4) + 22)
 
 
-@pytest.mark.parametrize("damage", [*DAMAGES, empty, rot_in_the_vote], ids=lambda damage: damage.__name__)
+@pytest.mark.parametrize("damage", [*DAMAGES, empty, corrupt_the_vote], ids=lambda damage: damage.__name__)
 def test_s6_ours(tmp_path: Path, damage: Callable[[Path], None]) -> None:
     """Every kind of damage is refused with the file name and the remedy."""
     filled(our_journal(tmp_path, create=True))

@@ -11,7 +11,7 @@ from tests.adapters.raft.conftest import MakeWorld
 from tests.adapters.raft.test_guard import commands, others
 from tests.adapters.raft.world import World
 
-FORGETFUL = PriorProgress(reverted=True)
+REVERTED = PriorProgress(reverted=True)
 
 
 def admit(world: World, node_id: int) -> None:
@@ -27,39 +27,39 @@ def acknowledged_by_two(world: World) -> tuple[int, int, int]:
     Returns the node that has the commands, the node that was off, and the reverted node.
     """
     leader = world.lead()
-    off, forgetful = others(world, leader)
+    off, reverted = others(world, leader)
     world.commit(leader, b"known to all")
     world.run(0.5)
-    copy = world.copy(forgetful)
+    copy = world.copy(reverted)
     world.crash(off)
     world.commit(leader, *commands("x", 20))
     world.crash(leader)
-    world.crash(forgetful)
-    world.put_back(forgetful, copy)
-    return leader, off, forgetful
+    world.crash(reverted)
+    world.put_back(reverted, copy)
+    return leader, off, reverted
 
 
 def test_nothing_is_lost_if_a_node_knows_it_was_reverted(make_world: MakeWorld) -> None:
     """The two nodes that lack the commands wait for the one that has them."""
     world = make_world(3)
-    knows, off, forgetful = acknowledged_by_two(world)
+    knows, off, reverted = acknowledged_by_two(world)
     world.boot(off)
-    world.boot(forgetful, past=FORGETFUL)
+    world.boot(reverted, prior=REVERTED)
     world.run(10.0)
     assert world.holder() is None
 
     world.boot(knows)
     world.lead()
     world.converge()
-    assert not world.node(forgetful).reverted
+    assert not world.node(reverted).reverted
 
 
 def test_commands_are_lost_if_the_reverted_node_votes(make_world: MakeWorld) -> None:
     """Negative control: without knowing that it was reverted, the node causes data loss."""
     world = make_world(3)
-    _, off, forgetful = acknowledged_by_two(world)
+    _, off, reverted = acknowledged_by_two(world)
     world.boot(off)
-    world.boot(forgetful)
+    world.boot(reverted)
     world.lead()
     with pytest.raises(AssertionError, match="others applied"):
         world.commit(off, b"another history")
@@ -70,9 +70,9 @@ def test_cluster_recovers_once_all_members_are_present(make_world: MakeWorld, si
     """If most or all nodes were reverted, they wait for the last member and continue with the newest log."""
     world = make_world(size)
     leader = world.lead()
-    forgetful = others(world, leader)
+    reverted = others(world, leader)
     copies = {}
-    for number, node_id in enumerate(forgetful):
+    for number, node_id in enumerate(reverted):
         world.commit(leader, b"before copy %d" % number)
         world.run(0.5)
         copies[node_id] = world.copy(node_id)
@@ -81,7 +81,7 @@ def test_cluster_recovers_once_all_members_are_present(make_world: MakeWorld, si
         world.crash(node_id)
     for node_id, copy in copies.items():
         world.put_back(node_id, copy)
-        world.boot(node_id, past=FORGETFUL)
+        world.boot(node_id, prior=REVERTED)
     world.run(10.0)
     assert world.holder() is None
 
@@ -89,7 +89,7 @@ def test_cluster_recovers_once_all_members_are_present(make_world: MakeWorld, si
     assert world.lead() == leader
     world.converge()
     assert not any(node.reverted for _, node in world.up())
-    assert commands("x", 10)[-1] in world.history(forgetful[0])
+    assert commands("x", 10)[-1] in world.history(reverted[0])
 
 
 def test_cluster_reverted_as_a_whole_recovers(make_world: MakeWorld) -> None:
@@ -111,7 +111,7 @@ def test_cluster_reverted_as_a_whole_recovers(make_world: MakeWorld) -> None:
     world.order = {index: command for index, command in world.order.items() if not command.startswith(b"lost")}
     for node_id in sorted(world.founders):
         assert world.holder() is None
-        world.boot(node_id, past=FORGETFUL)
+        world.boot(node_id, prior=REVERTED)
         world.run(3.0)
     world.converge()
     assert not any(node.reverted for _, node in world.up())
@@ -122,14 +122,14 @@ def test_vote_of_a_reverted_node_counts_again_after_admission(make_world: MakeWo
     """The node catches up by appends or a snapshot, but counts towards a majority only after its admission."""
     world = make_world(3, settings=RaftSettings(compaction_entries=compaction))
     leader = world.lead()
-    forgetful, other = others(world, leader)
-    copy = world.copy(forgetful)
+    reverted, other = others(world, leader)
+    copy = world.copy(reverted)
     world.commit(leader, *commands("x", 100))
     world.run(0.5)
-    world.crash(forgetful)
-    world.put_back(forgetful, copy)
-    node = world.boot(forgetful, past=FORGETFUL)
-    world.settle(lambda: len(world.history(forgetful)) == 100)
+    world.crash(reverted)
+    world.put_back(reverted, copy)
+    node = world.boot(reverted, prior=REVERTED)
+    world.settle(lambda: len(world.history(reverted)) == 100)
     assert (node.statistics().snapshots_installed > 0) == (compaction == 25)
     world.isolate(other)
     world.propose(leader, b"with the forgetful one alone", timeout_s=2.0)
@@ -138,14 +138,14 @@ def test_vote_of_a_reverted_node_counts_again_after_admission(make_world: MakeWo
     assert node.reverted
 
     world.heal()
-    admit(world, forgetful)
+    admit(world, reverted)
     world.settle(lambda: not node.reverted)
     world.run(0.5)
     world.isolate(other)
     world.commit(leader, b"now it counts")
     world.crash(leader)
     world.heal()
-    assert world.lead() in (forgetful, other)
+    assert world.lead() in (reverted, other)
     world.converge()
 
 
@@ -155,47 +155,47 @@ def test_reminder_from_peers_reveals_a_reverted_node(make_world: MakeWorld) -> N
     """
     world = make_world(3)
     leader = world.lead()
-    forgetful, other = others(world, leader)
-    copy = world.copy(forgetful)
+    reverted, other = others(world, leader)
+    copy = world.copy(reverted)
     world.commit(leader, *commands("x", 20))
     world.run(0.5)
-    world.crash(forgetful)
-    world.put_back(forgetful, copy)
+    world.crash(reverted)
+    world.put_back(reverted, copy)
     world.isolate(leader)
-    for node_id in (forgetful, other):
+    for node_id in (reverted, other):
         if world.machines[node_id].node is None:
             world.boot(node_id)
-        world.node(other).remind(forgetful, 20)
+        world.node(other).remind(reverted, 20)
         world.machines[other].wake_s = world.now_s
     world.run(0.1)
-    assert world.node(forgetful).reverted
+    assert world.node(reverted).reverted
 
-    world.node(forgetful).remind(other, 20)
-    world.machines[forgetful].wake_s = world.now_s
+    world.node(reverted).remind(other, 20)
+    world.machines[reverted].wake_s = world.now_s
     world.run(0.1)
     assert not world.node(other).reverted
     world.heal()
-    admit(world, forgetful)
-    world.settle(lambda: not world.node(forgetful).reverted)
-    world.node(other).remind(forgetful, 1_000)
+    admit(world, reverted)
+    world.settle(lambda: not world.node(reverted).reverted)
+    world.node(other).remind(reverted, 1_000)
     world.machines[other].wake_s = world.now_s
     world.run(0.1)
-    assert not world.node(forgetful).reverted
+    assert not world.node(reverted).reverted
 
 
 def test_reverted_node_does_not_vote_twice(make_world: MakeWorld) -> None:
     """The node does not vote in the term in which it recovers, even after another restart."""
     world = make_world(3)
     leader = world.lead()
-    forgetful = others(world, leader)[0]
-    copy = world.copy(forgetful)
-    world.crash(forgetful)
-    world.put_back(forgetful, copy)
-    world.boot(forgetful, past=FORGETFUL)
-    admit(world, forgetful)
-    world.settle(lambda: not world.node(forgetful).reverted)
-    world.crash(forgetful)
-    node = world.boot(forgetful)
+    reverted = others(world, leader)[0]
+    copy = world.copy(reverted)
+    world.crash(reverted)
+    world.put_back(reverted, copy)
+    world.boot(reverted, prior=REVERTED)
+    admit(world, reverted)
+    world.settle(lambda: not world.node(reverted).reverted)
+    world.crash(reverted)
+    node = world.boot(reverted)
     assert node._journal.getVotedForNodeId() is not None
     assert node._journal.getCurrentTerm() == world.node(leader).statistics().term
 
@@ -209,9 +209,9 @@ def test_node_ahead_of_a_reverted_majority_stops(make_world: MakeWorld, compacti
     world = make_world(3, settings=RaftSettings(compaction_entries=compaction))
     world.wall_s = 1.7e9
     leader = world.lead()
-    off, forgetful = others(world, leader)
+    off, reverted = others(world, leader)
     world.run(0.5)
-    copies = {node_id: world.copy(node_id) for node_id in (off, forgetful)}
+    copies = {node_id: world.copy(node_id) for node_id in (off, reverted)}
     world.commit(leader, *commands("x", 60))
     world.run(0.5)
     applied = len(world.history(leader))
@@ -225,17 +225,17 @@ def test_node_ahead_of_a_reverted_majority_stops(make_world: MakeWorld, compacti
     world.outcomes.clear()
     world.commit(world.lead(), *commands("y", 5))
 
-    told: list[str] = []
-    world._fatal = lambda node_id, error: told.append(f"{type(error).__name__} on {node_id}")  # type: ignore[method-assign]
-    world.boot(leader, past=PriorProgress(applied=applied))
-    world.settle(lambda: bool(told))
-    assert told == [f"CommittedEntryLost on {leader}"]
+    reported: list[str] = []
+    world._fatal = lambda node_id, error: reported.append(f"{type(error).__name__} on {node_id}")  # type: ignore[method-assign]
+    world.boot(leader, prior=PriorProgress(applied=applied))
+    world.settle(lambda: bool(reported))
+    assert reported == [f"CommittedEntryLost on {leader}"]
 
     world.crash(leader)
     for path in world.machines[leader].folder.iterdir():
         path.unlink()
     world.machines[leader].booted = False
-    world.boot(leader, joining=True, past=FORGETFUL)
+    world.boot(leader, joining=True, prior=REVERTED)
     admit(world, leader)
     world.settle(lambda: not world.node(leader).reverted)
     assert commands("y", 5) == world.history(leader)[:5]

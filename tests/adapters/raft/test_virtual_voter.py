@@ -10,7 +10,7 @@ from clussvc.consensus.raft.api import Outcome, OutcomeKind, RaftSettings
 from clussvc.model.ids import NodeId
 from clussvc.quorum.virtual_voter import WitnessDecision, dropped_vote_voter, is_virtual_voter, witness_voter
 from tests.adapters.raft.conftest import MakeWorld
-from tests.adapters.raft.test_fuzz import storm
+from tests.adapters.raft.test_fuzz import inject_faults
 from tests.adapters.raft.world import World
 
 W = int(witness_voter(5))
@@ -30,7 +30,7 @@ def change(world: World, member: int, *, adding: bool) -> Outcome:
     return outcomes[0]
 
 
-def with_stand_in(make_world: MakeWorld, size: int, stand_in: int, seed: int = 1) -> World:
+def with_virtual_voter(make_world: MakeWorld, size: int, stand_in: int, seed: int = 1) -> World:
     world = make_world(size, seed=seed)
     world.lead()
     assert change(world, stand_in, adding=True).kind is OutcomeKind.COMMITTED
@@ -41,7 +41,7 @@ def with_stand_in(make_world: MakeWorld, size: int, stand_in: int, seed: int = 1
 @pytest.mark.parametrize("leads", [True, False])
 def test_one_of_two_nodes_continues_once_it_knows_the_decision(make_world: MakeWorld, leads: bool) -> None:
     """The survivor commits nothing before that, whichever of the two nodes fails."""
-    world = with_stand_in(make_world, 2, W)
+    world = with_virtual_voter(make_world, 2, W)
     leader = world.lead()
     lost = leader if leads else 3 - leader
     left = 3 - lost
@@ -61,7 +61,7 @@ def test_one_of_two_nodes_continues_once_it_knows_the_decision(make_world: MakeW
 
 def test_node_whose_vote_was_dropped_cannot_continue_alone(make_world: MakeWorld) -> None:
     """The other node has failed and may have more entries."""
-    world = with_stand_in(make_world, 2, W)
+    world = with_virtual_voter(make_world, 2, W)
     world.node(2).use_decision(decision(world, 2))
     world.crash(1)
     world.run(5.0)
@@ -70,7 +70,7 @@ def test_node_whose_vote_was_dropped_cannot_continue_alone(make_world: MakeWorld
 
 
 def test_half_of_four_nodes_continue_but_fewer_do_not(make_world: MakeWorld) -> None:
-    world = with_stand_in(make_world, 4, W)
+    world = with_virtual_voter(make_world, 4, W)
     world.crash(3)
     world.crash(4)
     for node in (1, 2):
@@ -83,7 +83,7 @@ def test_half_of_four_nodes_continue_but_fewer_do_not(make_world: MakeWorld) -> 
 
 
 def test_decision_for_another_version_or_other_members_is_ignored(make_world: MakeWorld) -> None:
-    world = with_stand_in(make_world, 2, W)
+    world = with_virtual_voter(make_world, 2, W)
     world.crash(2)
     for wrong in (
         WitnessDecision(version=4, voters=frozenset({NodeId(1), NodeId(2)}), dropped=NodeId(2)),
@@ -96,7 +96,7 @@ def test_decision_for_another_version_or_other_members_is_ignored(make_world: Ma
 
 def test_failed_node_and_then_the_virtual_voter_are_removed(make_world: MakeWorld) -> None:
     """Afterwards the log has one member, which starts alone."""
-    world = with_stand_in(make_world, 2, W)
+    world = with_virtual_voter(make_world, 2, W)
     world.crash(2)
     assert change_refused_after_decision(world)
     assert change(world, 2, adding=False).kind is OutcomeKind.COMMITTED
@@ -119,7 +119,7 @@ def change_refused_after_decision(world: World) -> bool:
 
 def test_a_dropped_vote_is_not_needed(make_world: MakeWorld) -> None:
     """Only one of two nodes has a vote. It continues without the other, but the other stops without it."""
-    world = with_stand_in(make_world, 2, int(dropped_vote_voter(NodeId(2))))
+    world = with_virtual_voter(make_world, 2, int(dropped_vote_voter(NodeId(2))))
     world.crash(2)
     world.lead()
     world.commit(1, b"alone")
@@ -155,7 +155,7 @@ def test_nothing_acknowledged_is_lost_under_random_faults(make_world: MakeWorld,
     knows = [node for node in sorted(world.founders) if random.Random(seed).random() < 0.7] or [1]
     for node in knows:
         world.node(node).use_decision(decision(world, size))
-    storm(world, random.Random(seed), seconds=6.0)
+    inject_faults(world, random.Random(seed), seconds=6.0)
     for node, running in world.up():
         if node in knows:
             running.use_decision(decision(world, size))

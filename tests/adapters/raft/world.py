@@ -209,7 +209,7 @@ class World:
         members: frozenset[int] | None = None,
         *,
         joining: bool = False,
-        past: PriorProgress = NO_PRIOR_PROGRESS,
+        prior: PriorProgress = NO_PRIOR_PROGRESS,
     ) -> RaftNode:
         """Start a machine, for the first time or again."""
         if node_id not in self.machines:
@@ -222,7 +222,7 @@ class World:
             node_id=node_id,
             cluster_id=CLUSTER,
             members=members if members is not None else self.founders | {node_id},
-            folder=machine.folder,
+            directory=machine.folder,
             first_boot=not machine.booted,
             state_machine=machine.state,
             settings=self.settings,
@@ -232,7 +232,7 @@ class World:
             on_fatal=lambda error: self._fatal(node_id, error),
             joining=joining,
             storage=machine.disk,
-            past=past,
+            prior=prior,
             wall_s=lambda: self.wall_s + self.now_s,
         )
         machine.booted = True

@@ -91,7 +91,7 @@ class RaftLog:
             node_id=machine.id,
             cluster_id=CLUSTER,
             members=begins,
-            folder=self.folder_of(machine),
+            directory=self.folder_of(machine),
             first_boot=machine.id not in self._booted,
             begun=begun,
             state_machine=SimState(self._history, machine, of_log=self._generation),
@@ -102,7 +102,7 @@ class RaftLog:
             on_fatal=fatal,
             joining=joining,
             storage=machine.disk,
-            past=PriorProgress(
+            prior=PriorProgress(
                 applied=machine.stored[-1][0] if machine.stored else 0,
                 reverted=machine.has_forgotten,
             ),

@@ -25,7 +25,7 @@ from clussvc.model.ids import GroupId, NetworkId, NodeId, RequestId
 from clussvc.model.records import NOBODY, Author, ValueChange
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.security.secrets import MASK
-from tests.unit.global_update.world import APP, FOUND, SQL, World
+from tests.unit.global_update.world import APP, CREATE_CLUSTER, SQL, World
 
 ALICE = Author(who="alice", place="192.0.2.9", why="CHG-17")
 SHOP = TypeDeclaration(
@@ -37,7 +37,7 @@ SHOP = TypeDeclaration(
 
 def cluster(level: int = 1) -> Config:
     """Return a cluster with a group and a resource that has a secret."""
-    world = World().do(replace(FOUND, level=level, types=(SHOP,) if level else ()))
+    world = World().do(replace(CREATE_CLUSTER, level=level, types=(SHOP,) if level else ()))
     world.do(CreateGroup(group=SQL, name="SQL"))
     if level:
         world.do(

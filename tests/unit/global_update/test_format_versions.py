@@ -15,7 +15,7 @@ from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX, LEVEL_ON_THE_WIRE_M
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import Timing
 from clussvc.model.witness import Witness
-from tests.unit.global_update.world import FOUND, World
+from tests.unit.global_update.world import CREATE_CLUSTER, World
 
 FIELDS_AT_FAB5760 = {
     Config: "cluster name timing quorum witness dynamic_votes description private utc_offset_min default_group"
@@ -52,7 +52,7 @@ def test_every_later_field_is_listed(cls: type) -> None:
 
 
 def test_later_fields_are_omitted_while_they_have_their_default() -> None:
-    old = World().do(FOUND).config
+    old = World().do(CREATE_CLUSTER).config
     assert old is not None
     assert b"level" not in codec.encode_config(old)
     assert later_values(old) == {}
@@ -65,10 +65,10 @@ def test_later_fields_are_omitted_while_they_have_their_default() -> None:
 
 def test_level_0_allows_no_newer_format() -> None:
     group = CreateGroup(group=GroupId("g"), name="G")
-    old = World().do(FOUND).config
+    old = World().do(CREATE_CLUSTER).config
 
     assert allowed_at_level(old, Batch(updates=(group, SetWitness(path="/w", token="t"))))
-    newest = replace(FOUND, level=1)
+    newest = replace(CREATE_CLUSTER, level=1)
     assert format_of(newest) == 13
     assert not allowed_at_level(old, Batch(updates=(group, newest)))
 
@@ -79,7 +79,7 @@ def test_set_level_is_written_in_the_format_of_the_new_level() -> None:
 
 
 def test_the_level_rises_and_never_falls() -> None:
-    world = World().do(FOUND)
+    world = World().do(CREATE_CLUSTER)
 
     assert world.send(SetLevel(level=0)).refusal is not None
     assert world.send(SetLevel(level=LEVEL_MAX + 1)).refusal is not None
@@ -91,7 +91,7 @@ def test_the_level_rises_and_never_falls() -> None:
 
 
 def test_a_new_cluster_begins_at_its_level() -> None:
-    world = World().do(replace(FOUND, level=LEVEL_MAX))
+    world = World().do(replace(CREATE_CLUSTER, level=LEVEL_MAX))
     assert world.config is not None
     assert world.config.level == LEVEL_MAX
     assert RequestId("request-1") in world.config.recent

@@ -32,7 +32,7 @@ WEB_1, WEB_2, WEB_3 = GroupId("web#1"), GroupId("web#2"), GroupId("web#3")
 SITE_1, SITE_2 = ResourceId("site#1"), ResourceId("site#2")
 DISK, APP, SITE = ResourceId("disk"), ResourceId("app"), ResourceId("site")
 SECRET = "a" * 64
-FOUND = CreateCluster(
+CREATE_CLUSTER = CreateCluster(
     name="CLUSTER",
     timing_profile="lan",
     node_name="NODE1",
@@ -141,7 +141,7 @@ def three_nodes() -> World:
     """Return NODE1 to NODE3 up, with SQL (APP needs DISK) and WEB (SITE) offline on NODE1. The built-in group is
     unowned.
     """
-    world = World().do(FOUND).up(N1)
+    world = World().do(CREATE_CLUSTER).up(N1)
     join(join(world, "NODE2"), "NODE3")
     world.do(
         CreateGroup(group=SQL, name="SQL"),

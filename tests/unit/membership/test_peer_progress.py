@@ -6,7 +6,7 @@ from clussvc.membership.heartbeat import Heartbeat
 from clussvc.membership.peer_progress import PAUSE_MS, PeerProgress, was_reverted_to_single_node
 from clussvc.model.ids import NodeId
 from clussvc.model.states import NodePhase
-from tests.unit.global_update.world import FOUND, World
+from tests.unit.global_update.world import CREATE_CLUSTER, World
 
 
 def heartbeat_of(boot: int, index: int, phase: NodePhase = NodePhase.MEMBER) -> Heartbeat:
@@ -41,7 +41,7 @@ def test_who_was_not_known_before_is_reminded_of_nothing() -> None:
 
 def test_who_reads_the_beginning_of_the_log_was_not_put_back():
     """The fourth node of a cluster is called by the second while it has read of the founder alone."""
-    beginning = World().do(FOUND).config
+    beginning = World().do(CREATE_CLUSTER).config
 
     assert was_reverted_to_single_node(beginning, caller=2, highest_known=1)
     assert not was_reverted_to_single_node(beginning, caller=2, highest_known=4)

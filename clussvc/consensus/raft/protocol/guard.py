@@ -65,7 +65,7 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
         on_forward: Callable[[int, wire.ForwardRequest | wire.ForwardReply], None],
         on_reminder: Callable[[int], None],
         joining: bool,
-        has_forgotten: bool,
+        reverted: bool,
         wall_s: Callable[[], float],
         seen: int,
     ) -> None:
@@ -85,7 +85,7 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
             connect=self._onNodeConnected,
             disconnect=self._onNodeDisconnected,
         )
-        self._votes = VoteSafety(self._link, forgotten=has_forgotten)
+        self._votes = VoteSafety(self._link, reverted=reverted)
         self._leadership = RaftLeader(self._link, read_snapshot)
         self._elections = Elections(
             self._link,

@@ -15,9 +15,9 @@ NO_LEASE_ECHO = -1e18
 class VoteSafety:
     """Decides whether this node may vote and acknowledge entries."""
 
-    def __init__(self, link: LibraryLink, *, forgotten: bool) -> None:
+    def __init__(self, link: LibraryLink, *, reverted: bool) -> None:
         self._link = link
-        self.reverted = forgotten
+        self.reverted = reverted
         """Whether this node was reverted to an earlier state, which voids its votes and acknowledgements."""
         self._positions: dict[int, tuple[int, int]] = {}
         """The log positions that the other members have announced since this node was marked as reverted."""

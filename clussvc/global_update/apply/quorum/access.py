@@ -27,7 +27,7 @@ def report_quorum_access(config: Config, update: ReportQuorumAccess) -> Result:
         name,
         message,
         kind="node",
-        thing=node.name,
+        subject=node.name,
         because="the node checked it",
         severity=Severity.WARNING if update.trouble else Severity.INFORMATION,
         node=node.name,

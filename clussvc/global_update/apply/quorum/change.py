@@ -57,7 +57,7 @@ def set_quorum(config: Config, update: SetQuorum) -> Result:
     kind = update.kind or before.kind
     if kind is not before.kind:
         if config.witness.configured:
-            return _witness_in_the_way(before, kind)
+            return _refuse_with_witness(before, kind)
         if before.on_disk or kind is QuorumKind.DISK:
             return quorum_cannot_become(
                 before.kind.value, kind.value, "it has another log, which this release of clussvc prepares first"
@@ -86,7 +86,7 @@ def set_quorum(config: Config, update: SetQuorum) -> Result:
         messages.append(f"The disk lease of the quorum disk is now {now_ms} ms.")
     return Accepted(
         config=with_timing(replace(config, quorum=quorum), quorum.timing_of(config.timing.profile)),
-        records=event_records("cluster.quorum", " ".join(messages), kind="cluster", thing=config.name),
+        records=event_records("cluster.quorum", " ".join(messages), kind="cluster", subject=config.name),
     )
 
 
@@ -122,7 +122,7 @@ def _check_single_node(config: Config, wanted: QuorumKind) -> Report | None:
     )
 
 
-def _witness_in_the_way(before: Quorum, wanted: QuorumKind) -> Report:
+def _refuse_with_witness(before: Quorum, wanted: QuorumKind) -> Report:
     """Refuse the change because there is a witness. Its decisions are valid only for a majority node set and its own
     log.
     """
@@ -143,7 +143,7 @@ def _switch_log(config: Config, wanted: Quorum, voters_version: int, *, anew: bo
     if unsettled := unsettled_nodes(config):
         return quorum_change_unfinished(unsettled)
     if config.witness.configured:
-        return _witness_in_the_way(before, wanted.kind)
+        return _refuse_with_witness(before, wanted.kind)
     if anew and not (wanted.replicated and wanted.kind is before.kind):
         return quorum_cannot_become(before.kind.value, wanted.kind.value, "only a log among the nodes is begun anew")
     if wanted.same_log(before) and not anew:
@@ -176,7 +176,7 @@ def _switch_log(config: Config, wanted: Quorum, voters_version: int, *, anew: bo
         message, because = f"Cluster {config.name} has started a new Raft log.", "an administrator renewed the log"
     return Accepted(
         config=changed,
-        records=event_records("cluster.quorum", message, kind="cluster", thing=config.name, because=because),
+        records=event_records("cluster.quorum", message, kind="cluster", subject=config.name, because=because),
     )
 
 

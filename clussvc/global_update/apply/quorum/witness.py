@@ -42,7 +42,7 @@ def set_witness(config: Config, update: SetWitness) -> Result:
     )
     return Accepted(
         config=replace(config, witness=witness, voters_version=config.voters_version + 1),
-        records=event_records("cluster.witness", message, kind="cluster", thing=config.name),
+        records=event_records("cluster.witness", message, kind="cluster", subject=config.name),
     )
 
 
@@ -57,7 +57,7 @@ def open_witness(config: Config, update: OpenWitness) -> Result:
     message = f"With {len(config.voters)} votes, the witness may now break a tie."
     return Accepted(
         config=replace(config, witness=replace(config.witness, opened=config.voters_version)),
-        records=event_records("cluster.witness-open", message, kind="cluster", thing=config.name),
+        records=event_records("cluster.witness-open", message, kind="cluster", subject=config.name),
     )
 
 
@@ -70,7 +70,7 @@ def close_witness(config: Config, update: CloseWitness) -> Result:
     message = "The witness cannot break a tie for now, because the voters are about to change."
     return Accepted(
         config=replace(config, voters_version=config.voters_version + 1),
-        records=event_records("cluster.witness-closed", message, kind="cluster", thing=config.name),
+        records=event_records("cluster.witness-closed", message, kind="cluster", subject=config.name),
     )
 
 
@@ -96,7 +96,7 @@ def drop_vote(config: Config, update: DropVote) -> Result:
             "node.voter",
             message,
             kind="node",
-            thing=node.name,
+            subject=node.name,
             because=because,
             event_id=1564,
             severity=Severity.WARNING,

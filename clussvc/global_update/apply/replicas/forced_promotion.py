@@ -48,7 +48,7 @@ def force_promotion(config: Config, primary: Resource, node: Node) -> Result:
             f"{node.name} may become the primary of {primary.name} regardless of its promotion score, although its "
             "data may be stale.",
             kind="resource",
-            thing=primary.name,
+            subject=primary.name,
             because=BY_ADMINISTRATOR,
             severity=Severity.WARNING,
             node=node.name,

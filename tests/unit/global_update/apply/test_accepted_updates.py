@@ -51,7 +51,20 @@ from clussvc.membership.regroup import next_eviction
 from clussvc.model.ids import GroupId, RequestId, ResourceId
 from clussvc.model.settings import FAILOVER_HISTORY_MAX, RECENT_REQUESTS_MAX
 from clussvc.model.states import MoveCause, NodeState, ResourceState
-from tests.unit.global_update.world import APP, CORE, DISK, FOUND, N1, N2, N3, SITE, SQL, WEB, World, three_nodes
+from tests.unit.global_update.world import (
+    APP,
+    CORE,
+    CREATE_CLUSTER,
+    DISK,
+    N1,
+    N2,
+    N3,
+    SITE,
+    SQL,
+    WEB,
+    World,
+    three_nodes,
+)
 
 ON, OFF, FAILED = ResourceState.ONLINE, ResourceState.OFFLINE, ResourceState.FAILED
 
@@ -74,7 +87,7 @@ def events(world: World) -> list[tuple[str, int]]:
 def test_create_cluster() -> None:
     """A new cluster has one voter that is not up, an unowned built-in group, and the request id as its id."""
     world = World()
-    world.send(FOUND, request="unique")
+    world.send(CREATE_CLUSTER, request="unique")
     assert world.config is not None
     assert ("unique", 1, frozenset({N1})) == (world.config.cluster, world.config.voters_version, world.config.voters)
     assert NodeState.JOINING is world.node(N1).state
@@ -97,7 +110,7 @@ def test_a_request_takes_effect_once(world: World) -> None:
 
 def test_recent_requests_are_bounded() -> None:
     """The oldest request is dropped first."""
-    world = World().do(FOUND)
+    world = World().do(CREATE_CLUSTER)
     for number in range(RECENT_REQUESTS_MAX + 5):
         world.send(ResumeNode(node=N1), request=f"r{number}")
     assert world.config is not None

@@ -30,7 +30,7 @@ def failing(world: World, level: int) -> World:
     return world.do(RequestFailover(group=SQL, epoch=1, resource=APP, because="dead", at_ms=7))
 
 
-def past(group: Group) -> tuple[object, ...]:
+def failure_state(group: Group) -> tuple[object, ...]:
     return group.failovers, group.network_failovers, group.failover is not None
 
 
@@ -43,7 +43,7 @@ def test_clear_failures_resets_the_counts(world: World) -> None:
     world.config = replace(world.config, resources={**world.config.resources, APP: wanted, DISK: unwanted})
     world.do(ClearFailures(group=SQL))
 
-    assert ((), (), False) == past(world.group(SQL))
+    assert ((), (), False) == failure_state(world.group(SQL))
     assert wanted.online_ticket + 1 == world.resource(APP).online_ticket
     assert unwanted.online_ticket == world.resource(DISK).online_ticket
 
@@ -68,10 +68,10 @@ def test_property_change_by_an_administrator_resets_the_counts(
     world: World, level: int, update: Update, kept: bool
 ) -> None:
     failing(world, level)
-    before = past(world.group(SQL))
+    before = failure_state(world.group(SQL))
     world.do(update)
 
-    assert (before if kept else ((), (), False)) == past(world.group(SQL))
+    assert (before if kept else ((), (), False)) == failure_state(world.group(SQL))
 
 
 @pytest.mark.parametrize(("level", "own", "of_networks"), [(0, (1, 2, 9), ()), (1, (1, 2), (3, 9))])
@@ -81,4 +81,4 @@ def test_network_failovers_are_counted_separately(
     failing(world, level)
     world.do(MoveGroup(group=SQL, to=N2, cause=MoveCause.NETWORK_FAILURE, because="x", epoch=1, at_ms=9))
 
-    assert (own, of_networks, False) == past(world.group(SQL))
+    assert (own, of_networks, False) == failure_state(world.group(SQL))

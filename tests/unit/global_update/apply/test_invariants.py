@@ -135,7 +135,7 @@ QUORUMS = st.builds(
     generation=st.integers(0, 3),
 )
 CAUSES = st.sampled_from(MoveCause)
-WORDS = st.sampled_from(["why", "", "NODE4", "x" * 300, "\x00", "/x", "Group 4"])
+TEXTS = st.sampled_from(["why", "", "NODE4", "x" * 300, "\x00", "/x", "Group 4"])
 NAMES = st.sampled_from(["SQL", "new", "New", "App 2", "NODE4", "NODE5", "", " x", "7", "\ud800", "WEB#2", "SITE#1"])
 VALUES: st.SearchStrategy[PropertyValue] = st.one_of(
     st.integers(-3, 3),
@@ -151,7 +151,7 @@ COMMON = st.dictionaries(st.sampled_from(COMMON_NAMES), st.none() | VALUES, max_
 PRIVATE = st.dictionaries(
     st.sampled_from(["CommandLine", "commandline", "Other", "", PING_TARGETS]), st.none() | VALUES, max_size=2
 )
-STATUS = st.builds(ResourceStatus, resource=RESOURCES, state=st.sampled_from(ResourceState), detail=WORDS)
+STATUS = st.builds(ResourceStatus, resource=RESOURCES, state=st.sampled_from(ResourceState), detail=TEXTS)
 INTERFACE = st.builds(
     Interface,
     position=st.integers(0, 1),
@@ -160,13 +160,13 @@ INTERFACE = st.builds(
     trouble=st.sampled_from(["", "", "the link is down"]),
     silent=st.lists(NODES, max_size=3).map(tuple),
 )
-FAILURE = st.builds(ResourceFailure, resource=RESOURCES, detail=WORDS, count=st.integers(1, 9), ago_ms=SMALL)
+FAILURE = st.builds(ResourceFailure, resource=RESOURCES, detail=TEXTS, count=st.integers(1, 9), ago_ms=SMALL)
 
 TYPES = st.sampled_from(["Toaster", "toaster", "Generic Application", "Nothing", ""])
 DECLARATION = st.builds(
     TypeDeclaration,
     name=TYPES,
-    description=WORDS,
+    description=TEXTS,
     private=st.sampled_from([(), (PropertyInfo(name="CommandLine", kind="S", required=True),)]),
     version=SMALL,
     package=st.sampled_from(["", "toasters"]),
@@ -180,7 +180,7 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
     st.builds(SetPreferredOwners, group=GROUPS, nodes=st.lists(NODES, max_size=3).map(tuple)),
     st.builds(OnlineGroup, group=GROUPS, to=st.none() | NODES),
     st.builds(OfflineGroup, group=GROUPS),
-    st.builds(MoveGroup, group=GROUPS, to=st.none() | NODES, cause=CAUSES, because=WORDS, epoch=st.none() | SMALL),
+    st.builds(MoveGroup, group=GROUPS, to=st.none() | NODES, cause=CAUSES, because=TEXTS, epoch=st.none() | SMALL),
     st.builds(
         CreateResource,
         resource=RESOURCES,
@@ -220,17 +220,17 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
     st.builds(RevokeCertificate, name=st.just("ann"), key=st.sampled_from(["", "a"])),
     st.builds(SetQuorum, kind=st.none() | st.sampled_from(QuorumKind), max_log_kb=SMALL),
     st.builds(NodeSettled, node=NODES, incarnation=SMALL, settling_version=st.integers(3, 7)),
-    st.builds(CreateFenceDevice, device=DEVICES, name=NAMES, node=NODES, agent=WORDS, common=COMMON, private=PRIVATE),
+    st.builds(CreateFenceDevice, device=DEVICES, name=NAMES, node=NODES, agent=TEXTS, common=COMMON, private=PRIVATE),
     st.builds(DeleteFenceDevice, device=DEVICES),
     st.builds(SetFenceDeviceProperties, device=DEVICES, common=COMMON, private=PRIVATE),
-    st.builds(NodeFenced, node=NODES, incarnation=SMALL, because=WORDS),
-    st.builds(RecordFencing, node=NODES, device=NAMES, step=st.sampled_from(["off", "on-failed"]), because=WORDS),
-    st.builds(FencingFailed, node=NODES, incarnation=SMALL, because=WORDS),
-    st.builds(ReportNodeFault, node=NODES, because=WORDS),
+    st.builds(NodeFenced, node=NODES, incarnation=SMALL, because=TEXTS),
+    st.builds(RecordFencing, node=NODES, device=NAMES, step=st.sampled_from(["off", "on-failed"]), because=TEXTS),
+    st.builds(FencingFailed, node=NODES, incarnation=SMALL, because=TEXTS),
+    st.builds(ReportNodeFault, node=NODES, because=TEXTS),
     st.builds(ResourcesProven, changes=st.dictionaries(RESOURCES, SMALL, max_size=2)),
-    st.builds(SetResourceWarning, resource=RESOURCES, node=NODES, key=st.sampled_from(["", "lag"]), text=WORDS),
-    st.builds(ReportResourceEvent, resource=RESOURCES, node=NODES, text=WORDS, error=st.booleans()),
-    st.builds(ReportReloadFailure, resource=RESOURCES, node=NODES, reason=WORDS, rejected=PRIVATE, last_good=PRIVATE),
+    st.builds(SetResourceWarning, resource=RESOURCES, node=NODES, key=st.sampled_from(["", "lag"]), text=TEXTS),
+    st.builds(ReportResourceEvent, resource=RESOURCES, node=NODES, text=TEXTS, error=st.booleans()),
+    st.builds(ReportReloadFailure, resource=RESOURCES, node=NODES, reason=TEXTS, rejected=PRIVATE, last_good=PRIVATE),
     st.builds(SetNodeProperties, node=NODES, common=COMMON, private=PRIVATE),
     st.builds(SetNetworkPriorities, networks=st.lists(NETWORKS, max_size=2).map(tuple)),
     st.builds(SetNetworkProperties, network=NETWORKS, common=COMMON, private=PRIVATE),
@@ -269,7 +269,7 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
         SaveCheckpoint,
         checkpoint=RESOURCES.map(lambda resource: checkpoint_id(resource, "/etc/a")),
         node=NODES,
-        content=WORDS,
+        content=TEXTS,
     ),
     st.builds(
         SetNodeAddresses,
@@ -282,7 +282,7 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
     st.builds(
         CreateCluster,
         name=NAMES,
-        timing_profile=WORDS,
+        timing_profile=TEXTS,
         node_name=NAMES,
         addresses=st.just(("192.0.2.1",)),
         port=SMALL,
@@ -313,13 +313,13 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
         node=NODES,
         incarnation=SMALL,
         voters_version=st.integers(3, 7),
-        because=WORDS,
+        because=TEXTS,
         stopped=st.booleans(),
     ),
-    st.builds(AssignGroup, group=GROUPS, epoch=SMALL, to=NODES, because=WORDS, counts_as_failover=st.booleans()),
-    st.builds(GroupReleased, group=GROUPS, epoch=SMALL, node=NODES, because=WORDS),
-    st.builds(RequestFailover, group=GROUPS, epoch=SMALL, resource=RESOURCES, because=WORDS, at_ms=SMALL),
-    st.builds(DenyFailover, group=GROUPS, epoch=SMALL, because=WORDS, halt=st.booleans()),
+    st.builds(AssignGroup, group=GROUPS, epoch=SMALL, to=NODES, because=TEXTS, counts_as_failover=st.booleans()),
+    st.builds(GroupReleased, group=GROUPS, epoch=SMALL, node=NODES, because=TEXTS),
+    st.builds(RequestFailover, group=GROUPS, epoch=SMALL, resource=RESOURCES, because=TEXTS, at_ms=SMALL),
+    st.builds(DenyFailover, group=GROUPS, epoch=SMALL, because=TEXTS, halt=st.booleans()),
     st.builds(
         ReportStates,
         node=NODES,
@@ -475,10 +475,10 @@ def check_step(before: Config, applied: Applied, update: Update) -> None:
     for node in after.nodes.values():
         known = before.nodes.get(node.id)
         assert known is None or known.incarnation <= node.incarnation
-    assert all(map(speaks, applied.records))
+    assert all(map(is_complete, applied.records))
 
 
-def speaks(record: Record) -> bool:
+def is_complete(record: Record) -> bool:
     return bool(record.name and record.message and record.kind)
 
 
@@ -488,9 +488,9 @@ def proposal(request: int, update: Update) -> Proposal:
 
 
 Step = tuple[int, bool, Update]
-CUTS: st.SearchStrategy[Update] = st.builds(SetQuorum, quorum=QUORUMS, voters_version=st.integers(3, 7))
+FINAL_ENTRIES: st.SearchStrategy[Update] = st.builds(SetQuorum, quorum=QUORUMS, voters_version=st.integers(3, 7))
 """These updates are the final entry of a log and must not be part of a batch."""
-STEPS = st.tuples(REQUESTS, st.sampled_from([True, True, True, False]), LEAVES | CUTS)
+STEPS = st.tuples(REQUESTS, st.sampled_from([True, True, True, False]), LEAVES | FINAL_ENTRIES)
 
 
 def run(
@@ -517,11 +517,11 @@ LIMITS = settings(
 def test_every_step_keeps_the_rules(steps: list[Step]) -> None:
     """``apply`` never raises, preserves all invariants and is deterministic."""
 
-    def look(before: Config, applied: Applied, update: Update) -> None:
+    def check(before: Config, applied: Applied, update: Update) -> None:
         check_step(before, applied, update)
         check_configuration(applied.config)
 
-    assert run(steps, look) == run(steps)
+    assert run(steps, check) == run(steps)
 
 
 @given(steps=st.lists(STEPS, min_size=15, max_size=60))
@@ -530,7 +530,7 @@ def test_every_step_keeps_the_rules_of_instances(steps: list[Step]) -> None:
     """The invariants also hold with a parallel group, and no epoch of an instance is ever reused."""
     given_: dict[GroupId, int] = {}
 
-    def look(before: Config, applied: Applied, update: Update) -> None:
+    def check(before: Config, applied: Applied, update: Update) -> None:
         check_step(before, applied, update)
         check_configuration(applied.config)
         for group in applied.config.groups.values():
@@ -539,7 +539,7 @@ def test_every_step_keeps_the_rules_of_instances(steps: list[Step]) -> None:
                 assert group.epoch > given_.get(group.id, 0), "an epoch was given a second time"
                 given_[group.id] = group.epoch
 
-    run(steps, look, PARALLEL)
+    run(steps, check, PARALLEL)
 
 
 @given(steps=st.lists(STEPS, min_size=15, max_size=60))
@@ -548,12 +548,12 @@ def test_value_changes_are_numbered_consecutively(steps: list[Step]) -> None:
     """From functional level 1 on, the numbers allow a restore to an earlier point in the history."""
     assert BASE is not None
 
-    def look(before: Config, applied: Applied, update: Update) -> None:
+    def check(before: Config, applied: Applied, update: Update) -> None:
         check_step(before, applied, update)
         numbers = [record.number for record in applied.records if record.changes]
         assert numbers == [*range(before.changes + 1, applied.config.changes + 1)]
 
-    run(steps, look, replace(BASE, level=1))
+    run(steps, check, replace(BASE, level=1))
 
 
 @given(steps=st.lists(STEPS, max_size=15), data=st.data())

@@ -48,7 +48,7 @@ def network(world: World, which: NetworkId = FIRST) -> Network:
     return next(each for each in config_of(world).all_networks if each.id == which)
 
 
-def tell(
+def report_interfaces(
     world: World,
     node: NodeId,
     *,
@@ -168,11 +168,11 @@ def test_a_network_stays_internal_for_a_node_that_has_no_other(world: World) -> 
 
 
 def test_network_stays_internal_while_it_is_the_only_working_path(world: World) -> None:
-    tell(world, N2, silent=(3,), on=1)
+    report_interfaces(world, N2, silent=(3,), on=1)
     refusal = world.send(SetNetworkProperties(network=FIRST, common={"Role": 2})).refusal
     assert refusal is not None
     assert "NODE2 and NODE3 cannot reach each other on any other internal network" in refusal.message
-    tell(world, N2)
+    report_interfaces(world, N2)
     assert set_(world, FIRST, Role=2) is None
 
 
@@ -202,28 +202,28 @@ def test_a_new_node_needs_an_internal_network(world: World) -> None:
 
 
 def test_report_sets_the_subnets(world: World) -> None:
-    applied = tell(world, N2)
+    applied = report_interfaces(world, N2)
     assert applied.refusal is None
     assert applied.records == ()
     assert (network(world).address, network(world).mask) == ("192.0.2.0", "255.255.255.0")
     assert (network(world, SECOND).address, network(world, SECOND).prefix) == ("198.51.100.0", 24)
-    tell(world, N1, prefix=26)
+    report_interfaces(world, N1, prefix=26)
     assert network(world).prefix == 26, "the first node's word stands"
-    tell(world, N2, prefix=28)
+    report_interfaces(world, N2, prefix=28)
     assert network(world).prefix == 26
 
 
 def test_the_same_report_again_changes_nothing(world: World) -> None:
-    tell(world, N2, trouble="the link is down")
+    report_interfaces(world, N2, trouble="the link is down")
     before = config_of(world)
-    applied = tell(world, N2, trouble="the link is down")
+    applied = report_interfaces(world, N2, trouble="the link is down")
     assert (applied.refusal, applied.records) == (None, ())
     assert applied.config.nodes is before.nodes
 
 
 @pytest.mark.parametrize("incarnation", [0, 2])
 def test_another_incarnations_report_is_refused(world: World, incarnation: int) -> None:
-    applied = tell(world, N1, incarnation=incarnation)
+    applied = report_interfaces(world, N1, incarnation=incarnation)
     assert applied.refusal is not None
     assert applied.refusal.code == "stale"
 
@@ -235,7 +235,7 @@ def test_a_report_of_other_addresses_is_refused(world: World) -> None:
 
 
 def test_new_incarnation_has_no_interface_report(world: World) -> None:
-    tell(world, N2, trouble="the link is down")
+    report_interfaces(world, N2, trouble="the link is down")
     node = world.node(N2)
     applied = world.send(NodeUp(node=N2, incarnation=node.incarnation, boot=node.boot + 1, attempt=1))
     assert world.node(N2).interfaces == ()
@@ -246,32 +246,34 @@ def test_new_incarnation_has_no_interface_report(world: World) -> None:
 
 
 def test_failed_link_produces_one_event(world: World) -> None:
-    applied = tell(world, N1, trouble="the link eth0 is down")
+    applied = report_interfaces(world, N1, trouble="the link eth0 is down")
     assert events(applied) == [("interface.failed", 1127, "Cluster Network 1 - NODE1")]
     assert applied.records[0].because == "the link eth0 is down"
-    assert events(tell(world, N2, silent=(1,))) == [("network.contact-lost", 1123, "Cluster Network 1")]
-    tell(world, N2)
-    assert events(tell(world, N1)) == [("interface.up", 0, "Cluster Network 1 - NODE1")]
+    assert events(report_interfaces(world, N2, silent=(1,))) == [("network.contact-lost", 1123, "Cluster Network 1")]
+    report_interfaces(world, N2)
+    assert events(report_interfaces(world, N1)) == [("interface.up", 0, "Cluster Network 1 - NODE1")]
 
 
 def test_a_network_that_goes_down_and_comes_back(world: World) -> None:
     for node in (N1, N2):
-        tell(world, node, trouble="the link is down")
-    assert ("network.down", 1130, "Cluster Network 1") in events(tell(world, N3, trouble="the link is down"))
-    assert events(tell(world, N3)) == [
+        report_interfaces(world, node, trouble="the link is down")
+    assert ("network.down", 1130, "Cluster Network 1") in events(
+        report_interfaces(world, N3, trouble="the link is down")
+    )
+    assert events(report_interfaces(world, N3)) == [
         ("interface.up", 0, "Cluster Network 1 - NODE3"),
         ("network.up", 1128, "Cluster Network 1"),
     ]
 
 
 def test_partition_events_name_the_affected_nodes(world: World) -> None:
-    assert events(tell(world, N2, silent=(3,), on=1)) == [
+    assert events(report_interfaces(world, N2, silent=(3,), on=1)) == [
         ("network.contact-lost", 1123, "Cluster Network 2"),
         ("interface.unreachable", 1126, "Cluster Network 2 - NODE2"),
         ("interface.unreachable", 1126, "Cluster Network 2 - NODE3"),
         ("network.partitioned", 1129, "Cluster Network 2"),
     ]
-    assert events(tell(world, N2)) == [
+    assert events(report_interfaces(world, N2)) == [
         ("network.contact-restored", 1122, "Cluster Network 2"),
         ("interface.up", 0, "Cluster Network 2 - NODE2"),
         ("interface.up", 0, "Cluster Network 2 - NODE3"),
@@ -280,7 +282,7 @@ def test_partition_events_name_the_affected_nodes(world: World) -> None:
 
 
 def test_node_down_ends_a_partition(world: World) -> None:
-    tell(world, N2, silent=(3,))
+    report_interfaces(world, N2, silent=(3,))
     config = config_of(world)
     applied = world.send(
         NodeDown(node=N3, incarnation=1, voters_version=config.voters_version, because="it is silent", stopped=False)

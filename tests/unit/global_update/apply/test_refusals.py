@@ -53,8 +53,8 @@ from clussvc.model.states import MoveCause, ResourceState
 from tests.unit.global_update.world import (
     APP,
     CORE,
+    CREATE_CLUSTER,
     DISK,
-    FOUND,
     N1,
     N2,
     N3,
@@ -182,7 +182,7 @@ def assign(to: NodeId, epoch: int = 1) -> AssignGroup:
 
 
 REFUSALS: list[tuple[Callable[[World], None], Update, str]] = [
-    (nothing, FOUND, "object-exists"),
+    (nothing, CREATE_CLUSTER, "object-exists"),
     (nothing, Batch(updates=(Batch(updates=()),)), "bad-argument"),
     (nothing, Batch(updates=(PauseNode(node=N2),) * 2_001), "bad-argument"),
     # groups
@@ -408,10 +408,10 @@ def test_refusal(prepare: Callable[[World], None], update: Update, code: str) ->
 def test_invalid_create_cluster_is_refused(change: dict[str, object], code: str) -> None:
     """A refused CreateCluster leaves no cluster behind, and the next attempt can succeed."""
     world = World()
-    refusal = world.send(replace(FOUND, **change)).refusal  # type: ignore[arg-type]
+    refusal = world.send(replace(CREATE_CLUSTER, **change)).refusal  # type: ignore[arg-type]
     assert refusal is not None
     assert code == refusal.code
-    world.do(FOUND)
+    world.do(CREATE_CLUSTER)
 
 
 def test_updates_are_refused_before_the_cluster_exists() -> None:

@@ -26,7 +26,7 @@ from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo, 
 from clussvc.model.states import MoveCause
 from clussvc.resources.known_types import find_type
 from clussvc.resources.types.catalogue import built_in_declarations
-from tests.unit.global_update.world import APP, DISK, FOUND, N1, N2, SQL, WEB, World, join, three_nodes
+from tests.unit.global_update.world import APP, CREATE_CLUSTER, DISK, N1, N2, SQL, WEB, World, join, three_nodes
 
 BUILT_IN = built_in_declarations()
 MARKER = TypeDeclaration(
@@ -40,7 +40,7 @@ MARKER = TypeDeclaration(
 
 def newest(*types):
     """Return a two-node cluster with a group and these additional types."""
-    world = World().do(replace(FOUND, level=1, types=BUILT_IN))
+    world = World().do(replace(CREATE_CLUSTER, level=1, types=BUILT_IN))
     join(world, "NODE2")
     return (
         world.up(N1).up(N2).do(*(RegisterType(declaration=each) for each in types), CreateGroup(group=SQL, name="SQL"))
@@ -60,7 +60,7 @@ def refused(world, update, words):
 
 
 def test_raising_the_level_registers_the_types():
-    world = World().do(FOUND)
+    world = World().do(CREATE_CLUSTER)
     refused(world, RegisterType(declaration=MARKER), "cluster /upgrade")
     assert world.config.types == {}
     world.do(SetLevel(level=1, types=BUILT_IN), RegisterType(declaration=MARKER))

@@ -29,8 +29,8 @@ from clussvc.resources.replicas.sync_set_proposals import SyncSetProposals
 from tests.unit.global_update.apply.test_resource_types import newest, refused
 from tests.unit.global_update.world import (
     APP,
+    CREATE_CLUSTER,
     DISK,
-    FOUND,
     N1,
     N2,
     N3,
@@ -49,20 +49,20 @@ from tests.unit.global_update.world import (
 @pytest.fixture
 def world():
     """Three nodes. NODE1 is the primary in term 1, and NODE1 and NODE2 are in sync."""
-    world = World().do(replace(FOUND, level=1))
+    world = World().do(replace(CREATE_CLUSTER, level=1))
     join(world, "NODE2")
     join(world, "NODE3")
     world.up(N1).up(N2).up(N3).do(
         CreateGroup(group=SQL, name="SQL"),
         CreateResource(resource=APP, name="lead", type="Generic Application", group=SQL),
         AssignGroup(group=SQL, epoch=0, to=N1, because="a test"),
-        told(nodes=None),
-        told(term=1, nodes=(N2, N1)),
+        sync_set_update(nodes=None),
+        sync_set_update(term=1, nodes=(N2, N1)),
     )
     return world
 
 
-def told(node=N1, epoch=1, **more):
+def sync_set_update(node=N1, epoch=1, **more):
     return SetSyncSet(resource=APP, node=node, epoch=epoch, **more)
 
 
@@ -84,13 +84,17 @@ def test_sync_set_is_stored(world):
     resource = world.resource(APP)
     assert (resource.in_step, resource.term) == ((N1, N2), 1)
     assert decode_config(encode_config(world.config)) == world.config
-    world.do(told(nodes=None))
+    world.do(sync_set_update(nodes=None))
     assert (world.resource(APP).in_step, world.resource(APP).term) == ((N1, N2), 2), "a term changes nobody's right"
 
 
 @pytest.mark.parametrize(
     "late",
-    [told(term=0, nodes=(N1, N3)), told(N2, term=1, nodes=(N2,)), told(epoch=0, term=1, nodes=(N1,))],
+    [
+        sync_set_update(term=0, nodes=(N1, N3)),
+        sync_set_update(N2, term=1, nodes=(N2,)),
+        sync_set_update(epoch=0, term=1, nodes=(N1,)),
+    ],
     ids=["an earlier term", "another node", "an earlier epoch"],
 )
 def test_late_update_is_refused(world, late):
@@ -98,7 +102,7 @@ def test_late_update_is_refused(world, late):
 
 
 def test_sync_set_must_contain_the_primary(world):
-    assert code(world, told(term=1, nodes=(N2,))) == "bad-argument"
+    assert code(world, sync_set_update(term=1, nodes=(N2,))) == "bad-argument"
 
 
 def test_only_an_in_sync_node_gets_the_group(world):
@@ -126,7 +130,7 @@ def test_primary_gets_one_answer_however_often_it_was_proposed(world):
         "default", SyncSetRequested(resource=APP, epoch=1, ticket=7, term=1, nodes=("NODE1", "NODE3", "NODE9"))
     )
     ((resource, update, request),) = talk.pending_updates(world.config)
-    assert (update, request) == (told(term=1, nodes=(N1, N3)), None)
+    assert (update, request) == (sync_set_update(term=1, nodes=(N1, N3)), None)
     talk.proposed(resource, RequestId("r"))
     assert talk.pending_updates(world.config) == [(APP, update, RequestId("r"))], (
         "repeated under its id until it is answered"
@@ -156,7 +160,7 @@ def _down(talk, config):
 
 
 @pytest.fixture
-def led():
+def replicated():
     """Two replicas, on NODE1 and NODE2, and their primary resource."""
     return newest().do(
         CreateGroup(group=WEB, name="WEB"),
@@ -168,30 +172,30 @@ def led():
     )
 
 
-def fit(node, fitness):
+def score_report(node, fitness):
     said = (ReplicaStatus(node=f"NODE{node}", fitness=fitness),)
     return ReportReplicaStatus(resource=SITE_1 if node == N1 else SITE_2, node=node, standings=said)
 
 
-def test_replica_with_the_highest_score_is_chosen(led):
+def test_replica_with_the_highest_score_is_chosen(replicated):
     for node, fitness in ((N2, 5), (N1, 6), (N2, 1 << 40)):
-        config = led.do(fit(node, fitness)).config
+        config = replicated.do(score_report(node, fitness)).config
         where = {"resources": config.resources_of(SQL), "hosting": Hosting.of(config)}
         assert choose_target(config, config.groups[SQL], MoveCause.FIRST_PLACEMENT, **where).node == node
     assert decode_config(encode_config(config)) == config
-    refused(led, replace(fit(N1, 9), node=N2), "cannot report the status")
+    refused(replicated, replace(score_report(N1, 9), node=N2), "cannot report the status")
 
 
-def test_unchanged_status_is_not_proposed(led):
-    talk, update = SyncSetProposals(N1), fit(N1, 3)
+def test_unchanged_status_is_not_proposed(replicated):
+    talk, update = SyncSetProposals(N1), score_report(N1, 3)
     for expected in ([update], []):
         talk.add_status(ReplicaStatusReported(resource=SITE_1, standings=update.standings))
-        assert talk.status_updates(led.config) == expected
-        led.do(update)
+        assert talk.status_updates(replicated.config) == expected
+        replicated.do(update)
 
 
-def test_replicas_have_one_primary_resource_even_after_a_rename(led):
-    led.do(Rename(kind="resource", id=SITE, name="shop"), OnlineGroup(group=SQL))
-    assert led.resource(APP).private == {"Of": "shop"}
-    led.do(CreateResource(resource=DISK, name="rival", type="Leadership", group=SQL, private={"Of": "shop"}))
-    refused(led, OnlineGroup(group=SQL), "'rival' also manages the replicas of 'shop'")
+def test_replicas_have_one_primary_resource_even_after_a_rename(replicated):
+    replicated.do(Rename(kind="resource", id=SITE, name="shop"), OnlineGroup(group=SQL))
+    assert replicated.resource(APP).private == {"Of": "shop"}
+    replicated.do(CreateResource(resource=DISK, name="rival", type="Leadership", group=SQL, private={"Of": "shop"}))
+    refused(replicated, OnlineGroup(group=SQL), "'rival' also manages the replicas of 'shop'")

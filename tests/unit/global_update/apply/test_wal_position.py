@@ -16,12 +16,7 @@ from clussvc.model.monitor_messages import ReplicaStatusReported, SyncSetRequest
 from clussvc.model.resources.replicas import ReplicaStatus, WalHistory, WalPosition
 from clussvc.model.states import ResourceState
 from clussvc.resources.replicas.sync_set_proposals import SyncSetProposals
-from tests.unit.global_update.apply.test_sync_set import (  # noqa: F401
-    code,
-    released,
-    told,
-    world,
-)
+from tests.unit.global_update.apply.test_sync_set import code, released, sync_set_update, world  # noqa: F401
 from tests.unit.global_update.world import APP, N1, N2, N3, SQL
 
 AT = WalPosition(system="77", timeline=3, offset=5_000)
@@ -45,7 +40,7 @@ def test_the_position_only_advances_within_the_current_term(recorded):
     recorded.do(report(replace(AT, offset=4_000)), report(replace(AT, offset=9_000), term=0))
     assert WalHistory(position=AT, allotted=3, started=3) == recorded.resource(APP).history
 
-    recorded.do(told(term=1, nodes=(N1, N2), timeline=4))
+    recorded.do(sync_set_update(term=1, nodes=(N1, N2), timeline=4))
     assert WalHistory(position=AT, allotted=4, started=3) == recorded.resource(APP).history
     assert recorded.config == decode_config(encode_config(recorded.config))
 
