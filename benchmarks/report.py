@@ -34,8 +34,8 @@ FAULT_WORDS: Final = {
     "move": "planned move",
 }
 THREE_NODES: Final = [tag for tag in CONTENDERS if tag not in TWO_NODES]
-BAR_PX, GAP_PX, LABEL_PX, WIDTH_PX = 14, 10, 250, 860
-COLOURS: Final = ("#2f6fb0", "#5aa0e0", "#b0562f", "#e08a5a", "#5f8f3a", "#97c46b")
+BAR_PX, GAP_PX, LABEL_PX, WIDTH_PX = 14, 10, 290, 860
+COLOURS: Final = ("#2f6fb0", "#5aa0e0", "#b0562f", "#e08a5a", "#5f8f3a", "#97c46b", "#8a6bb8")
 
 Table = list[list[str]]
 
@@ -65,27 +65,24 @@ def merged(kind: str, tags: list[str]) -> dict[str, Any] | None:
     """The newest rounds of each of these contenders, which may have been measured one after the other."""
     rounds: dict[str, list[dict[str, Any]]] = {}
     about: dict[str, Any] = {}
-    commits: dict[str, str] = {}
     for path in sorted(RESULTS.glob(f"{kind}-2*.json"), key=lambda path: path.stat().st_mtime):
         found = json.loads(path.read_text())
         measured = {one["tag"] for one in found["rounds"]} & set(tags)
         about = found["machine"] if measured else about
         for tag in measured:
             rounds[tag] = [one for one in found["rounds"] if one["tag"] == tag]
-            commits[tag] = about.get("commit", "unknown")
     ordered = [one for tag in tags for one in rounds.get(tag, [])]
-    used = list(dict.fromkeys(commits[tag] for tag in tags if tag in commits))
-    return {"machine": {**about, "commits": used}, "rounds": ordered} if ordered else None
+    return {"machine": about, "rounds": ordered} if ordered else None
 
 
 def machine() -> str:
-    """What was measured on, when, and which commit."""
+    """Return the date and hardware of the measurements. The result files also record the commit."""
     found = merged("peers", THREE_NODES)
     if found is None:
         return ""
     about = found["machine"]
     return (
-        f"Measured on {about['date']}, each row at one of the commits {', '.join(about['commits'])}:"
+        f"Measured on {about['date']}:"
         f" {about['cores']} cores ({about['processor']}),"
         f" {about['memory_gib']} GiB, Linux {about['kernel']}, Python {about['python']}."
     )
@@ -133,7 +130,7 @@ def two_nodes() -> str:
     about = found["machine"]
     versions = "; ".join(dict.fromkeys(str(one["version"]) for one in found["rounds"]))
     return (
-        f"Measured on {about['date']} at commit {', '.join(about['commits'])}.\n\n"
+        f"Measured on {about['date']}.\n\n"
         f"{lines_of(['fault', 'contender', 'n', 'min s', 'median s', 'max s', 'gap on return, max s'], rows)}\n\n"
         f"Versions: {versions}."
     )
@@ -214,7 +211,7 @@ def bulk(found: dict[str, Any]) -> str:
         crash = found["crash"]
         parts.append(
             f"The lost node's {found['lost_resources']} resources were online again {crash['after_detection_s']} s"
-            f" after the death was declared ({crash['detected_s']} s after the crash)."
+            f" after it was declared down ({crash['detected_s']} s after the crash)."
         )
     idle = [
         [name, node, str(one["cpu_percent"]), str(one["pss_mib"])]
@@ -222,7 +219,7 @@ def bulk(found: dict[str, Any]) -> str:
         for node, one in found.get(name, {}).items()
     ]
     if idle:
-        parts.append(lines_of(["standing still", "node", "processor, % of a core", "memory (PSS), MiB"], idle))
+        parts.append(lines_of(["idle cluster", "node", "processor, % of a core", "memory (PSS), MiB"], idle))
     return "\n\n".join(parts)
 
 
@@ -249,7 +246,7 @@ def quorum_disk(found: dict[str, Any]) -> str:
     about = found["machine"]
     return "\n\n".join(
         [
-            f"Measured on {about['date']} at commit {about['commit']}.",
+            f"Measured on {about['date']}.",
             lines_of(["disk", "fault", "rounds", "min s", "median s", "max s"], outages_of),
             lines_of(
                 [
@@ -266,7 +263,7 @@ def database(found: dict[str, Any]) -> str:
     """Outages of a database, and what it lost."""
     about = found["machine"]
     return (
-        f"Measured on {about['date']} at commit {about['commit']}, while this machine had a load of"
+        f"Measured on {about['date']}, while this machine had a load of"
         f" {statistics.median(one['load'] for one in found['rounds']):g} on {about['cores']} cores (median).\n\n"
         f"{postgresql.table(found['rounds'])}"
     )
@@ -321,7 +318,7 @@ def packet_filter(found: dict[str, Any]) -> str:
     about = found["machine"]
     kernel_header = ["table", "frame", "least ns", "median ns", "least, harness deducted"]
     return (
-        f"Measured on {about['date']} at commit {about['commit']}, Linux {about['kernel']}.\n\n"
+        f"Measured on {about['date']}, Linux {about['kernel']}.\n\n"
         f"{lines_of(kernel_header, cases)}\n\n"
         f"{lines_of(['path', 'frame', 'least ns', 'median ns'], ways)}\n\n"
         f"{lines_of(['extension', 'million decisions a second'], batches)}\n\n"
