@@ -1,12 +1,11 @@
-"""What there is to see of this node's own addresses: links, addresses, ping targets, and who is heard where.
+"""Network interface monitoring: link state, addresses, ping targets, and which peers are reachable at each address.
 
-The kernel tells of changes of links and addresses in the moment they happen (docs/decisions/netlink.md); how long ago
-each peer was heard at each address is looked up in the heartbeat extension a few times in a second. The core is told
-only when something of it has changed, so a quiet network costs it nothing. Nothing is decided here: whether a change
-matters, and what follows, is for the core and the log.
+The kernel reports link and address changes immediately (docs/decisions/netlink.md). The age of each peer's last
+heartbeat at each address is polled from the C extension a few times per second. The core is notified only of changes,
+so a stable network costs it nothing. The core and the replicated log decide what a change means.
 
-An address of the loopback, and one that is the machine's own by a route alone, are taken to work; for these the
-heartbeats alone tell. One that the machine does not have may come later (see clussvc/linux/net/freebind.py).
+Loopback addresses, and addresses that are local only through a route, are assumed to work and are judged by heartbeats
+alone. A missing address may appear later (see clussvc/linux/net/freebind.py).
 """
 
 from __future__ import annotations
@@ -31,12 +30,13 @@ from clussvc.membership.connectivity import LinkStatus
 from clussvc.model.ids import NodeId
 
 POLL_INTERVAL_S: Final = 0.25
-"""How often the ages of heartbeats are looked at; links need no looking."""
+"""Polling interval for heartbeat ages. Link changes need no polling."""
 LINKS_INTERVAL_S: Final = 5.0
-"""How often links are looked at all the same, should a message of the kernel have been lost."""
+"""Interval at which links are polled anyway, in case a netlink message was lost."""
 MISSING_INTERVAL_S: Final = 0.5
-"""How often it is looked whether a missing address has come. Each extension of another one's lifetime would be told in
-the same words as an address that comes."""
+"""Polling interval while an address is missing. Additions are not subscribed to, because the kernel reports every
+lifetime refresh of any address as an addition.
+"""
 REMOVAL_GRACE_S: Final = 2.0
 """How long an address may be missing from a working link before that is reported. Network managers remove and add all
 addresses when they set up an interface again. Leases do not wait for this."""
@@ -47,7 +47,7 @@ log = structlog.get_logger()
 
 
 class InterfaceWatcher:
-    """Watches the node's addresses on a thread of its own; ``start`` and ``stop`` may be called once each."""
+    """Watches the node's addresses on its own thread. ``start`` and ``stop`` may be called once each."""
 
     def __init__(
         self,
@@ -58,19 +58,21 @@ class InterfaceWatcher:
         lost_ms: int,
         on_added: Callable[[int], None] = lambda place: None,
     ) -> None:
-        """``ages``: for each peer, the milliseconds since it was heard at each of the addresses, or -1; who was not
-        heard for ``lost_ms`` is not heard there. ``tell``, and ``came`` with the place of an address that the machine
-        has now, or has on another card, are called on the thread of this object."""
+        """``ages`` returns, for each peer and address, the milliseconds since its last heartbeat, or -1.
+
+        A peer is unreachable at an address after ``lost_ms``. ``on_added`` is called with the position of an address
+        that has appeared or moved to another NIC. It and ``notify`` run on this object's thread.
+        """
         self._addresses = addresses
         self._ages = ages
         self._notify = notify
         self._lost_ms = lost_ms
         self._on_added = on_added
         self._nic_indexes: dict[int, int] = {}
-        """The cards on which the kernel has had the addresses last, by the places of these."""
+        """The index of the NIC that last had each address, by address position."""
         self._links: dict[int, LinkStatus] = {}
         self._graces: dict[int, tuple[float, float]] = {}
-        """When the latest grace period began and when it ends, by the place of the address."""
+        """Start and end of the latest grace period, by address position."""
         self._last: InterfacesChanged | None = None
         self._targets: Mapping[int, tuple[str, ...]] = {}
         self._pinger = Pinger()
@@ -79,11 +81,11 @@ class InterfaceWatcher:
         self._thread = threading.Thread(target=self._run, name="interfaces", daemon=True)
 
     def start(self) -> None:
-        """Begin to watch."""
+        """Start the thread."""
         self._thread.start()
 
     def stop(self) -> None:
-        """End the thread."""
+        """Stop the thread."""
         self._stopping = True
         with contextlib.suppress(OSError):
             os.eventfd_write(self._wake, 1)
@@ -92,11 +94,11 @@ class InterfaceWatcher:
         os.close(self._wake)
 
     def use_timing(self, lost_ms: int) -> None:
-        """From now on a peer counts as not heard after so long."""
+        """Set the time without a heartbeat after which a peer is unreachable at an address."""
         self._lost_ms = lost_ms
 
     def ping(self, targets: Mapping[int, tuple[str, ...]]) -> None:
-        """What must answer on which network from now on, by the places of addresses."""
+        """Set the ping targets, by address position."""
         self._targets = dict(targets)
 
     # --- the thread -------------------------------------------------------------------------------------------------
@@ -145,7 +147,7 @@ class InterfaceWatcher:
     def _link_status(
         self, position: int, address: str, links: Mapping[int, Link], addresses: list[OwnAddress]
     ) -> LinkStatus | None:
-        """What the kernel says of one address; None: nothing."""
+        """Return the kernel's status of one address, or None if it has none."""
         plain, _, scope = address.partition("%")
         try:
             wanted = ipaddress.ip_address(plain)
@@ -171,7 +173,7 @@ class InterfaceWatcher:
     def _missing_address_status(
         self, position: int, address: str, wanted: IPv4Address | IPv6Address, links: Mapping[int, Link]
     ) -> LinkStatus | None:
-        """No card has the address."""
+        """Return the status of an address that no NIC has."""
         before, nic_index, now_s = self._links.get(position), self._nic_indexes.pop(position, None), time.monotonic()
         if before is not None:
             if nic_index is None and before.trouble:
@@ -200,11 +202,11 @@ class InterfaceWatcher:
 
     @property
     def missing(self) -> tuple[str, ...]:
-        """The addresses that the machine does not have now. May be asked from any thread."""
+        """The addresses that the machine currently does not have. May be read from any thread."""
         return tuple(self._addresses[position] for position in sorted(set(self._links) - set(self._nic_indexes)))
 
     def _sources(self) -> dict[int, tuple[str, str, tuple[str, ...]]]:
-        """Where to ping from: the node's own address, its interface, and the targets, for the links that work."""
+        """Return the source address, interface and ping targets of each working link."""
         found = {}
         for position, targets in self._targets.items():
             link = self._links.get(position)
@@ -226,7 +228,7 @@ class InterfaceWatcher:
             if 0 <= age_ms <= self._lost_ms
         )
         if self._last is not None:
-            # Without its address the node hears nobody there, which would count as a failed interface as well.
+            # No heartbeats arrive while the address is missing, which would also make the interface count as failed.
             heard |= {each for each in self._last.heard if self._in_grace(each[1], now_s)}
         status = InterfacesChanged(links=links, heard=heard)
         if status != self._last:
@@ -235,7 +237,9 @@ class InterfaceWatcher:
 
 
 def _is_on(found: OwnAddress, scope: str, links: Mapping[int, Link]) -> bool:
-    """Whether an address is that of the interface that was named, by its name or its number; every one without a
-    name. A link-local address may be the same on several interfaces."""
+    """Return whether an address is on the interface that ``scope`` names or numbers. An empty scope matches any.
+
+    Several interfaces can have the same link-local address.
+    """
     link = links.get(found.index)
     return not scope or scope == str(found.index) or (link is not None and link.name == scope)

@@ -1,9 +1,9 @@
-"""The one-time join token: everything a new machine needs to find and to trust the cluster, in one word.
+"""Join token: a one-time string with everything that a new machine needs to find and trust the cluster.
 
-``clj1-`` and base64 of a small JSON object with a checksum. The secret proves the right to join, once; the fingerprint
-of the authority's certificate lets the new machine be sure that it talks to the cluster before it sends the secret. The
-cluster keeps only a hash of the secret and checks the expiry on its own; the time is in the token as well so that the
-new machine can say at once that it comes too late.
+It is ``clj1-`` followed by the base64 of a checksum and a small JSON value. The secret grants one join. The fingerprint
+of the authority's certificate lets the new machine authenticate the cluster before it sends the secret. The cluster
+stores only a hash of the secret and enforces the expiry itself. The token also carries the expiry time, so that the new
+machine can report an expired token immediately.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ TOKEN_LENGTH_MAX = 4_096
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JoinToken:
-    """A token in its parts. ``contacts`` are (address, port) of members that can be asked."""
+    """A parsed join token. ``contacts`` are the addresses and ports of members."""
 
     cluster: str
     contacts: tuple[tuple[str, int], ...]
@@ -36,17 +36,19 @@ class JoinToken:
 
 
 def new_secret() -> tuple[str, str]:
-    """An identifier and a secret for a new token."""
+    """Return an id and a secret for a new token."""
     return secrets.token_hex(8), secrets.token_urlsafe(32)
 
 
 def secret_sha256(secret: str) -> str:
-    """What the cluster keeps of the secret. The secret has 256 random bits, so a plain hash cannot be searched."""
+    """Return the hash that the cluster stores. The secret has 256 random bits, so a plain hash cannot be
+    brute-forced.
+    """
     return hashlib.sha256(secret.encode()).hexdigest()
 
 
 def make_token(token: JoinToken) -> str:
-    """The token as one word."""
+    """Encode a token as a string without spaces."""
     content = json.dumps(
         [token.cluster, token.contacts, token.authority_sha256, token.id, token.secret, token.expires_ms],
         separators=(",", ":"),
@@ -56,11 +58,8 @@ def make_token(token: JoinToken) -> str:
 
 
 def parse_token(text: str) -> JoinToken:
-    """The parts of a token.
-
-    Raises ClusterError(``bad-token``), which says that it was cut off or changed while it was copied.
-    """
-    # Terminals and mail programs break long words, and sentences end behind them; a token has neither of its own.
+    """Parse a token. Raises ClusterError(``bad-token``) if it was truncated or altered."""
+    # Remove line breaks added by terminals or mail, and surrounding punctuation. A token contains neither.
     text = "".join(text.split()).strip(".,;:'\"<>()“”")
     if not text.startswith(PREFIX) or len(text) > TOKEN_LENGTH_MAX:
         raise ClusterError(

@@ -17,7 +17,7 @@ from clussvc.linux.files import locked_directory
 
 
 def load_named_certificate(keys: Path, context: ssl.SSLContext, hosts: tuple[str, ...]) -> None:
-    """Have ``context`` present the certificate of the node in ``keys``, valid for these names and addresses.
+    """Make ``context`` present the node certificate from ``keys``, valid for these names and addresses.
 
     Raises OSError or ClusterError.
     """

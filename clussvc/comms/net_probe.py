@@ -1,6 +1,7 @@
-"""Measures the ways to other machines by datagrams that they send back: loss, time, size, multicast.
+"""Network probe: measures packet loss, latency, MTU and multicast to other machines with a UDP echo.
 
-An echo answers only what begins with the word of this one measurement, never with more than it got, and not for long.
+The echo replies only to datagrams that start with this measurement's nonce, never sends more than it received, and runs
+only briefly.
 """
 
 from __future__ import annotations
@@ -20,16 +21,16 @@ PROBES: Final = 20
 WAIT_S: Final = 0.3
 TRIES: Final = 3
 LOST_MAX: Final = 5
-"""After so many the way is known to be bad."""
+"""Number of lost probes after which a path is known to be bad."""
 ECHO_S: Final = 30.0
 _ANSWER_BYTES: Final = 40
 _SIZES: Final = {socket.AF_INET: (socket.IPPROTO_IP, 10, 14, 28), socket.AF_INET6: (socket.IPPROTO_IPV6, 23, 24, 48)}
-"""The level, Linux's options MTU_DISCOVER and MTU, and the bytes of the headers."""
+"""For each family: the socket level, Linux's MTU_DISCOVER and MTU options, and the size of the headers."""
 _NEVER_FRAGMENT: Final = 2
 
 
 def start_echo(nonce: str, addresses: Sequence[str], port: int = 0) -> dict[str, int]:
-    """The port at each address; 0: it cannot be had."""
+    """Start the echo, and return its port at each address, or 0 where it cannot bind."""
     ports, answering = dict.fromkeys(addresses, 0), {}
     for address in addresses:
         with contextlib.suppress(OSError):
@@ -58,8 +59,11 @@ def _echo(nonce: bytes, answering: Mapping[socket.socket, socket.socket]) -> Non
 
 
 def probe_paths(nonce: str, paths: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
-    """Each way (``own`` address, ``address``, ``port``) with ``sent`` and ``lost``; if any came back also with their
-    median ``ms``, whether a packet as large as ``mtu`` comes ``whole``, and whether ``multicast`` does (IPv4 only)."""
+    """Probe each path (``own`` address, ``address``, ``port``) and add the counts ``sent`` and ``lost``.
+
+    If any probe returned, also add the median ``ms``, the ``mtu``, whether a packet of that size arrives ``whole``, and
+    whether ``multicast`` works (IPv4 only).
+    """
     with ThreadPoolExecutor(32, "sounding") as pool:
         return list(
             pool.map(lambda path: {**path, **_probe_path(nonce, path["own"], (path["address"], path["port"]))}, paths)

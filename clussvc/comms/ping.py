@@ -1,8 +1,8 @@
-"""Asks ping targets on a network whether they are there: ICMP echo, from the node's own address on it.
+"""Ping targets: ICMP echo requests from the node's own address on each network.
 
-A network counts as silent when none of its targets has answered for a while; one answer of one target is enough. With
-no right to send ICMP nothing is known, and nothing is said. Targets of another family than the node's own address
-cannot be asked from there; if there are no others, nothing is known either.
+A network is silent when none of its targets has replied for some time. One reply from one target is enough. Without
+permission to send ICMP nothing is reported. Targets of another address family than the node's address are skipped, and
+if there are no others, nothing is reported either.
 """
 
 from __future__ import annotations
@@ -18,19 +18,18 @@ from typing import Final
 import structlog
 
 INTERVAL_S: Final = 1.0
-"""How often every target is asked."""
+"""Interval between echo requests to each target."""
 SILENCE_S: Final = 3.0
-"""After so long without an answer a network counts as silent: three questions."""
+"""Time without a reply, or three requests, after which a network is silent."""
 REOPEN_S: Final = 5.0
-"""How often it is tried again where nobody could be asked: an IPv6 address cannot be used for a moment after its link
-has come up."""
+"""Retry interval for a socket that could not be opened. An IPv6 address is unusable just after its link comes up."""
 REPLIES_MAX: Final = 64
-"""Datagrams that are read from one socket at a time; a raw socket hears all ICMP of the machine."""
+"""Maximum datagrams read from one socket per step. A raw socket receives all of the machine's ICMP."""
 
 _ICMP: Final = struct.Struct("!BBHHH")
 _TOKEN_BYTES: Final = 16
 _ICMPV6_FILTER: Final = 1
-"""Linux: which types a raw socket is not to hear, a bit for each. Python has no name for it."""
+"""Linux socket option with one bit for each ICMPv6 type that a raw socket ignores. Python lacks it."""
 
 log = structlog.get_logger()
 
@@ -39,7 +38,7 @@ _Source = tuple[str, str, tuple[str, ...]]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Family:
-    """What differs between the two ways to ask."""
+    """The constants that differ between IPv4 and IPv6."""
 
     number: socket.AddressFamily
     protocol: int
@@ -53,36 +52,39 @@ _IPV6: Final = _Family(number=socket.AF_INET6, protocol=socket.IPPROTO_ICMPV6, r
 
 @dataclass(slots=True)
 class _NetworkState:
-    """What is known of one network."""
+    """The ping state of one network."""
 
     source: _Source
     family: _Family
     targets: Mapping[bytes, tuple[str | int, ...]]
-    """Where to ask, by the bytes of the address."""
+    """The socket address of each target, by packed IP address."""
     socket: socket.socket
     has_ip_header: bool
-    """Whether the header of IP comes before what is read."""
+    """Whether received data starts with the IP header."""
     since_s: float
-    """When the newest answer came, or asking began."""
+    """When the last reply arrived, or pinging began."""
     token: bytes = field(default_factory=lambda: os.urandom(_TOKEN_BYTES))
     next_s: float = 0.0
     number: int = 0
 
 
 class Pinger:
-    """Asks on any number of networks, which are known by a number each; ``step`` does what is due and never waits."""
+    """Pings targets on any number of numbered networks. ``step`` does the work that is due and never blocks."""
 
     def __init__(self) -> None:
         self._networks: dict[int, _NetworkState] = {}
         self._failed: dict[_Source, float] = {}
-        """Where nobody could be asked, and when it is tried again."""
+        """The sources whose socket could not be opened, and when to retry."""
 
     def filenos(self) -> list[int]:
-        """What becomes readable when an answer comes."""
+        """Return the file descriptors on which replies arrive."""
         return [network.socket.fileno() for network in self._networks.values()]
 
     def step(self, wanted: Mapping[int, _Source], now_s: float) -> None:
-        """Read answers and ask what is due. ``wanted``: own address, interface (or empty) and targets by network."""
+        """Read replies and send the requests that are due.
+
+        ``wanted`` gives the source address, the interface (may be empty) and the targets of each network.
+        """
         for number in [number for number, network in self._networks.items() if wanted.get(number) != network.source]:
             self._networks.pop(number).socket.close()
         sources = set(wanted.values())
@@ -98,7 +100,7 @@ class Pinger:
                 self._send_requests(network)
 
     def silent(self, now_s: float) -> dict[int, tuple[str, ...]]:
-        """The networks of which no target has answered for SILENCE_S, with their targets."""
+        """Return the networks on which no target has replied for SILENCE_S, with their targets."""
         return {
             number: network.source[2]
             for number, network in self._networks.items()
@@ -124,7 +126,7 @@ class Pinger:
                 continue
             try:
                 if interface:
-                    # Else an answer through another network would do as well.
+                    # Otherwise a reply through another network would count too.
                     with contextlib.suppress(PermissionError):
                         opened.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, interface.encode())
                 if family is _IPV6 and kind == socket.SOCK_RAW:
@@ -148,16 +150,16 @@ class Pinger:
     def _send_requests(self, network: _NetworkState) -> None:
         network.number = (network.number + 1) & 0xFFFF
         body = _ICMP.pack(network.family.request, 0, 0, 0x636C, network.number) + network.token
-        # The kernel sums up what it sends by IPv6, since the addresses are part of that sum.
+        # The kernel computes the ICMPv6 checksum, because it covers the addresses.
         sum_ = _checksum(body) if network.family is _IPV4 else 0
         checked = _ICMP.pack(network.family.request, 0, sum_, 0x636C, network.number) + network.token
         for target in network.targets.values():
-            # A target that cannot be reached by any route is one that does not answer.
+            # A target without a route counts as not replying.
             with contextlib.suppress(OSError):
                 network.socket.sendto(checked, target)
 
     def _read_replies(self, network: _NetworkState) -> bool:
-        """Read what has come; whether an answer to one of our questions is among it."""
+        """Read pending datagrams, and return whether one is a reply to our requests."""
         found = False
         for _ in range(REPLIES_MAX):
             try:
@@ -173,7 +175,7 @@ class Pinger:
 
 
 def _socket_addresses(family: _Family, interface: str, targets: tuple[str, ...]) -> dict[bytes, tuple[str | int, ...]]:
-    """The targets of that family, as the system wants them; link-local ones are asked through the interface."""
+    """Return the socket addresses of the targets of one family. Link-local targets are scoped to the interface."""
     found = {}
     for target in targets:
         if (":" in target) == (family is _IPV6):
@@ -185,20 +187,20 @@ def _socket_addresses(family: _Family, interface: str, targets: tuple[str, ...])
 
 
 def _numeric(family: _Family, address: str) -> tuple[str | int, ...]:
-    """Raises OSError."""
+    """Convert a numeric address to a socket address. Raises OSError."""
     found = socket.getaddrinfo(address, 0, family.number, socket.SOCK_DGRAM, 0, socket.AI_NUMERICHOST)[0][4]
     return tuple(each for each in found if not isinstance(each, bytes))
 
 
 def _all_but(kind: int) -> bytes:
-    """The filter that lets one type through; the words are the machine's own."""
+    """Return an ICMPv6 filter that passes only one type, in native byte order."""
     words = [0xFFFFFFFF] * 8
     words[kind >> 5] &= ~(1 << (kind & 31)) & 0xFFFFFFFF
     return struct.pack("@8I", *words)
 
 
 def _checksum(data: bytes) -> int:
-    """The checksum of the Internet (RFC 1071), over an even number of bytes."""
+    """Return the Internet checksum (RFC 1071) of an even number of bytes."""
     total: int = sum(struct.unpack(f"!{len(data) // 2}H", data))
     while total >> 16:
         total = (total & 0xFFFF) + (total >> 16)

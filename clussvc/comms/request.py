@@ -1,6 +1,6 @@
-"""One question to a member, over a connection of its own: to join, for the authority's certificate, or about addresses.
+"""One-shot requests to a member over a separate connection: join, fetch the CA certificate, announce addresses.
 
-The caller waits for the answer. What a member says to strangers proves nothing until its certificate is known.
+The caller blocks until the reply arrives. A reply is untrusted until the member's certificate has been verified.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from clussvc.model.errors import ClusterError
 
 HANDSHAKE_TIMEOUT_S = 5.0
 JOIN_TIMEOUT_S = 20.0
-"""How long a member may take to admit a node, an election in between included."""
+"""Time for a member to admit a node, including a possible election."""
 _READ_BYTES = 256 * 1024
 
 
@@ -28,14 +28,13 @@ def request_join(
     check_member: Callable[[NodeIdentity], None],
     request: bytes,
 ) -> tuple[bytes, bytes]:
-    """Ask one member after the other to admit this machine; gives the reply and the authority's certificate (PEM).
+    """Send a join request to each contact in turn. Return the reply and the authority's certificate (PEM).
 
-    First the authority's certificate is fetched over a connection that is not trusted, and compared with the
-    fingerprint from the token. Then the member is dialled again and must prove with a node certificate of that
-    authority who it is; only then is the request, with its secret, sent. ``check_member`` is told the identity of
-    that member.
+    First the authority's certificate is fetched over an untrusted connection and compared with the fingerprint in the
+    token. On a second connection the member must present a node certificate from that authority. Only then is the
+    request with its secret sent. ``check_member`` is called with the member's identity.
 
-    Raises ClusterError(``join-unreachable``, ``join-untrusted``); the contacts that were tried are named.
+    Raises ClusterError(``join-unreachable``, ``join-untrusted``), which names the contacts that were tried.
     """
     failures = []
     others = []
@@ -43,11 +42,11 @@ def request_join(
         try:
             authority = _fetch_authority(address, port)
         except (OSError, ssl.SSLError, ClusterError) as error:
-            # Something else may listen there by now; nothing has been said to it.
+            # Something else may be listening there now. Nothing secret has been sent.
             failures.append(f"{address}:{port} ({error})")
             continue
         if fingerprint(authority) != authority_sha256:
-            # So does a member look whose authority was renewed since the token was made; another may not know yet.
+            # The authority may have been renewed since the token was made. Another member may still have the old one.
             others.append(f"{address}:{port}")
             continue
         try:
@@ -69,10 +68,10 @@ def request_join(
 
 
 def announce_addresses(node_id: int, address: str, port: int, context: ssl.SSLContext, payload: bytes) -> bytes:
-    """Tell a member where this node listens; its answer. ``context`` holds this node's certificate.
+    """Announce this node's addresses to a member and return its reply. ``context`` holds this node's certificate.
 
-    Raises OSError (ssl.SSLError among them) when it cannot be reached or does not answer, and
-    ClusterError(``wrong-identity``) when somebody else is there.
+    Raises OSError (including ssl.SSLError) if the member is unreachable or does not reply, and
+    ClusterError(``wrong-identity``) if another peer answers.
     """
     return query_member(node_id, address, port, context, FrameKind.ADDRESSES, lambda: payload)
 
@@ -80,7 +79,7 @@ def announce_addresses(node_id: int, address: str, port: int, context: ssl.SSLCo
 def query_member(
     node_id: int, address: str, port: int, context: ssl.SSLContext, kind: FrameKind, question: Callable[[], bytes]
 ) -> bytes:
-    """The same for any question, which is made when the connection is there."""
+    """Send any request to a member. ``question`` is called once connected. Raises like announce_addresses."""
 
     def check(stream: ssl.SSLSocket) -> None:
         identity = identity_of(stream.getpeercert(binary_form=True) or b"")
@@ -91,8 +90,7 @@ def query_member(
 
 
 def fetch_authorities(members: Iterable[tuple[str, int]]) -> Iterator[bytes]:
-    """The authority's certificate (PEM) as each of these members shows it to strangers; who does not answer is left
-    out. What comes from there proves nothing by itself."""
+    """Yield the authority's certificate (PEM) from each member that replies. The results are untrusted."""
     for address, port in members:
         with contextlib.suppress(OSError, ssl.SSLError, ClusterError):
             yield _fetch_authority(address, port)
@@ -100,11 +98,11 @@ def fetch_authorities(members: Iterable[tuple[str, int]]) -> Iterator[bytes]:
 
 def _fetch_authority(address: str, port: int) -> bytes:
     context = tls.client_context()
-    context.verify_mode = ssl.CERT_NONE  # What is fetched here is public, and compared with the token afterwards.
+    context.verify_mode = ssl.CERT_NONE  # The certificate is public, and is checked against the token afterwards.
     answer = _exchange(
         address, port, context, FrameKind.AUTHORITY_REQUEST, bytes, FrameKind.AUTHORITY_REPLY, lambda _: None
     )
-    # Whatever else stands in the answer must not be trusted along with the certificate that will be compared.
+    # Nothing else in the reply may be trusted along with the certificate that is checked.
     return only_certificate(answer)
 
 

@@ -1,17 +1,17 @@
-"""Streams between members: TLS 1.3, both sides with certificates of the cluster's authority.
+"""TCP transport between members: TLS 1.3, with certificates from the cluster's authority on both sides.
 
-Each node dials every other one and sends on the connection that it dialled; what arrives on connections that others
-dialled is only read. So no agreement is needed about which of two connections is the right one, and after a crash each
-side finds its way back by itself. Everything runs on one event loop in one thread; the rest of the service calls
-:meth:`StreamTransport.send` from any thread and is called back on the loop's thread.
+Each node connects to every other node, sends on its outgoing connections and only reads from incoming ones. The nodes
+never have to agree on which of two connections to use, and each side reconnects independently after a crash. Everything
+runs on one event loop in one thread. The service calls :meth:`StreamTransport.send` from any thread, and callbacks run
+on the loop's thread.
 
-Somebody without a certificate may do two things, each one frame long and within a few seconds: ask for the authority's
-certificate, and ask to join with a token. Clients that have not yet shown who they are, are bounded in time and number,
-each in a task of its own; when there are too many, the one that has been there longest goes. So clients that connect
-and stay silent, however many, hold up nobody: a member needs a few milliseconds to show its certificate.
+A client without a certificate may send one frame within a few seconds: a request for the authority's certificate, or a
+join request with a token. Unauthenticated clients each have their own task and are limited in time and number. When
+there are too many, the oldest is closed. Idle clients therefore cannot lock out a member, which needs only a few
+milliseconds to authenticate.
 
-A broken invariant (AssertionError, in a callback too) ends the thread with that exception, which is then the business
-of ``threading.excepthook``. Any other exception that nobody here expects costs its connection, is counted and logged.
+An AssertionError, including one in a callback, ends the thread and goes to ``threading.excepthook``. Any other
+unexpected exception closes its connection, and is counted and logged.
 """
 
 from __future__ import annotations
@@ -42,96 +42,101 @@ from clussvc.comms.wire import (
 from clussvc.model.errors import ClusterError
 
 UNAUTHENTICATED_MAX = 64
-"""Connections whose client has not yet shown who it is; one more, and the oldest of them is closed."""
+"""Limit on connections that have not authenticated yet. One more closes the oldest."""
 
 ANONYMOUS_TIMEOUT_S = 5.0
 JOINS_MAX = 16
-"""Requests to join that are being decided; further ones are closed at once."""
+"""Limit on concurrent join requests. Further ones are closed immediately."""
 
 DIAL_TIMEOUT_S = 3.0
 DIAL_PAUSE_S = (0.05, 0.5)
-"""Shortest and longest pause between attempts to reach a peer; doubled each time, with jitter."""
+"""Minimum and maximum reconnect backoff. It doubles with each failure, with jitter."""
 
 STEADY_S = 5.0
-"""A connection that lasted this long ends a series of failures: after it the pause is the shortest again. A peer that
-accepts and closes at once (it has evicted us, say) is therefore asked twice a second and not as fast as it can refuse.
-Longer than DIAL_TIMEOUT_S, so that an attempt that only waited does not count."""
+"""A connection that lasts this long resets the backoff. A peer that accepts and closes at once, for example because it
+has evicted this node, is therefore tried only twice a second. The value exceeds DIAL_TIMEOUT_S, so an attempt that
+merely timed out does not count.
+"""
 
 SETTLED_S = 0.5
-"""A connection that lasts so long was accepted by the other side, which looks at certificates after this one does."""
+"""A connection that lasts this long has been accepted by the server, which verifies certificates after the
+client does.
+"""
 
 UNREACHABLE_S = 1.0
-"""A connection that is made anew within this time is not missed."""
+"""A peer that is reconnected within this time is not reported as unreachable."""
 
 QUEUE_MESSAGES_MAX = 4_096
 QUEUE_BYTES_MAX = 32 * 1024 * 1024
-"""What may wait for one peer. More is dropped: the log's protocol repeats whatever is lost."""
+"""Limits of each peer's send queue. Further messages are dropped, and the log protocol retransmits them."""
 
 STALL_TIMEOUT_S = 5.0
-"""How long a peer may accept nothing before its connection is given up."""
+"""Time for which a peer may accept no data before its connection is closed."""
 
 EVICTED_REPLY = b"E"
-"""All that a listening side ever says to a member that was: it is none any more, and need not ask again."""
+"""The byte that the server sends to an evicted node, so that it stops reconnecting."""
 
 READ_BYTES = 256 * 1024
 WRITE_BYTES = 256 * 1024
-"""Handed to the connection at once (or a single longer frame), so that STALL_TIMEOUT_S is about progress, not size."""
+"""Maximum size of one write, except for a single longer frame, so that STALL_TIMEOUT_S measures progress and
+not size.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StreamStatistics:
-    """Counters since the start, by name."""
+    """Counters since the start, and the state of each peer."""
 
     counts: Mapping[str, int]
     connected: tuple[int, ...]
-    """Peers that can be sent to now."""
+    """The peers that are currently connected."""
     troubles: Mapping[int, str]
-    """For the other peers: what became of the last attempt to reach them."""
+    """The error of the last connection attempt to each of the other peers."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StreamCallbacks:
-    """What the transport calls, on its own thread; none of these may block."""
+    """The transport's callbacks. They run on its thread and must not block."""
 
     on_message: Callable[[int, FrameKind, bytes], None]
     on_connected: Callable[[int], None]
     on_disconnected: Callable[[int], None]
     on_join: Callable[[bytes], Awaitable[bytes]]
     is_evicted: Callable[[int], bool] = lambda node: False
-    """Whether this node can say for certain that the cluster has evicted that one."""
+    """Returns whether this node knows for certain that the given node was evicted."""
     on_unknown: Callable[[int], None] = lambda node: None
-    """A node of the cluster calls that this one does not know, and has not evicted."""
+    """Called when a node of this cluster connects that is neither known nor evicted."""
     on_evicted: Callable[[int], None] = lambda node: None
-    """That node says that the cluster has evicted this one."""
+    """Called when the given node reports that this node was evicted."""
     on_addresses: Callable[[int, bytes], bytes] = lambda node, said: b""
-    """That node says where it listens; the answer for it."""
+    """Called when a node announces its addresses. Returns the reply."""
     on_query: Callable[[bytes], bytes] = lambda asked: b""
-    """The answer. This alone is called in a thread of its own, and may take its time."""
+    """Returns the reply to a node query. Only this callback runs in a separate thread and may block."""
 
 
 class _Peer:
-    """One other node: its addresses, what waits for it, and the task that keeps its connection."""
+    """One peer: its addresses, its send queue and the task that keeps it connected."""
 
     def __init__(self, node_id: int, addresses: tuple[tuple[str, int], ...]) -> None:
         self.node_id = node_id
         self.addresses = addresses
         self.avoided: frozenset[tuple[str, int]] = frozenset()
-        """Addresses on networks where the peer is not heard while it is elsewhere."""
+        """Addresses on networks where the peer's heartbeats are missing although they arrive elsewhere."""
         self.using: tuple[str, int] | None = None
-        """Where it is connected now."""
+        """The address of the current connection."""
         self.writer: asyncio.StreamWriter | None = None
         self.certificate = b""
-        """What it showed last, in DER."""
+        """The peer's most recent certificate, in DER."""
         self.queue: deque[bytes] = deque()
         self.queued_bytes = 0
         self.connected = False
         self.changed_s = time.monotonic()
-        """Since when it is connected, if it is."""
+        """When the current connection was established."""
         self.missed_s = self.changed_s
-        """Since when there is no connection that has settled, if there is none."""
+        """When the last settled connection ended."""
         self.last_error = "not tried yet"
         self.waiting = False
-        """Whether the task sleeps until something is queued."""
+        """Whether the task is waiting for a message to be queued."""
         self.wake = asyncio.Event()
         self.task: asyncio.Task[None] | None = None
 
@@ -150,8 +155,7 @@ class StreamTransport:
         authority: bytes,
         callbacks: StreamCallbacks,
     ) -> None:
-        """``authority`` is the certificate (PEM) that strangers are shown. ``server_tls`` must allow anonymous
-        clients (see :func:`~clussvc.comms.authority.server_context`)."""
+        """``authority`` is the certificate (PEM) sent to anonymous clients, which ``server_tls`` must allow."""
         self._node_id = node_id
         self._cluster_id = cluster_id
         self._listen = listen
@@ -163,13 +167,13 @@ class StreamTransport:
         self._lock = threading.Lock()
         self._peers: dict[int, _Peer] = {}
         self._to_wake: list[_Peer] = []
-        """Whose tasks have something to write; whoever puts the first one here wakes the thread."""
+        """Peers with newly queued data. The caller that adds the first one wakes the thread."""
         self._counts: Counter[str] = Counter()
         self._unauthenticated: dict[asyncio.Task[None], None] = {}
-        """Tasks of clients that may be sent away, oldest first."""
+        """Tasks of the clients that may be closed to make room, oldest first."""
         self._joins = 0
         self._trust_generation = 0
-        """Counts how often certificates have ceased to be trusted."""
+        """Incremented whenever certificates stop being trusted."""
         self._failure: BaseException | None = None
         self._tasks: set[asyncio.Task[None]] = set()
         self._listeners: list[socket.socket] = []
@@ -179,9 +183,9 @@ class StreamTransport:
     # --- from any thread --------------------------------------------------------------------------------------------
 
     def start(self) -> None:
-        """Listen and begin to dial.
+        """Start listening and connecting.
 
-        Raises ClusterError(``address-unavailable``) that names the address.
+        Raises ClusterError(``address-unavailable``), which names the address.
         """
         for address, port in self._listen:
             self._listeners.append(listen(address, port, waiting_max=UNAUTHENTICATED_MAX))
@@ -189,7 +193,7 @@ class StreamTransport:
         self._loop.call_soon_threadsafe(self._begin_listening)
 
     def stop(self) -> None:
-        """Close everything and end the thread."""
+        """Close all connections and stop the thread."""
         if self._thread.is_alive():
             with contextlib.suppress(TimeoutError):
                 asyncio.run_coroutine_threadsafe(self._end_all(), self._loop).result(5)
@@ -201,21 +205,21 @@ class StreamTransport:
             self._loop.close()
 
     def set_peers(self, peers: Mapping[int, tuple[tuple[str, int], ...]]) -> None:
-        """Who the peers are and where; connections to others are closed."""
-        # After stop() the loop is closed and there is nobody to tell.
+        """Set the peers and their addresses. Connections to other nodes are closed."""
+        # After stop() the loop is closed, and there is nothing to update.
         with contextlib.suppress(RuntimeError):
             self._loop.call_soon_threadsafe(self._set_peers, dict(peers))
 
     def avoid(self, where: Mapping[int, frozenset[tuple[str, int]]]) -> None:
-        """Leave these addresses of peers, and dial them no more as long as there are others.
+        """Disconnect from these peer addresses, and do not use them while the peer has others.
 
-        TCP by itself takes seconds to notice that a network is gone, and what is in the log waits for that long.
+        TCP alone takes seconds to notice a failed network, and the replicated log would stall for that long.
         """
         with contextlib.suppress(RuntimeError):
             self._loop.call_soon_threadsafe(self._avoid, dict(where))
 
     def send(self, node_id: int, kind: FrameKind, payload: bytes) -> bool:
-        """Queue a message for a peer; False when it cannot be queued (unknown, not connected, or too much waits)."""
+        """Queue a message. Return False if the peer is unknown or not connected, or its queue is full."""
         frame = encode_frame(kind, payload)
         with self._lock:
             peer = self._peers.get(node_id)
@@ -233,33 +237,33 @@ class StreamTransport:
             if wake:
                 self._to_wake.append(peer)
         if first:
-            # To wake another thread is what sending costs most; once is enough for all peers of a moment.
+            # Waking another thread is the main cost of sending, and one wake-up serves all peers.
             self._loop.call_soon_threadsafe(self._wake_peers)
         return True
 
     def use_certificates(self, server_tls: ssl.SSLContext, client_tls: ssl.SSLContext, authority: bytes) -> None:
-        """Use these, as given at the beginning, for every connection that is made from now on."""
+        """Use these contexts and this authority certificate for all new connections."""
         self._server_tls, self._client_tls, self._authority = server_tls, client_tls, authority
 
     def reconnect_all(self) -> None:
-        """Nothing more is taken from, or sent to, who has shown a certificate before now."""
+        """Stop using every existing connection, so that all peers must authenticate again."""
         self._trust_generation += 1
         self._loop.call_soon_threadsafe(self._abort_connections)
 
     def certificates(self) -> dict[int, bytes]:
-        """What the peers showed when they were reached last, in DER."""
+        """Return each peer's most recent certificate, in DER."""
         with self._lock:
             return {peer.node_id: peer.certificate for peer in self._peers.values() if peer.certificate}
 
     def statistics(self) -> StreamStatistics:
-        """Counters and who is connected."""
+        """Return the counters and the connection states."""
         with self._lock:
             connected = tuple(sorted(peer.node_id for peer in self._peers.values() if peer.connected))
             troubles = {peer.node_id: peer.last_error for peer in self._peers.values() if not peer.connected}
             return StreamStatistics(counts=dict(self._counts), connected=connected, troubles=troubles)
 
     def unreachable(self) -> Mapping[int, str]:
-        """The peers that could not be sent anything for a while, each with the reason in words."""
+        """Return the peers that have been unreachable for some time, each with the reason."""
         now_s = time.monotonic()
         with self._lock:
             return {
@@ -293,7 +297,7 @@ class StreamTransport:
         self._listening = [self._begin(self._accept(listener)) for listener in self._listeners]
 
     async def _end_all(self) -> None:
-        # The listening ones first: a task that is cancelled before it has begun would leave its connection open.
+        # Stop accepting first, because a task that is canceled before it starts would leak its connection.
         for tasks in (self._listening, [*self._tasks]):
             for task in tasks:
                 task.cancel()
@@ -349,7 +353,7 @@ class StreamTransport:
                 self._count("left.network")
                 peer.writer.transport.abort()
 
-    # --- dialling ---------------------------------------------------------------------------------------------------
+    # --- outgoing connections -----------------------------------------------------------------------------------------
 
     async def _keep_connected(self, peer: _Peer) -> None:
         failures = 0
@@ -398,10 +402,10 @@ class StreamTransport:
         connection: socket.socket,
         open_: Callable[[asyncio.StreamReaderProtocol], Coroutine[Any, Any, tuple[asyncio.Transport, Any]]],
     ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        """Do the TLS handshake on a connection, which belongs to the streams from then on.
+        """Perform the TLS handshake. The returned streams own the connection.
 
-        When cancelled, end the connection beneath and wait until the handshake has noticed: asyncio by itself forgets
-        to close one that is cancelled in its first moment.
+        On cancellation, shut down the socket and wait for the handshake to fail, because asyncio leaks a connection
+        that is canceled at the very start.
         """
         try:
             tune(connection)
@@ -466,7 +470,7 @@ class StreamTransport:
             peer.queued_bytes = 0
             peer.connected, peer.changed_s = True, time.monotonic()
         self._count("connected")
-        # The other side sends nothing here but that this node was evicted; else the reader only tells when it is gone.
+        # The server sends nothing but the eviction byte, so this read otherwise only detects a closed connection.
         closed = self._loop.create_task(reader.read(1))
         closed.add_done_callback(lambda _: peer.wake.set())
         try:
@@ -495,13 +499,13 @@ class StreamTransport:
                 await peer.wake.wait()
                 continue
             writer.write(data)
-            # Nearly always the system has taken everything; a time limit for that would cost more than sending did.
+            # The kernel almost always takes all the data, and setting a timeout would cost more than the write.
             if writer.transport.get_write_buffer_size():
                 async with asyncio.timeout(STALL_TIMEOUT_S):
                     await writer.drain()
 
     def _take(self, peer: _Peer) -> bytes:
-        """The next frames in the queue, up to WRITE_BYTES but at least one; when there is none, ask to be woken."""
+        """Dequeue frames up to WRITE_BYTES, but at least one. If there are none, request a wake-up."""
         frames: list[bytes] = []
         size = 0
         with self._lock:
@@ -514,14 +518,14 @@ class StreamTransport:
                 peer.wake.clear()
         return b"".join(frames)
 
-    # --- listening --------------------------------------------------------------------------------------------------
+    # --- incoming connections -----------------------------------------------------------------------------------------
 
     async def _accept(self, listener: socket.socket) -> None:
         while True:
             try:
                 connection = await accept(listener)
             except OSError:
-                # Out of descriptors, say: others may be closed meanwhile.
+                # For example out of file descriptors. Some may be closed in the meantime.
                 self._count("accept.failed")
                 await asyncio.sleep(0.1)
                 continue
@@ -531,7 +535,7 @@ class StreamTransport:
                 oldest.cancel()
                 self._count("refused.too-many-guests")
             self._unauthenticated[self._begin(self._serve_incoming(connection))] = None
-            # A crowd may be waiting already; each of its tasks must have begun before it can be ended.
+            # More connections may be waiting, and each task must have started before it can be canceled.
             await asyncio.sleep(0)
 
     async def _serve_incoming(self, connection: socket.socket) -> None:
@@ -570,7 +574,7 @@ class StreamTransport:
         self._unauthenticated.pop(current_task(), None)
         decoder = FrameDecoder(bytes_max=FRAME_BYTES_MAX)
         while True:
-            # Asked again for everything that arrives: a node may be evicted while it is connected.
+            # Checked for every read, because a node can be evicted while it is connected.
             if node_id not in self._peers:
                 if self._call.is_evicted(node_id):
                     writer.write(EVICTED_REPLY)
@@ -611,14 +615,14 @@ class StreamTransport:
         writer.write(answer)
         async with asyncio.timeout(STALL_TIMEOUT_S):
             await writer.drain()
-            # Closing here could overtake the answer; the stranger closes when it has read it.
+            # Closing now could discard the reply. The client closes after reading it.
             while await reader.read(READ_BYTES):
                 pass
 
     async def _decide_join(self, request: bytes) -> bytes:
         if self._joins >= JOINS_MAX:
             raise ClusterError("too-many-joins", f"{JOINS_MAX} requests to join are being decided", remote=True)
-        # Not to be sent away by newcomers while the cluster decides; afterwards it may be.
+        # Protect the connection from being closed for newer clients while the cluster decides.
         task = current_task()
         self._unauthenticated.pop(task, None)
         self._joins += 1

@@ -1,7 +1,7 @@
-"""Bytes on a stream: frames of ``u32 length, u8 kind, payload`` (big-endian, the length counts kind and payload).
+"""Frames between nodes: ``u32 length, u8 kind, payload``. The big-endian length covers kind and payload.
 
-Malformed input raises :class:`ClusterError`, never more. (The datagram of a heartbeat is described and read in
-``clussvc/native/heartbeat_core.h``.)
+Malformed input raises only :class:`ClusterError`. The heartbeat datagram is described in
+``clussvc/native/heartbeat_core.h``.
 """
 
 from __future__ import annotations
@@ -12,62 +12,60 @@ from enum import IntEnum, unique
 from clussvc.model.errors import ClusterError
 
 FRAME_BYTES_MAX = 4 * 1024 * 1024
-"""The longest frame between members."""
+"""Maximum frame size between members."""
 
 ANONYMOUS_FRAME_BYTES_MAX = 64 * 1024
-"""The longest frame of somebody who has not shown a certificate."""
+"""Maximum frame size for a client without a certificate."""
 
 
 @unique
 class FrameKind(IntEnum):
-    """What a frame is."""
+    """The type of a frame."""
 
     RAFT = 1
-    """Of the log that is replicated among the nodes, if it is the cluster's first log."""
+    """A Raft message, if the Raft log is the cluster's first log."""
     AUTHORITY_REQUEST = 2
-    """A stranger asks for the authority's certificate, to compare it with the fingerprint in its token."""
+    """An anonymous request for the authority's certificate, to compare with the fingerprint in a join token."""
     AUTHORITY_REPLY = 3
     JOIN_REQUEST = 4
     JOIN_REPLY = 5
     DISK_LOG = 6
-    """Of the log on a quorum disk, if it is the cluster's first log."""
+    """A quorum disk log message, if that is the cluster's first log."""
     LATER_LOG = 7
-    """Of a log that the cluster has changed to; the generation of the quorum comes first."""
+    """A message of a log that the cluster has switched to, prefixed with the quorum generation."""
     QUORUM = 8
-    """About the generation of the quorum; see clussvc.quorum.change_notice."""
+    """A quorum change notice; see clussvc.quorum.change_notice."""
     FORCE = 9
-    """Between nodes that are about to go on by force; see clussvc.setup.forced_start."""
+    """A message between nodes that are forcing quorum; see clussvc.setup.forced_start."""
     ADDRESSES = 10
-    """A node says where it listens, and the answer; see clussvc.service.workers.address_announcer. On a connection of
-    its own, which a release before functional level 1 closes.
+    """An address announcement or its reply; see clussvc.service.workers.address_announcer. It uses a separate
+    connection, which releases before functional level 1 close.
     """
     NODE_QUERY = 11
-    """A question about a node itself, and the answer; see clussvc.service.queries.node_query. On such a connection,
-    too.
-    """
+    """A query about a node or its reply, also on a separate connection; see clussvc.service.queries.node_query."""
 
 
 ANONYMOUS_KINDS = frozenset((FrameKind.AUTHORITY_REQUEST, FrameKind.JOIN_REQUEST))
 
 
 def encode_frame(kind: FrameKind, payload: bytes) -> bytes:
-    """One frame. Payloads must be shorter than FRAME_BYTES_MAX; a longer one is a mistake of the caller."""
+    """Encode one frame. The payload must be shorter than FRAME_BYTES_MAX."""
     assert len(payload) < FRAME_BYTES_MAX, len(payload)
     return struct.pack(">IB", len(payload) + 1, kind) + payload
 
 
 class FrameDecoder:
-    """Takes bytes as they come and gives whole frames."""
+    """Splits a byte stream into frames."""
 
     def __init__(self, *, bytes_max: int = FRAME_BYTES_MAX) -> None:
         self._bytes_max = bytes_max
         self._buffer = bytearray()
 
     def feed(self, data: bytes) -> list[tuple[FrameKind, bytes]]:
-        """The frames that are complete now.
+        """Add received bytes and return the completed frames.
 
-        Raises ClusterError(``malformed-frame``) when a frame is too long, empty, or of unknown kind; the connection
-        must then be closed, since the place of the next frame is unknown.
+        Raises ClusterError(``malformed-frame``) if a frame is too long, empty or of unknown kind. The connection must
+        then be closed, because the start of the next frame is unknown.
         """
         self._buffer += data
         frames = []

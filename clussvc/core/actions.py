@@ -1,6 +1,6 @@
-"""What a node wants done: the outputs of :meth:`clussvc.core.node.NodeCore.handle`, performed in order by the assembly.
+"""Actions: the outputs of :meth:`clussvc.core.node.NodeCore.handle`, which the service performs in order.
 
-An action that one room of the ground floor decides on by itself stands there; all are to be had here.
+An action that a single core component produces is defined next to that component and re-exported here.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from clussvc.resources.monitor_session import StopMonitor as StopMonitor
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PeerAddress:
-    """Where a peer is reached."""
+    """Name and network addresses of a peer."""
 
     name: str
     addresses: tuple[str, ...]
@@ -36,80 +36,86 @@ class PeerAddress:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetPeers:
-    """Who the other nodes are; connections and heartbeats follow."""
+    """Replace the set of peers that connections and heartbeats go to."""
 
     peers: Mapping[NodeId, PeerAddress]
     internal: tuple[int, ...] | None = None
-    """The places of the addresses that are on internal networks, in the order in which the log uses them; None: all,
-    as long as nothing is known of networks. Heartbeats go nowhere else."""
+    """Positions of the addresses on internal networks, in the order in which the replicated log prefers them.
+    Heartbeats use only these. None means all addresses, and is used until the networks are known.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PingNetworks:
-    """What must answer on which network, by the places of addresses, for the network to work on this node."""
+    """Set the ping targets of each network, by address position. One must reply for the network to count as working."""
 
     targets: Mapping[int, tuple[str, ...]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SeekQuorumDisk:
-    """Whether the log is to look after the quorum disk and to take it if it can; this node hears no owner then."""
+    """Start or stop polling the quorum disk in order to take it over. Wanted while no grant of an owner arrives."""
 
     wanted: bool
     client_networks: int
-    """How many networks of clients work on this node."""
+    """Number of client networks that work on this node."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReleaseQuorumDisk:
-    """Let the quorum disk go: this node holds nothing, and grants nothing any more."""
+    """Release the quorum disk. This node runs no resources and grants no more leases."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UseQuorum:
-    """The settings of the quorum are these from now on; its kind of log is the same."""
+    """Apply new quorum settings that keep the current replicated log."""
 
     quorum: Quorum
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SwitchLog:
-    """Leave the present log for that of another quorum (docs/decisions/change-of-quorum.md). Everything that is
-    proposed from now on goes to the new one."""
+    """Switch to the replicated log of another quorum (docs/decisions/change-of-quorum.md).
+
+    All later proposals go to the new log.
+    """
 
     quorum: Quorum
     index: int
     config: Config
-    """The state from which the new log goes on here: that after the last update of the former log, or a later one."""
+    """The state that the new log starts from on this node: the state after the old log's last update, or a
+    later one.
+    """
     initial_snapshot: bytes
-    """With what this node begins its part of a log that is replicated among the nodes, if another node has sent it;
-    empty: ``index`` and ``config`` are the beginning."""
+    """Raft snapshot from another node with which this node starts its Raft log. If empty, the log starts from ``index``
+    and ``config``.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SendQuorumChange:
-    """Tell a node that takes part in a log which was left what the quorum is, and the state of this node."""
+    """Send the current quorum and this node's state to a node that still uses an old replicated log."""
 
     node: NodeId
     index: int
     config: Config
     newcomer: bool = False
-    """It takes part in this log, or is about to, and cannot know whoever leads it; so it is told who there is."""
+    """The node uses, or is about to use, the current log but may not know its leader, so it needs the member list."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UseTiming:
-    """The log and the monitors act by this timing from now on."""
+    """Apply a new timing profile to the replicated log and the resource monitors."""
 
     timing: Timing
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PrepareLastWill:
-    """Have a last will of this boot ready: that this incarnation is over and holds nothing.
+    """Prepare this boot's last will: a message that this incarnation has ended and runs no resources.
 
-    It is true, and may be sent, only when the process of the service is gone and every monitor has terminated
-    everything; the last monitor sends it then (docs/decisions/last-wills.md).
+    It may be sent only after the service process has exited and every monitor has terminated all resources. The last
+    monitor then sends it (docs/decisions/last-wills.md).
     """
 
     incarnation: int
@@ -117,63 +123,63 @@ class PrepareLastWill:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ForgetLeader:
-    """The process of this node, which leads the log as far as is known, is certainly over: nobody need keep to it."""
+    """Stop waiting for the known Raft leader, because its process has certainly exited."""
 
     node: NodeId
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AddLogMember:
-    """Let a node take part in the log; asked for again until LeadershipChanged shows it as a member."""
+    """Add a member to the replicated log. Repeated until LeadershipChanged lists the member."""
 
     node: NodeId
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RemoveLogMember:
-    """The node takes no part in the log any more."""
+    """Remove a member from the replicated log."""
 
     node: NodeId
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UseWitnessDecision:
-    """The witness has decided this; the log is to count by it while its stand-in takes part."""
+    """Pass the witness's decision to the Raft log, which applies it while the witness's virtual voter is a member."""
 
     decision: WitnessDecision
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WatchWitness:
-    """Look after this witness from time to time, or after none; answered by WitnessSeen when something has changed."""
+    """Check this witness periodically (None: stop checking). Each change of the result produces a WitnessChecked."""
 
     witness: Witness | None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogRecord:
-    """Write a line about this node alone into the log file; it is not replicated."""
+    """Write a record to this node's service log. It is not replicated."""
 
     record: Record
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FenceSelf:
-    """Something of this node may still run although the release budget is over: stop the machine by any means."""
+    """Self-fence by every configured method: a resource may still be running after the release budget has expired."""
 
     why: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FenceNode:
-    """Have a fence device switch another node off; answered by FenceEnded with the ticket of the order."""
+    """Power off another node through its fence devices. The result arrives as FenceFinished with the same ticket."""
 
     order: FenceOrder
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StopService:
-    """Everything is handed over or terminated; end the process."""
+    """Exit the service process. All resources have been handed over or terminated."""
 
     why: str
 

@@ -1,4 +1,4 @@
-"""What can happen to a node: the inputs of :meth:`clussvc.core.node.NodeCore.handle`."""
+"""Events: the inputs of :meth:`clussvc.core.node.NodeCore.handle`."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ from clussvc.quorum.witness import WitnessAnswered
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Tick:
-    """Time has passed; sent at the latest when ``NodeCore.deadline_ms`` comes."""
+    """Time has passed. Must be delivered no later than ``NodeCore.deadline_ms``."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HeartbeatsReceived:
-    """Authenticated heartbeats of other nodes have arrived since the last event of this kind, oldest first.
+    """Authenticated heartbeats that have arrived since the last event of this kind, oldest first.
 
-    They may have waited for the core; each carries the time of its arrival, which is not later than now.
+    They may have been queued for some time. Each carries its arrival time, which is never in the future.
     """
 
     heard: tuple[ReceivedHeartbeat, ...]
@@ -37,7 +37,7 @@ class HeartbeatsReceived:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Committed:
-    """An entry of the log was applied on this node: the configuration after it, and what it meant."""
+    """A log entry was applied on this node. Carries the resulting configuration and the entry's outcome."""
 
     index: int
     proposal: Proposal
@@ -48,7 +48,7 @@ class Committed:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ConfigInstalled:
-    """The configuration was taken from a snapshot: many entries at once, without their proposals."""
+    """The configuration was loaded from a snapshot, which covers many entries without their proposals."""
 
     index: int
     config: Config
@@ -56,45 +56,50 @@ class ConfigInstalled:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class QuorumChangeReceived:
-    """Another node says that the quorum has another log by now, and what stands in it; ``index`` is behind everything
-    that the log of this node can have."""
+    """Another node reports that the quorum has switched to a new replicated log, and sends that log's state.
+
+    ``index`` is greater than any index in this node's old log.
+    """
 
     index: int
     config: Config
     initial_snapshot: bytes = b""
-    """With what this node begins its part of a log that is replicated among the nodes; see actions.ChangeLog."""
+    """Raft snapshot with which this node starts its Raft log; see actions.SwitchLog."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PeerOnOldLog:
-    """A connected node still takes part in a log that this one has left."""
+    """A connected node still uses a replicated log that this node has left."""
 
     node: NodeId
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LeadershipChanged:
-    """Who leads the log, as far as this node knows. ``leads``: this node does, and a majority heard it lately."""
+    """The leader of the replicated log as this node knows it.
+
+    ``leads`` is true if this node is the leader and has had recent contact with a majority.
+    """
 
     leader: NodeId | None
     leads: bool
     members: frozenset[NodeId]
-    """Who takes part in the log's own voting."""
+    """The members of the replicated log, which vote in it."""
 
 
 @unique
 class ProposalFailure(Enum):
-    """What became of a proposal that did not come back through the log."""
+    """Result of a proposal that did not come back as a committed entry."""
 
     NOT_APPLIED = "not applied"
     UNKNOWN = "unknown"
     UNENCODABLE = "unencodable"
-    """It is too large or cannot be serialized, so repeating it is pointless."""
+    """The proposal is too large or cannot be serialized, so a retry is pointless."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ProposalFailed:
-    """A proposal was certainly not applied, or nobody can say."""
+    """A proposal was not applied, or its outcome is unknown."""
 
     request: RequestId
     fate: ProposalFailure
@@ -103,8 +108,7 @@ class ProposalFailed:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FromLog:
-    """What one log has told: that of ``generation`` (Quorum.generation). A log that was left may still have something
-    to say, which does not count any more."""
+    """An event from the replicated log of one ``Quorum.generation``. Late events from an old log are ignored."""
 
     generation: int
     event: LeadershipChanged | ProposalFailed | DiskEvent
@@ -112,7 +116,7 @@ class FromLog:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MonitorReported:
-    """A report of a resource monitor. ``monitor`` is empty for the default one, else the resource it is for."""
+    """A report from a resource monitor. ``monitor`` is empty for the default monitor, otherwise its resource's id."""
 
     monitor: str
     report: MonitorReport
@@ -120,15 +124,17 @@ class MonitorReported:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourcesReported:
-    """Reports on resources that have waited for the core one behind the other. Together they cost about as much as one:
-    what follows from them is worked out once. See :func:`gathered`."""
+    """Consecutive queued resource reports, merged by :func:`coalesce_reports`.
+
+    The core evaluates their consequences once, so they cost about as much as a single report.
+    """
 
     reports: tuple[ResourceReported, ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CommandArrived:
-    """An administrator wants a change; answered by a Reply with the same request id."""
+    """An administrator requests a change. The core answers with a Reply that has the same request id."""
 
     request: RequestId
     update: Update
@@ -137,7 +143,7 @@ class CommandArrived:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FenceFinished:
-    """What a fence device did. ``off``: the node was switched off after the order was given."""
+    """Result of a fence order. ``off`` is true if the node was powered off after the order was given."""
 
     ticket: int
     off: bool
@@ -146,24 +152,24 @@ class FenceFinished:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class InterfacesChanged:
-    """What there is to see of this node's own interfaces has changed."""
+    """The observed state of this node's network interfaces has changed."""
 
     links: Mapping[int, LinkStatus]
-    """By the places of the node's addresses; what is missing is unknown and taken to work."""
+    """Link status by address position. A missing position is unknown and assumed to work."""
     heard: frozenset[tuple[NodeId, int]]
-    """Whose heartbeats have come to which of these addresses lately."""
+    """Pairs of peer and local address position at which that peer's heartbeats arrived recently."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HealthProbed:
-    """What there is to see of this node's disk and connections has changed."""
+    """The result of probing this node's data directory and peer connections has changed."""
 
     probe: HealthProbe
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PeerMoved:
-    """A node, whose certificate was seen, says where it listens now."""
+    """A node, authenticated by its certificate, has announced new addresses."""
 
     node: NodeId
     endpoint: Endpoint
@@ -171,14 +177,14 @@ class PeerMoved:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WitnessChecked:
-    """Whether the witness can be reached from this node; empty: it can."""
+    """Result of checking the witness from this node. ``trouble`` is empty if the witness is reachable."""
 
     trouble: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StopRequested:
-    """The service is to end in order: hand the groups over, then stop."""
+    """The service is asked to stop cleanly: hand over its groups, then exit."""
 
 
 Event = (
@@ -206,7 +212,7 @@ Event = (
 
 
 def coalesce_reports(events: Iterable[Event]) -> list[Event]:
-    """The same events in the same order, with reports on resources that follow each other made one event."""
+    """Return the events in the same order, with each run of consecutive resource reports merged into one event."""
     merged: list[Event] = []
     for event in events:
         report = event.report if isinstance(event, MonitorReported) else None

@@ -1,8 +1,7 @@
-"""One run of a fence agent: its parameters go in, and what it says comes out, within its time and up to a limit.
+"""Runs a fence agent process with a timeout and an output limit.
 
-Each run is a process in a session of its own. It is killed with everything that it started when its time is over, and
-what it prints is kept up to a limit and otherwise thrown away, so a program that hangs or never ends talking costs no
-more than its time.
+Each run has its own session. On timeout the agent is killed with all its children, and output beyond the limit is
+discarded. An agent that hangs or prints endlessly therefore costs no more than its timeout.
 """
 
 from __future__ import annotations
@@ -22,37 +21,37 @@ from typing import IO, Final
 from clussvc.model.errors import ClusterError
 
 OUTPUT_BYTES_MAX: Final = 256 * 1024
-"""What is kept of each stream; the metadata of the largest agents have about 12 KB."""
+"""Output kept per stream. The largest agents' metadata is about 12 KB."""
 DETAIL_LENGTH_MAX: Final = 300
 SEARCH_PATH: Final = "/usr/sbin:/sbin:/usr/local/sbin:/usr/bin:/bin:/usr/local/bin"
-"""Where agents are looked for after the service's own path."""
+"""Directories searched for agents after the service's own PATH."""
 
 _TIMESTAMP: Final = re.compile(r"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d+\s+")
 _ERROR_PREFIX: Final = re.compile(r"^(?:ERROR|CRITICAL)(?::root)?:\s*")
 _BOILERPLATE: Final = ("Please use '-h' for usage", "validate-all failed")
-"""What the library of the collection adds to every complaint."""
+"""Lines that the fence-agents library adds to every error."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AgentRun:
-    """How one run ended."""
+    """The result of one agent run."""
 
     status: int
-    """The exit status; negative: the signal that ended it."""
+    """The exit status, or the negated number of the signal that killed the agent."""
     output: str
     errors: str
     truncated: bool = False
-    """It said more than is kept."""
+    """Whether the output exceeded the limit."""
 
     @property
     def detail(self) -> str:
-        """What went wrong by its own words, in one line; for people."""
+        """The exit status and the agent's error text, as one human-readable line."""
         ended = f"exit status {self.status}" if self.status >= 0 else f"ended by signal {-self.status}"
         return f"{ended}: {self.error_text or 'it said nothing'}"
 
     @property
     def error_text(self) -> str:
-        """The errors that it tells, or else what it said last; empty if it said nothing."""
+        """The agent's error lines, or else its last line of output; empty if it printed nothing."""
         lines = [_TIMESTAMP.sub("", _printable(line)) for line in (self.errors.strip() or self.output).splitlines()]
         lines = [line for line in lines if line and _ERROR_PREFIX.sub("", line) not in _BOILERPLATE]
         errors = [_ERROR_PREFIX.sub("", line) for line in lines if _ERROR_PREFIX.match(line)]
@@ -60,15 +59,12 @@ class AgentRun:
 
 
 def _printable(line: str) -> str:
-    """Without what a terminal would obey."""
+    """Replace control characters by spaces."""
     return "".join(character if character.isprintable() else " " for character in line).strip()
 
 
 def find_agent(agent: str) -> str:
-    """The whole path of an agent.
-
-    Raises ClusterError(``agent-not-found``).
-    """
+    """Return the full path of an agent. Raises ClusterError(``agent-not-found``)."""
     path = shutil.which(agent, path=os.pathsep.join((os.environ.get("PATH", ""), SEARCH_PATH)))
     if path is None:
         raise ClusterError(
@@ -79,13 +75,13 @@ def find_agent(agent: str) -> str:
 
 
 def run_agent(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> AgentRun:
-    """Run an agent to its end.
+    """Run an agent and wait for it to exit.
 
-    Raises ClusterError: ``agent-not-found``; ``agent-failed`` when the system refuses to start it; ``agent-timeout``.
+    Raises ClusterError: ``agent-not-found``, ``agent-failed`` if it cannot be started, ``agent-timeout``.
     """
     path = find_agent(agent)
     given = "".join(f"{name}={value}\n" for name, value in parameters.items()).encode("utf-8", "surrogateescape")
-    # The service may run with real-time priority; what it starts must not.
+    # The service may have real-time priority, which its children must not inherit.
     ordinary = shutil.which("chrt")
     argv = [ordinary, "--other", "0", path] if ordinary else [path]
     try:
@@ -96,7 +92,7 @@ def run_agent(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> 
             stderr=subprocess.PIPE,
             start_new_session=True,
             close_fds=True,
-            # What it and the programs that it asks say is read by people and by programs alike.
+            # Use the C locale, because the output of the agent and its helpers is parsed as well as displayed.
             env={**os.environ, "LC_ALL": "C", "LANGUAGE": ""},
         )
     except OSError as error:
@@ -104,7 +100,7 @@ def run_agent(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> 
     try:
         output, errors, ended = _communicate(process, given, time.monotonic() + timeout_ms / 1000)
     finally:
-        # Also what it left behind: a fence agent has nothing to do after its end.
+        # Also kill leftover children. A fence agent has no work to do after it exits.
         with contextlib.suppress(ProcessLookupError, PermissionError):
             os.killpg(process.pid, signal.SIGKILL)
         status = process.wait()
@@ -123,7 +119,7 @@ def run_agent(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> 
 
 
 def _communicate(process: subprocess.Popen[bytes], given: bytes, end_s: float) -> tuple[bytes, bytes, bool]:
-    """Feed and read until the process ends or its time is over; what it said, and whether it ended."""
+    """Write the input and read the output until exit or timeout. Return stdout, stderr and whether the agent exited."""
     stdin, stdout, stderr = process.stdin, process.stdout, process.stderr
     assert stdin is not None
     assert stdout is not None
@@ -159,7 +155,7 @@ def _communicate(process: subprocess.Popen[bytes], given: bytes, end_s: float) -
 
 
 def _feed(stdin: IO[bytes], given: bytes) -> bytes:
-    """Write what the pipe takes; what is left, nothing if the other end is closed."""
+    """Write as much as the pipe accepts and return the rest, or nothing if the other end is closed."""
     try:
         return given[os.write(stdin.fileno(), given) :]
     except BlockingIOError:
@@ -169,7 +165,7 @@ def _feed(stdin: IO[bytes], given: bytes) -> bytes:
 
 
 def _drain(number: int, buffer: bytearray) -> bool:
-    """Read what is there, and keep it up to the limit; False at the end of the stream."""
+    """Read the available data and keep it up to the limit. Return False at the end of the stream."""
     for _ in range(64):
         try:
             chunk = os.read(number, 1 << 16)

@@ -1,13 +1,11 @@
-"""How a machine ends itself when something on it cannot be terminated in time (rule R4).
+"""Self-fencing: how a machine resets itself when a resource cannot be terminated in time (rule R4).
 
-The node file lists the means under ``self_fence``; all of them are used, one shortly after the other, since nobody can
-say beforehand which of them still works on a machine in that state:
+``self_fence`` in the node configuration file lists the methods. All are used in quick succession, because it is not
+known in advance which still work on a machine in that state:
 
-| entry | what it does |
-|---|---|
-| ``sysrq`` | resets the machine at once, without writing anything back (the kernel's sysrq ``b``) |
-| ``watchdog[:DEVICE[:SECONDS]]`` | a watchdog is fed no longer; it also ends a machine whose service hangs |
-| anything else | a command line for the shell |
+* ``sysrq`` resets the machine immediately, without syncing (the kernel's sysrq ``b``).
+* ``watchdog[:DEVICE[:SECONDS]]`` stops feeding a watchdog, which also resets a machine whose service hangs.
+* Anything else is a shell command.
 """
 
 from __future__ import annotations
@@ -28,12 +26,12 @@ from clussvc.model.errors import ClusterError
 
 SYSRQ: Final = Path("/proc/sysrq-trigger")
 PAUSE_S: Final = 1.0
-"""How long a means may take to have its effect before the next one is used."""
+"""Time for one method to take effect before the next is used."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SelfFenceMethod:
-    """One entry of the list, understood."""
+    """One parsed entry of ``self_fence``."""
 
     kind: str
     """``sysrq``, ``watchdog`` or ``command``."""
@@ -48,10 +46,7 @@ class SelfFenceMethod:
 
 
 def parse_methods(entries: Sequence[str]) -> tuple[SelfFenceMethod, ...]:
-    """Understand the entries of ``self_fence``.
-
-    Raises ClusterError(``self-fence-bad``) that names the entry.
-    """
+    """Parse the entries of ``self_fence``. Raises ClusterError(``self-fence-bad``), which names the entry."""
     found = [_parse(entry.strip()) for entry in entries if entry.strip().casefold() not in ("", "none")]
     if sum(means.kind == "watchdog" for means in found) > 1:
         raise ClusterError("self-fence-bad", "self_fence names two watchdogs; a node feeds one")
@@ -76,8 +71,10 @@ def _parse(entry: str) -> SelfFenceMethod:
 
 
 def problem_of(means: SelfFenceMethod, *, sysrq: Path = SYSRQ) -> str:
-    """Why a means cannot work on this machine, as far as that can be seen; empty if it can. Watchdogs are not looked at
-    here, since opening one arms it."""
+    """Return why a method evidently cannot work on this machine, or an empty string.
+
+    Watchdogs are not checked here, because opening one arms it.
+    """
     if means.kind == "sysrq" and not os.access(sysrq, os.W_OK):
         return f"{sysrq} cannot be written; the service needs to be root, in a system that has it"
     if means.kind == "command":
@@ -91,12 +88,12 @@ def problem_of(means: SelfFenceMethod, *, sysrq: Path = SYSRQ) -> str:
 
 
 def _run(command: str) -> None:
-    """The administrator's own command line, run as written; however long it takes, nobody waits for it."""
+    """Run the administrator's command as written. No caller waits for it."""
     subprocess.run(command, shell=True, start_new_session=True, check=False)  # noqa: S602
 
 
 _BUILT_IN: Final = frozenset({"exec", "echo", "kill", "exit", "ulimit", "cd", "(", "{", "[", ":", ".", "if", "for"})
-"""What a command line may begin with besides programs."""
+"""Shell built-ins and keywords that a command may start with."""
 
 
 def fence_self(
@@ -107,9 +104,9 @@ def fence_self(
     sysrq: Path = SYSRQ,
     pause_s: float = PAUSE_S,
 ) -> None:
-    """End this machine. Returns only if nothing of it has worked, or works later.
+    """Reset this machine. Returns only if no method has taken effect yet.
 
-    ``told(means, outcome)`` hears of each. The watchdog comes first whatever the order, since it takes its time.
+    ``report(method, outcome)`` is called for each method. The watchdog always goes first, because it takes longest.
     """
     for each in sorted(means, key=lambda one: one.kind != "watchdog"):
         try:

@@ -1,14 +1,14 @@
-"""Admission: the phases of a node, from the start of its service to the end.
+"""Admission: the state machine of a node's phases, from service start to exit.
 
-Pure. :data:`PHASES` is the table: what a phase waits for, what ends it, where that leads, and which rule of
-docs/safety.md demands it. Nothing else changes the phase of a node::
+:data:`PHASES` lists what each phase waits for, which triggers end it, where they lead, and which rule of docs/safety.md
+requires that. Nothing else changes a node's phase::
 
-  STARTING --monitors clean--> ASKING --NodeUp read, lease unbroken--> MEMBER --asked to stop--> STOPPING --> STOPPED
-                                 ^                                       |
-                                 +------ monitors clean -- RELEASING <---+ lease lost, or declared down
+    STARTING --monitors clean--> ASKING --NodeUp read, lease unbroken--> MEMBER --asked to stop--> STOPPING --> STOPPED
+                                   ^                                       |
+                                   +------ monitors clean -- RELEASING <---+ lease lost, or declared down
 
-A *question* is a request for admission. It is open from when the node asks until its lease has a gap, and only an
-answer to the open one counts (docs/decisions/admission.md).
+An admission request is *open* from when the node makes it until its lease has a gap. Only an answer to the open request
+counts (docs/decisions/admission.md).
 """
 
 from __future__ import annotations
@@ -23,15 +23,15 @@ from clussvc.model.config import Node
 from clussvc.model.states import NodePhase
 
 LEFTOVERS_TIMEOUT_MS = RESTART_GRACE_MS
-"""How long a new service may take to clean up after an earlier life of it; the others count on this (rule R4)."""
+"""Time for a new service process to clean up after the previous one. The other nodes rely on this limit (rule R4)."""
 
 STOP_TIMEOUT_MS = 60_000
-"""How long groups may take to leave a node that stops; then they are terminated."""
+"""Time for groups to move off a stopping node. After that they are terminated."""
 
 
 @unique
 class Trigger(Enum):
-    """What ends a phase."""
+    """An occurrence that ends a phase."""
 
     CLEAN = "every monitor runs, and has confirmed that nothing of an earlier incarnation is left"
     UNCLEAN = "a monitor died, or the log told of one more that may have left something"
@@ -43,21 +43,21 @@ class Trigger(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Transition:
-    """Where an ending leads."""
+    """The target of a phase change."""
 
     to: NodePhase
     rule: str = ""
-    """What demands it."""
+    """The safety rule that requires this transition."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PhaseSpec:
-    """One row of the table."""
+    """One row of the phase table."""
 
     waits_for: str = ""
-    """For what, as people read it; ``{monitors}`` and ``{lacks}`` are what keeps the node there now."""
+    """Human-readable text. ``{monitors}`` and ``{lacks}`` are replaced by what currently blocks the node."""
     acts: bool = False
-    """Something may run on the node, under its present incarnation and its lease."""
+    """Whether resources may run on the node under its current incarnation and lease."""
     transitions: Mapping[Trigger, Transition]
 
 
@@ -101,31 +101,34 @@ PHASES: Final[Mapping[NodePhase, PhaseSpec]] = {
 
 
 class Admission:
-    """In which phase one node is, and since what it waits there; times are its own clock."""
+    """The current phase of one node and its deadline. Times are on the node's own clock."""
 
     def __init__(self, *, leftovers: bool, now_ms: int) -> None:
-        """``leftovers``: an earlier life of the service may have left something running."""
+        """``leftovers`` is true if a previous service process may have left resources running."""
         self.phase = NodePhase.STARTING
         self.active = PHASES[self.phase].acts
-        """Something may run on the node."""
+        """Whether resources may run on the node."""
         self.cleaning_up = Trigger.CLEAN in PHASES[self.phase].transitions
-        """The node has not confirmed yet that it holds nothing."""
+        """Whether the node has yet to confirm that it runs no resources."""
         self.incarnation = 0
-        """Under which the node acts, or has acted last."""
+        """The current incarnation, or the last one in which the node was active."""
         self.open_request = 0
-        """The number of the open one; 0: none is."""
+        """Number of the open admission request; 0 if there is none."""
         self.request_count = 0
         self.note = "the service is starting"
-        """How the node came into its phase."""
+        """Why the node entered its phase."""
         self.stop_wanted = False
         self.until_ms: int | None = now_ms + LEFTOVERS_TIMEOUT_MS if leftovers else None
-        """By when the phase has to be over."""
+        """Deadline of the current phase."""
         self.farewell_ms: int | None = None
-        """Until when a node that holds nothing any more waits for the others to take note."""
+        """Until when a stopping node with no resources waits for the others to record its departure."""
 
     def describe(self, monitors: list[str], lacks: str, problems: str) -> str:
-        """How the node came into its phase and what it waits for there, in words: for these ``monitors``, or what it
-        ``lacks`` for a lease. ``ails``: what keeps it from acting."""
+        """Describe why the node entered its phase and what it is waiting for.
+
+        ``monitors`` are those that are not ready, ``lacks`` is what the node needs for a lease, and ``problems``
+        describes its health problems.
+        """
         lacks = "the coordinator to admit it" if self.open_request else lacks
         waits = PHASES[self.phase].waits_for if monitors or self.phase is not NodePhase.STARTING else ""
         return "; ".join(
@@ -140,43 +143,43 @@ class Admission:
         self.active = PHASES[transition.to].acts
         self.cleaning_up = Trigger.CLEAN in PHASES[transition.to].transitions
 
-    # --- asking (rule R2) -------------------------------------------------------------------------------------------
+    # --- requesting admission (rule R2) -------------------------------------------------------------------------------
 
     def request_admission(self) -> None:
-        """A lease runs, and nothing of an earlier incarnation does."""
+        """Open a new request. The lease must be valid, and nothing from an earlier incarnation may be running."""
         assert self.phase is NodePhase.ASKING
         self.request_count += 1
         self.open_request = self.request_count
 
     @property
     def has_requested(self) -> bool:
-        """In this life of the service."""
+        """Whether this service process has ever requested admission."""
         return self.request_count > 0
 
     def cancel_request(self) -> None:
-        """The lease had a gap, or is another one: what was asked before must not be answered after it."""
+        """Void the open request, because the lease had a gap or the quorum changed."""
         self.open_request = 0
 
     def is_granted(self, member: Node, boot: int) -> bool:
-        """Whether what the log says of this node answers the open question."""
+        """Return whether the node's entry in the configuration grants the open request."""
         if self.phase is not NodePhase.ASKING or not self.open_request:
             return False
         if (member.boot, member.attempt) != (boot, self.open_request):
             return False
         if not member.up:
-            # Admitted and declared down, in entries of which a snapshot brought nothing but their outcome.
+            # A snapshot skipped over both the admission and a later NodeDown.
             self.cancel_request()
         return member.up
 
     def admitted(self, incarnation: int) -> None:
-        """The node acts from now on."""
+        """Enter MEMBER with the given incarnation."""
         self._transition(Trigger.ADMITTED, "")
         self.incarnation = incarnation
 
-    # --- letting go (rules R2 to R4) --------------------------------------------------------------------------------
+    # --- releasing resources (rules R2 to R4) -------------------------------------------------------------------------
 
     def why_membership_ended(self, member: Node | None) -> str:
-        """Why a member is none any more, by what the log says of it; empty if it is."""
+        """Return why the configuration ends this node's membership, or an empty string if it does not."""
         if self.phase is not NodePhase.MEMBER:
             return ""
         if member is None:
@@ -186,12 +189,12 @@ class Admission:
         return f"the others declared this node down ({member.down_because or 'admitted anew'})"
 
     def released(self, why: str, until_ms: int) -> None:
-        """The incarnation is over; everything has to be terminated until then."""
+        """End the incarnation. All resources must be terminated by ``until_ms``."""
         self._transition(Trigger.OVER, f"it terminated its resources because {why}")
         self.until_ms = until_ms
 
     def overdue(self, now_ms: int) -> str:
-        """Why the node may have to be stopped from outside: its time to clean up is over. Said once."""
+        """Return the reason to self-fence if the clean-up deadline has passed. The reason is returned only once."""
         if not self.cleaning_up or self.until_ms is None or now_ms < self.until_ms:
             return ""
         self.until_ms = None
@@ -200,32 +203,34 @@ class Admission:
         return "resources were not terminated within the release budget"
 
     def paused(self, until_ms: int) -> None:
-        """The service stood still; what the monitors have said meanwhile is heard first, until then."""
+        """Extend the clean-up deadline after a pause of the process, so that queued monitor reports are
+        handled first.
+        """
         if self.cleaning_up and self.until_ms is not None:
             self.until_ms = max(self.until_ms, until_ms)
 
     def cleaned(self) -> None:
-        """Nothing of an earlier incarnation is left."""
+        """Record that nothing from an earlier incarnation is left."""
         self._transition(Trigger.CLEAN, self.note if self.incarnation else "")
 
     def unclean(self) -> None:
-        """Only when its monitors have cleaned up can this node say again that it holds nothing."""
+        """Return to STARTING: the node cannot claim to run nothing until its monitors have cleaned up."""
         self._transition(Trigger.UNCLEAN, self.note)
 
-    # --- the end ----------------------------------------------------------------------------------------------------
+    # --- stopping -----------------------------------------------------------------------------------------------------
 
     def leave(self, now_ms: int) -> bool:
-        """A member is to hand its groups over; whether the time for that is over."""
+        """Start or continue handing over a member's groups. Return whether the time for that has expired."""
         self.stop_wanted = True
         if self.until_ms is None:
             self.until_ms = now_ms + STOP_TIMEOUT_MS
         return now_ms >= self.until_ms
 
     def handed_over(self, until_ms: int) -> None:
-        """What is left is terminated, until then at the latest."""
+        """Enter STOPPING. The remaining resources must be terminated by ``until_ms``."""
         self._transition(Trigger.HANDED_OVER, "it is being stopped")
         self.until_ms = until_ms
 
     def ended(self) -> None:
-        """The service ends."""
+        """Enter STOPPED."""
         self._transition(Trigger.ENDED, self.note)

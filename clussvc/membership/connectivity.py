@@ -1,29 +1,32 @@
-"""Which interfaces and networks work: derived from what each node tells of its own addresses.
+"""Network and interface states, derived from what each node reports about its own addresses.
 
-Every node tells two things of each of its addresses: the *trouble* that it knows of itself (no link, the address is
-gone, no ping target answers), and the nodes whose heartbeats do not come there any more though they are heard
-elsewhere (*silent*). Nobody's word decides alone; the states follow from all of them together, by one pure function:
+For each address, a node reports a local fault (``trouble``: no link, address missing, no ping target replies) and the
+peers whose heartbeats no longer arrive there although they arrive elsewhere (``silent``). One pure function derives the
+states from all reports together:
 
-| interface | when |
-|---|---|
-| Unavailable | its node is not up |
-| Failed | its node knows of a trouble; or it and every other one miss each other, while two others reach each other |
-| Unreachable | it does not reach some other interface that has not failed |
-| Up | otherwise |
+  | interface   | condition                                                                                      |
+  |-------------|------------------------------------------------------------------------------------------------|
+  | Unavailable | its node is not up                                                                             |
+  | Failed      | local fault; or it and every other interface miss each other while two others reach each other |
+  | Unreachable | it does not reach some other interface that has not failed                                     |
+  | Up          | otherwise                                                                                      |
 
-| network | when |
-|---|---|
-| Unavailable | no node on it is up |
-| Down | every interface of a node that is up has failed |
-| Partitioned | some interface is unreachable |
-| Up | otherwise |
+  | network     | condition                                       |
+  |-------------|-------------------------------------------------|
+  | Unavailable | no node on it is up                             |
+  | Down        | every interface of a node that is up has failed |
+  | Partitioned | some interface is unreachable                   |
+  | Up          | otherwise                                       |
 
-Two interfaces *reach* each other if neither node misses the other there; a connection that works in one direction only
-is none. With two nodes, or when everybody is alone, nobody can tell whose fault a silence is: then both are
-unreachable, and none has failed. Groups leave an interface that has failed, so this takes the word of both ends of
-every connection: words arrive one after the other, and while a network goes down or comes back as a whole, half of
-them would make it look as if a single node had lost it. On a network without internal role nobody sends heartbeats, so
-there a node's own word is all there is. A node that has told nothing yet is taken to work.
+Two interfaces *reach* each other if neither node misses the other's heartbeats there. A one-way link does not count.
+With two nodes, or when every node is isolated, the fault cannot be located, so the interfaces are Unreachable and none
+is Failed.
+
+Groups move off a Failed interface, so that state requires reports from both ends of every link. Reports arrive one at a
+time, and while a whole network goes down or comes back, half of them would look like the failure of one node.
+
+A network without the internal role carries no heartbeats, so only local faults count there. A node that has not
+reported yet is assumed to work.
 """
 
 from __future__ import annotations
@@ -40,16 +43,16 @@ from clussvc.model.states import InterfaceState, NetworkState
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LinkStatus:
-    """What a machine's system says of one of the node's own addresses."""
+    """The kernel's view of one of this node's addresses."""
 
     prefix: int = 0
-    """How many bits name the subnet; 0: unknown."""
+    """Prefix length of the subnet; 0 if unknown."""
     adapter: str = ""
     trouble: str = ""
 
 
 def interface_states(config: Config, network: Network) -> dict[NodeId, InterfaceState]:
-    """The state of every node's address on this network, for the nodes that have one, in the order of the nodes."""
+    """Return the interface state of each node that has an address on the network, in node order."""
     members = [node for node in config.nodes.values() if network.position < len(node.addresses)]
     reported = {node.id: reported_interface(node, network.position) for node in members}
     working = [node.id for node in members if node.up and not reported[node.id].trouble]
@@ -76,7 +79,7 @@ def interface_states(config: Config, network: Network) -> dict[NodeId, Interface
 
 
 def network_state(states: Collection[InterfaceState]) -> NetworkState:
-    """The state of a network from those of its interfaces."""
+    """Derive the state of a network from the states of its interfaces."""
     live = [state for state in states if state is not InterfaceState.UNAVAILABLE]
     if not live:
         return NetworkState.UNAVAILABLE
@@ -86,7 +89,7 @@ def network_state(states: Collection[InterfaceState]) -> NetworkState:
 
 
 def reported_interface(node: Node, position: int) -> Interface:
-    """What a node told of its address on that network; without a word of it, the address alone."""
+    """Return the node's report for the address at ``position``, or just the address if there is no report."""
     for interface in node.interfaces:
         if interface.position == position:
             return interface
@@ -94,19 +97,19 @@ def reported_interface(node: Node, position: int) -> Interface:
 
 
 def no_problems_reported(config: Config) -> bool:
-    """Whether no node has told of anything but working interfaces; then all of them are up or unavailable."""
+    """Return whether no node reports an interface problem. All interfaces are then Up or Unavailable."""
     return not any(each.trouble or each.silent for node in config.nodes.values() for each in node.interfaces)
 
 
 def why_failed(config: Config, network: Network, node: NodeId) -> str:
-    """What is the matter with a failed interface, as the end of a sentence."""
+    """Return why an interface has failed, as a clause."""
     member = config.nodes[node]
     trouble = reported_interface(member, network.position).trouble
     return trouble or f"{member.name} reaches nobody on {network.name}, where others reach each other"
 
 
 def connected_pairs(config: Config) -> frozenset[frozenset[NodeId]]:
-    """The pairs of nodes that are up and can hear each other on at least one internal network."""
+    """Return the pairs of nodes that are up and reach each other on at least one internal network."""
     pairs: set[frozenset[NodeId]] = set()
     up = [node for node in config.nodes.values() if node.up]
     for position in config.internal_positions:
@@ -124,7 +127,7 @@ def connected_pairs(config: Config) -> frozenset[frozenset[NodeId]]:
 
 
 def subnets(config: Config, network: Network) -> set[ipaddress.IPv4Network | ipaddress.IPv6Network]:
-    """The subnets that nodes have told of on this network: one, unless it is routed."""
+    """Return the subnets reported for a network. There is only one unless the network is routed."""
     known = [(network.address, network.prefix)] if network.prefix else []
     for node in config.nodes.values():
         known += [(each.address, each.prefix) for each in node.interfaces if each.position == network.position]
@@ -132,7 +135,7 @@ def subnets(config: Config, network: Network) -> set[ipaddress.IPv4Network | ipa
 
 
 def subnet_of(address: str, prefix: int) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:
-    """The subnet of an address; None for a name, or a prefix that the address cannot have."""
+    """Return the subnet of an address, or None for a host name or an invalid prefix length."""
     try:
         return ipaddress.ip_network((address.partition("%")[0], prefix), strict=False)
     except ValueError:
@@ -150,11 +153,12 @@ def own_view(
     heard: Collection[tuple[NodeId, int]],
     recently_heard: Collection[NodeId],
 ) -> tuple[Interface, ...]:
-    """What a node tells of its addresses.
+    """Build this node's report about its addresses.
 
-    ``links`` is what its system says, by the places of its addresses; ``heard`` who was heard where; ``lately`` who was
-    heard at all. Nothing new is said of a node that is not heard anywhere: it is about to be declared down, which is no
-    matter of networks. Nothing at all is said of one that has told of a trouble of its own there.
+    ``links`` is the kernel's view by address position, ``heard`` lists whose heartbeats arrive at which position, and
+    ``recently_heard`` lists the peers whose heartbeats arrive anywhere. The report on a peer that is silent everywhere
+    stays unchanged: it is about to be declared down, which is not a network problem. A peer that reports a local fault
+    on a network is never listed as silent there.
     """
     me = config.nodes[node]
     internal = config.internal_positions
@@ -185,13 +189,13 @@ def own_view(
 
 
 def has_new_fault(before: Iterable[Interface], after: Iterable[Interface]) -> bool:
-    """Whether an interface has a trouble now that had none before; this is told at once."""
+    """Return whether an interface has a new local fault, which must be reported immediately."""
     troubled = {each.position for each in before if each.trouble}
     return any(each.trouble and each.position not in troubled for each in after)
 
 
 def working_client_networks(config: Config, node: NodeId, links: Mapping[int, LinkStatus]) -> int:
-    """On how many client networks the node's own address works, as far as it can tell."""
+    """Return the number of client networks on which the node's address works, as far as it can tell."""
     member = config.nodes.get(node)
     if member is None:
         return 0

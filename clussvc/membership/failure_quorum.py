@@ -1,15 +1,20 @@
-"""Whose silence counts against a node (rule R3), and from when on.
+"""Failure quorum: the voters whose missed heartbeats can declare a node down, and the earliest time for it (rule R3).
 
-Where a majority decides, the jury are the voters: see :mod:`clussvc.membership.heartbeat`. Where the quorum is a disk,
-its owner decides alone, since nobody but an owner grants leases. Why that is safe: a lease that node n holds was
-granted by the present owner, or by one before it. The present one's ends a lease after n fell silent here, since what n
-sent last was heard before. One of an earlier owner's ends a lease after that owner's hold was over (`over_ms`; those
-before it were over earlier still). The former owner itself acted by its hold, and dropped the leases that it had been
-granted before that. So by the later of both, with the release budget added, n has let go.
+With a majority quorum these are the voters; see :mod:`clussvc.membership.heartbeat`. With a quorum disk the owner
+decides alone, because only an owner grants leases. That is safe because any lease of a node n comes from the current
+owner or an earlier one:
 
-A quorum disk that was left for another quorum gave its last lease at the latest a hold after the judging node has read
-of the change (`left_over_ms`): whoever owned it then stopped granting when it read of it, or could not renew its hold
-any more, since the log on that disk is at its end (docs/decisions/change-of-quorum.md).
+* A lease from the current owner ends one lease after n fell silent there, because the heartbeat that it acknowledges
+  arrived before.
+* A lease from an earlier owner ends one lease after the previous owner's disk lease expired (`over_ms`). Still earlier
+  disk leases expired before that.
+* The previous owner itself ran on its disk lease alone, having discarded the leases granted to it.
+
+So n has stopped its resources by the later of the two times plus the release budget.
+
+After a switch to another quorum, the old disk granted its last lease at most one disk lease after the deciding node
+read the change (`left_over_ms`). Its owner either stopped granting when it read the change, or could not renew its disk
+lease because the log on that disk had ended (docs/decisions/change-of-quorum.md).
 """
 
 from __future__ import annotations
@@ -22,21 +27,21 @@ from clussvc.model.ids import NodeId
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailureQuorum:
-    """Who judges now."""
+    """The nodes that currently decide whether a silent node is down."""
 
     voters: frozenset[NodeId]
-    """A majority of these must have heard nothing; nobody is judged by an empty set."""
+    """The node must be silent at a majority of these. An empty set declares no node down."""
     reduced_voters: frozenset[NodeId] = frozenset()
-    """Or a majority of these: the voters without the one whose vote the witness has dropped."""
+    """An alternative set: the voters without the one whose vote the witness has dropped."""
     previous_owner: NodeId | None = None
-    """Who owned the quorum disk before."""
+    """The previous owner of the quorum disk."""
     over_ms: int | None = None
-    """From when on the former owner held it no more, on this node's clock; None: the quorum is no disk."""
+    """When the previous owner's disk lease expired, on this node's clock; None without a quorum disk."""
     left_over_ms: int | None = None
-    """From when on nobody held the disk any more that was left for the present quorum; None: none was left."""
+    """When the last disk lease on the previous quorum's disk expired; None if the previous quorum had no disk."""
 
     def silence_ms(self, table: HeartbeatTable, node: NodeId, now_ms: int, *, newborn_grace_ms: int) -> int:
-        """For how long the jury has heard nothing of a node; see HeartbeatTable.common_silence_ms."""
+        """Return how long a node has been silent at this quorum; see HeartbeatTable.common_silence_ms."""
         silence_ms = table.common_silence_ms(node, self.voters, now_ms, newborn_grace_ms=newborn_grace_ms)
         if self.reduced_voters:
             other_ms = table.common_silence_ms(node, self.reduced_voters, now_ms, newborn_grace_ms=newborn_grace_ms)
@@ -44,7 +49,10 @@ class FailureQuorum:
         return silence_ms
 
     def not_before_ms(self, node: NodeId, *, silence_ms: int, lease_ms: int) -> int:
-        """When a node that is silent can have let go at the earliest. ``silence_ms``: what rule R3 waits for."""
+        """Return the earliest time at which a silent node is sure to have stopped its resources.
+
+        ``silence_ms`` is the silence that rule R3 requires.
+        """
         released_ms = 0 if self.left_over_ms is None else self.left_over_ms + silence_ms
         if self.over_ms is None:
             return released_ms

@@ -1,24 +1,23 @@
-"""Fencing: which nodes the coordinator has switched off, by which device, and what follows from the result.
+"""Fencing (STONITH) decisions: which nodes the coordinator powers off, with which devices, and what follows.
 
-Pure. A node is fenced when it is *suspected*: a majority has heard nothing of it for a whole lease, so that it must
-have let go, or it is heard and says itself that it cannot let go. Its devices with the same Order form a *level*,
-such as the two power feeds of one server. The levels are tried one after the other, and again after a pause when all
-have failed. A level whose devices have all succeeded confirms the death, and nobody waits for the rest of the silence
-(rule R1: a group changes hands when its owner was fenced).
+A node is fenced when it is *suspected*: either a majority has received nothing from it for a whole lease, so it should
+have stopped its resources, or its own heartbeats show that it cannot stop them. Its devices with the same Order form a
+*level*, such as the two power feeds of one server. Levels are tried in turn, and again after a pause if all fail. When
+every device of a level succeeds, the node is down without waiting for the rest of the silence (rule R1: a group may
+move once its owner is fenced).
 
-Fencing never stands in the way of anything by itself: the silence of a node goes on being judged beside it (rule R3),
-unless an administrator wants fencing to be required; and then the devices are tried for ever, and the word of an
-administrator ends the wait. Two coordinators may fence one node at the same time; being switched off twice does no
-harm.
+By default fencing blocks nothing: the node can still be declared down for its silence (rule R3). If the administrator
+makes fencing required, the devices are retried indefinitely, until one succeeds or an administrator confirms that the
+node is down. Two coordinators may fence the same node at once, which is harmless.
 
-The coordinator itself may be heard and unable to let go. Then the first of the other members has it fenced; its
-silence is for the next coordinator to judge.
+If the coordinator itself is reachable but cannot stop its resources, the first other member fences it. A silent
+coordinator is left to the next coordinator.
 
-A device may take longer than a node needs to be heard again. What it has begun against an earlier incarnation would
-then hit the next one, again and again; so a node is not admitted while a device is still at work on it. One that
-asks meanwhile holds nothing, so it is declared down, and its groups do not wait for the device.
+A device may take longer than the node needs to come back. An operation against the old incarnation would then hit the
+new one, over and over. A node is therefore not admitted while a device is still working on it. A node that requests
+admission meanwhile runs no resources, so it is declared down and its groups do not wait for the device.
 
-What a device says is not simply believed. A node that is heard after it was said to be off is not off, whoever says so.
+A device's success is not trusted blindly. A node whose heartbeats arrive afterwards is not off.
 """
 
 from __future__ import annotations
@@ -36,28 +35,29 @@ from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.states import NodePhase
 
 RETRY_MS = 10_000
-"""How long to wait after all devices of a node have failed before they are tried anew."""
+"""Pause before retrying after all fence devices of a node have failed."""
 
 RELEASE_GRACE_MS = 2_000
-"""How much longer than its release budget a node that is heard may take to let go. It fences itself before, if it has
-means of its own."""
+"""Time beyond the release budget that a reachable node gets to stop its resources. If it has a self-fencing method, it
+uses that first.
+"""
 
 RUNS_MAX = 4
-"""How often a device's agent may run for one order, its questions for the status included."""
+"""Maximum number of agent runs for one order, including status checks."""
 
 LEVEL_RUNS_MAX = RUNS_MAX + 2
-"""The same in a level of several devices, which checks all of them again and may have to switch them back on."""
+"""The same limit for a level of several devices, which rechecks all of them and may have to power them on again."""
 
 IN_FLIGHT_MS = 200
-"""What was sent before a node was switched off may be heard so long after that."""
+"""How long after a power-off a heartbeat that was already in flight may still arrive."""
 
 WHY_LENGTH_MAX = 1_000
-"""The longest reason that goes into the log."""
+"""Maximum length of a reason in the replicated log."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FenceOrder:
-    """Have all devices of one level switch the node off. ``ticket`` comes back with the result."""
+    """Order to power off a node with all devices of one level. ``ticket`` is returned with the result."""
 
     ticket: int
     devices: tuple[FenceDevice, ...]
@@ -65,48 +65,48 @@ class FenceOrder:
 
 
 def fence_levels(config: Config, node: NodeId) -> list[tuple[FenceDevice, ...]]:
-    """The devices of a node grouped by Order, in the order in which the levels are tried."""
+    """Return a node's devices grouped by Order, in the order in which the levels are tried."""
     return [tuple(level) for _, level in itertools.groupby(config.fence_devices_of(node), lambda each: each.order)]
 
 
 def level_name(devices: Sequence[FenceDevice]) -> str:
-    """A level in messages: ``PDU-A + PDU-B``."""
+    """Return the name of a level for messages, such as ``PDU-A + PDU-B``."""
     return " + ".join(device.name for device in devices)
 
 
 @dataclass(slots=True)
 class _Attempt:
-    """What is under way against one incarnation of a node."""
+    """Progress of fencing one incarnation of a node."""
 
     incarnation: int
     why: str
     tried: list[FenceDeviceId] = field(default_factory=list)
     ticket: int | None = None
-    """The order whose result is awaited."""
+    """Ticket of the order in progress."""
     device: str = ""
-    """The name of the level of that order, or of the one that succeeded."""
+    """Name of the level in progress, or of the level that succeeded."""
     off_ms: int | None = None
-    """When the device said that the node is off."""
+    """When the device reported that the node is off."""
     failures: list[str] = field(default_factory=list)
     reported_failure: str = ""
-    """The failure that has been proposed for the history."""
+    """The failure text proposed for the event history."""
     retry_ms: int | None = None
 
 
 class FenceCoordinator:
-    """The memory of one node that has others fenced; another one begins without any."""
+    """State of the fencing attempts that this node is running. It is not passed to the next coordinator."""
 
     def __init__(self) -> None:
         self._attempts: dict[NodeId, _Attempt] = {}
         self._releasing: dict[NodeId, tuple[tuple[int, int], int]] = {}
-        """Since when each node has said that it is releasing, with its boot and incarnation."""
+        """Boot and incarnation of each node that reports RELEASING, and since when it has done so."""
         self._ticket = 0
         self._in_progress: dict[int, tuple[FenceDevice, int, int]] = {}
-        """Devices that were given an order, by ticket: until when their node is not admitted, and the lease."""
+        """Orders by ticket: the slowest device, until when its node is not admitted, and the lease length."""
         self._failure_quorum = FailureQuorum(voters=frozenset())
 
     def reset(self) -> None:
-        """This node has nobody fenced any more; results of what it ordered are not waited for."""
+        """Abandon all attempts. Results of outstanding orders are ignored."""
         self._attempts.clear()
         self._releasing.clear()
 
@@ -120,7 +120,7 @@ class FenceCoordinator:
         failure_quorum: FailureQuorum,
         now_ms: int,
     ) -> list[FenceOrder]:
-        """Look at every node that ``node`` may have fenced, and say which devices are to begin now."""
+        """Check every node that ``node`` is responsible for fencing, and return the orders to start now."""
         if not config.fence_devices:
             self.reset()
             return []
@@ -142,10 +142,10 @@ class FenceCoordinator:
         return orders
 
     def record_result(self, ticket: int, *, off: bool, detail: str, now_ms: int) -> None:
-        """The result of an order; one that nobody waits for is ignored."""
+        """Record the result of an order. The result of an abandoned order is ignored."""
         if ticket in self._in_progress:
             device, _, lease_ms = self._in_progress[ticket]
-            # A question that the node has asked right before is not answered any more.
+            # Wait one more lease, so that an admission request made just before the power-off expires.
             self._in_progress[ticket] = device, now_ms + lease_ms + 1, lease_ms
         for attempt in self._attempts.values():
             if attempt.ticket == ticket:
@@ -156,8 +156,10 @@ class FenceCoordinator:
                     attempt.failures.append(f"{attempt.device}: {detail}")
 
     def blocked_nodes(self, config: Config, table: HeartbeatTable, now_ms: int) -> dict[NodeId, str]:
-        """The nodes that are down, or ask to be admitted anew, and that a device is still at work on, each with the
-        reason not to admit it yet."""
+        """Return the nodes that are down or request readmission while a device is still working on them.
+
+        Each is mapped to the reason for not admitting it yet.
+        """
         self._in_progress = {ticket: held for ticket, held in self._in_progress.items() if now_ms < held[1]}
         return {
             member.id: f"fence device {device.name} is still switching it off"
@@ -167,7 +169,7 @@ class FenceCoordinator:
         }
 
     def updates(self, config: Config, table: HeartbeatTable, now_ms: int) -> list[NodeFenced | FencingFailed]:
-        """What to propose now, until the log shows it."""
+        """Return the updates to propose. They are returned until the configuration reflects them."""
         found: list[NodeFenced | FencingFailed] = []
         for node, attempt in self._attempts.items():
             member = config.nodes.get(node)
@@ -182,10 +184,10 @@ class FenceCoordinator:
                 )
         return found
 
-    # --- parts ------------------------------------------------------------------------------------------------------
+    # --- helpers ------------------------------------------------------------------------------------------------------
 
     def _is_current(self, config: Config, node: NodeId) -> bool:
-        """Whether what was begun against a node is still about the incarnation that is up."""
+        """Return whether the attempt against a node still targets the incarnation that is up."""
         member = config.nodes.get(node)
         return member is not None and member.up and member.incarnation == self._attempts[node].incarnation
 
@@ -201,7 +203,7 @@ class FenceCoordinator:
     def _why_fence(
         self, config: Config, table: HeartbeatTable, member: Node, now_ms: int, *, silence: bool = True
     ) -> str:
-        """Why the node should be switched off; empty if it should not. ``silence``: whether it may be for that."""
+        """Return why the node should be fenced, or an empty string. ``silence`` allows silence as a reason."""
         timing = config.timing
         limit_ms = timing.lease_ms + 1 + timing.lease_ms * timing.drift_ppm // 1_000_000
         silence_ms = proven_silence_ms(config, table, member, self._failure_quorum, now_ms)
@@ -223,9 +225,9 @@ class FenceCoordinator:
     def _next_order(
         self, config: Config, table: HeartbeatTable, member: Node, attempt: _Attempt, now_ms: int
     ) -> FenceOrder | None:
-        """The next level, if it is time for one."""
+        """Return the order for the next level, if one is due."""
         if attempt.off_ms is not None and self._heard_after(table, member, attempt.off_ms):
-            # It lies, or switches another machine off.
+            # The device reports false results, or powers off another machine.
             attempt.failures.append(f"{attempt.device}: it said that {member.name} is off, but {member.name} was heard")
             attempt.off_ms = None
         if attempt.ticket is not None or attempt.off_ms is not None:
@@ -234,7 +236,7 @@ class FenceCoordinator:
             if now_ms < attempt.retry_ms:
                 return None
             if not (why := self._why_fence(config, table, member, now_ms)):
-                # It has recovered by itself.
+                # The node has recovered on its own.
                 del self._attempts[member.id]
                 return None
             attempt.retry_ms, attempt.why = None, why
@@ -258,7 +260,7 @@ class FenceCoordinator:
 
     @staticmethod
     def _heard_after(table: HeartbeatTable, member: Node, off_ms: int) -> bool:
-        """Whether this boot of the node was heard when it should have been off for long."""
+        """Return whether a heartbeat of this boot arrived well after the node was reported off."""
         heartbeat, quiet_from_ms = table.last(member.id), table.quiet_from_ms(member.id)
         if heartbeat is None or quiet_from_ms is None or heartbeat.boot > member.boot:
             return False
@@ -266,8 +268,10 @@ class FenceCoordinator:
 
     @staticmethod
     def _silent(table: HeartbeatTable, member: Node, lease_ms: int, now_ms: int) -> bool:
-        """Whether nothing contradicts a device. A node that was heard shortly before must fall silent first; one that
-        was fenced for its silence has done so."""
+        """Return whether the heartbeats agree that the node is off.
+
+        A node that was reachable until recently must first be silent for a lease. A node fenced for silence already is.
+        """
         heartbeat, quiet_from_ms = table.last(member.id), table.quiet_from_ms(member.id)
         if heartbeat is None or quiet_from_ms is None or heartbeat.boot > member.boot:
             return True
@@ -275,7 +279,7 @@ class FenceCoordinator:
 
 
 def declare_waiting_down(config: Config, blocked: Mapping[NodeId, str]) -> list[NodeDown]:
-    """The end of the incarnations whose nodes ask to be admitted anew and have to wait for a device."""
+    """Return a NodeDown for each node that requests readmission but must wait for a fence device."""
     return [
         NodeDown(
             node=node,
@@ -289,7 +293,10 @@ def declare_waiting_down(config: Config, blocked: Mapping[NodeId, str]) -> list[
 
 
 def _fence_targets(config: Config, node: NodeId, coordinator: NodeId | None) -> list[Node]:
-    """The nodes that this one may have fenced: all others, or the coordinator if this is the first other member."""
+    """Return the nodes that ``node`` may fence.
+
+    The coordinator may fence all others. The first other member may fence the coordinator.
+    """
     up = [member for member in config.nodes.values() if member.up]
     if node == coordinator:
         return [member for member in up if member.id != node]
@@ -298,6 +305,6 @@ def _fence_targets(config: Config, node: NodeId, coordinator: NodeId | None) -> 
 
 
 def agent_parameters(device: FenceDevice, action: str, node: str) -> Mapping[str, str]:
-    """What an agent reads on its standard input (fence-agents: FenceAgentAPI)."""
+    """Return the parameters for an agent's standard input (fence-agents: FenceAgentAPI)."""
     given = {name: str(value) for name, value in device.private.items()}
     return {"nodename": node, **given, "action": action}

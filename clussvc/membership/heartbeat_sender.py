@@ -1,14 +1,14 @@
-"""Vouching: what heartbeats say of this node, and when they have to say it at once.
+"""Heartbeat sender control: what this node's heartbeats contain, and when one must be sent immediately.
 
-Pure. The sender of heartbeats goes on by itself for the length of a lease; the core *vouches* for what is sent, once in
-an interval, and at once when there is something new to say. It also tells the sender which silences it wants to know
-of: a coordinator has to judge them, and everybody counts every word while its own lease is short.
+The native sender thread keeps sending on its own for one lease. The core renews the payload once per interval, and
+immediately when it changes. It also selects which heartbeats wake the core: a coordinator must notice silences, and any
+node needs every heartbeat while its own lease is short.
 
-When a node has been silent for as long as decides, the coordinator asks the others for their reports (a *probe*).
+When a node has been silent long enough to be declared down, the coordinator asks the others to send their reports
+immediately (a *probe*).
 
-A node says which version of voters and timing it acts by. After a change to a faster timing that is the former one
-until everything that was counted by the slower one has run out, so that nobody judges it by the faster one too early
-(rule R3).
+Each node announces the version of the voters and timing that it uses. After a change to a faster timing it keeps
+announcing the old version until all longer leases have expired, so that it is not declared down too early (rule R3).
 """
 
 from __future__ import annotations
@@ -23,49 +23,50 @@ from clussvc.model.settings import Timing
 from clussvc.model.states import HealthFault, NodePhase
 
 PROBE_AFTER_MS = 4
-"""How long after the limit of a silence the peers are asked for their reports; they heard the node last at moments of
-their own, a network's delay earlier or later."""
+"""Delay between the silence limit and the probe. Network latency makes the peers' silences start slightly earlier or
+later.
+"""
 
 FRESH_ROUNDS = 3
-"""The first renews this node's lease, the second those of its peers; at the third both have arrived."""
+"""The first round renews this node's lease and the second the peers' leases. By the third, both have arrived."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SendHeartbeats:
-    """The core lives: until ``until_ms`` this may be said of the node in heartbeats to every peer on every network.
+    """Send heartbeats with this content to every peer on every network until ``until_ms``.
 
-    The sender goes on by itself until then, so a core that is late for a moment does not make the node look dead, and
-    one that makes no progress for a lease does.
+    The sender thread continues on its own until then. A briefly delayed core therefore does not make the node look
+    dead, but a core that is stuck for a whole lease does.
     """
 
     until_ms: int
     grants_until_ms: int
-    """Until then what is said grants leases, since this node owns the quorum disk; 0: it does not."""
+    """Until when the heartbeats grant leases, because this node owns the quorum disk; 0 if it does not."""
     interval_ms: int
     incarnation: int
     phase: NodePhase
     attempt: int
-    """Which request for admission of this boot is open; 0: the node does not ask."""
+    """Number of this boot's open admission request; 0 if there is none."""
     index: int
     voters_version: int
     healthy: bool = False
-    """Others may count on this node to go on without them."""
+    """Whether other nodes may rely on this one to continue without them."""
     fault: HealthFault = HealthFault.NONE
-    """What keeps this node from acting."""
+    """This node's health fault."""
     suppressed: bool = False
-    """The core lives, but nobody is to hear of it: it has let go of everything and waits to be declared down."""
+    """Send nothing although the core is alive: the node has withdrawn and is waiting to be declared down."""
     at_once: bool
-    """Something has changed: the peers are to hear it now."""
+    """Send a heartbeat immediately, because something has changed."""
     probe: bool
-    """The peers are to answer at once: somebody has been silent for so long that the next reports decide."""
+    """Ask the peers to reply immediately, because their next reports decide whether a silent node is down."""
     watched: tuple[NodeId, ...]
-    """The peers whose silence the core wants to know of at once, from ``watch_ms`` on."""
+    """The peers whose silence must wake the core once it has lasted ``watch_ms``."""
     watch_ms: int
-    """0: every heartbeat is news; negative: no silence is."""
+    """0 means that every heartbeat wakes the core; a negative value means that no silence does."""
 
 
 class HeartbeatPayload(NamedTuple):
-    """What is news to the others as soon as it changes."""
+    """The heartbeat fields whose changes are sent immediately."""
 
     phase: NodePhase
     attempt: int
@@ -78,31 +79,31 @@ class HeartbeatPayload(NamedTuple):
 
 
 class HeartbeatSender:
-    """What one node has said last; times are its own clock."""
+    """Decides when to update the native sender thread. Times are on the node's own clock."""
 
     def __init__(self, now_ms: int) -> None:
         self.next_ms = now_ms
-        """When the sender needs the next word at the latest."""
+        """When the sender thread needs its next update."""
         self.next_probe_ms: int | None = None
-        """When a silence will have lasted for as long as decides."""
+        """When a watched silence reaches the time for the next probe."""
         self._last_payload: HeartbeatPayload | None = None
         self._grants_until_ms = 0
-        """What the sender was told last of the hold of the quorum disk."""
+        """The disk lease expiry last passed to the sender thread."""
         self._watching: tuple[tuple[NodeId, ...], int] = (), 0
         self._probed_ms = now_ms
         self._fresh_until_ms, self._fresh_rounds = now_ms, 0
         self._pinned_interval = 0, now_ms
         self._pinned_version: tuple[int, int] = (0, -1)
-        """A version that is said until then though a later one has been read."""
+        """A version to announce although a later one has been read, and until when."""
 
     # --- the version of voters and timing ---------------------------------------------------------------------------
 
     def pin_version(self, version: int, until_ms: int) -> None:
-        """Go on to say this one until then."""
+        """Keep announcing ``version`` until ``until_ms``."""
         self._pinned_version = version, max(self._pinned_version[1], until_ms)
 
     def version(self, config: Config | None, *, settled: bool, now_ms: int) -> int:
-        """Which version this node says it acts by; ``settled``: it acts by the present quorum alone."""
+        """Return the version to announce. ``settled`` is true if the node relies on the current quorum alone."""
         version, until_ms = self._pinned_version
         if now_ms < until_ms:
             return version
@@ -110,14 +111,16 @@ class HeartbeatSender:
             return 0
         return config.voters_version if settled else config.settling_version - 1
 
-    # --- what is said -----------------------------------------------------------------------------------------------
+    # --- the payload --------------------------------------------------------------------------------------------------
 
     def pin_interval(self, interval_ms: int, until_ms: int) -> None:
-        """Have heartbeats sent so often until then, whatever the timing says."""
+        """Send at least every ``interval_ms`` until ``until_ms``, regardless of the timing profile."""
         self._pinned_interval = interval_ms, until_ms
 
     def refresh_leases(self, timing: Timing, now_ms: int) -> bool:
-        """Have the peers answer often for a while; whether the leases of both sides are as long as they get by now."""
+        """Probe the peers rapidly for a while. Return whether the leases in both directions are now at their
+        maximum.
+        """
         if now_ms >= self._fresh_until_ms:
             self._fresh_rounds = 0
         self._fresh_until_ms = now_ms + 2 * timing.heartbeat_interval_ms
@@ -135,21 +138,22 @@ class HeartbeatSender:
         timing: Timing,
         now_ms: int,
     ) -> SendHeartbeats | None:
-        """The next word for the sender, if it needs one now. ``watched`` are the nodes whose silence this one may have
-        to judge."""
-        # Whose first word is that of a member lives on the rest of a lease.
+        """Return an update for the sender thread if one is due. ``watched`` are the nodes that this one may declare
+        down.
+        """
+        # A process that starts as MEMBER was restarted in place, and has only the rest of a lease.
         resumes = self._last_payload is None and word.phase is NodePhase.MEMBER
         probe = self._probe(watched, table, timing, now_ms) or resumes
         if self.next_ms <= now_ms < self._fresh_until_ms:
             probe, self._fresh_rounds = True, self._fresh_rounds + 1
         watch_ms = timing.lease_ms if watched else -1
         if word.phase is not NodePhase.MEMBER or lease_until_ms - now_ms <= short_lease_ms(timing):
-            # On the way into the cluster, and before a lease runs out, every word counts. A member has its regular
-            # turns.
+            # Every heartbeat matters while joining and when the lease is about to expire. Otherwise the regular ticks
+            # are enough.
             watch_ms = 0
         watching = (watched, watch_ms)
         changed = word != self._last_payload
-        # A hold of the quorum disk may be shorter than an interval; no heartbeat is to fall between two of them.
+        # A disk lease can be shorter than the interval, and no heartbeat may be sent in a gap between two of them.
         prolonged = grants_until_ms > self._grants_until_ms and self._grants_until_ms <= self.next_ms
         if not (changed or probe or prolonged or watching != self._watching or now_ms >= self.next_ms):
             return None
@@ -177,10 +181,10 @@ class HeartbeatSender:
         )
 
     def _probe(self, watched: tuple[NodeId, ...], table: HeartbeatTable, timing: Timing, now_ms: int) -> bool:
-        """Whether the peers should report at once, since a node has been silent here for as long as decides.
+        """Return whether to probe the peers, because a watched node has been silent long enough to be declared down.
 
-        The others heard it last a little later than this node, or earlier, so the questions are repeated in steps that
-        double, until the regular heartbeats take over.
+        The silence may have started slightly later at other nodes, so the probe is repeated at doubling intervals until
+        the regular heartbeats take over.
         """
         self.next_probe_ms = None
         limit_ms = timing.down_after_ms() + PROBE_AFTER_MS
@@ -201,5 +205,5 @@ class HeartbeatSender:
 
 
 def short_lease_ms(timing: Timing) -> int:
-    """What is left of a lease when something is late; a healthy one is never so short at a turn of the core."""
+    """Return the remaining lease time that indicates a delay. A healthy lease is never this short at a tick."""
     return 5 * timing.heartbeat_interval_ms // 2

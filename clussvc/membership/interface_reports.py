@@ -1,9 +1,9 @@
-"""When a node tells of its interfaces: at once if one has failed by itself, else when a change has lasted.
+"""Debouncing of interface reports: a new local fault is reported at once, other changes only if they last.
 
-What is seen may flap: a heartbeat comes late, a link trains, a peer reads of a new role a moment later. Each word costs
-an entry of the log and may be an event, so a change is told only when the view has differed from what the log says for
-a while. A link that goes down is no such matter: groups may have to move, so it is told at once; that it is up again
-can wait.
+Observations can flap: a heartbeat is late, a link is negotiating, a peer learns of a new network role a moment later.
+Each report costs a log entry and may cause an event, so a change is reported only after it has differed from the
+configuration for some time. A link that goes down is reported immediately, because groups may have to move. Its
+recovery can wait.
 """
 
 from __future__ import annotations
@@ -16,34 +16,34 @@ from clussvc.model.config import Config, Interface
 from clussvc.model.ids import NodeId
 
 SETTLE_MS = 1_000
-"""For so long a change has lasted before it is told, or for three heartbeats where that is more."""
+"""How long a change must last before it is reported, or three heartbeat intervals if that is longer."""
 
 CHECK_INTERVAL_MS = 100
-"""How often the view is compared, unless something new was seen."""
+"""How often the observed state is compared with the configuration when there is no new observation."""
 
 
 class InterfaceReporter:
-    """What one node sees of its own interfaces."""
+    """Tracks the observed state of this node's interfaces and decides when to report it."""
 
     def __init__(self, node: NodeId) -> None:
         self._node = node
         self._links: dict[int, LinkStatus] = {}
         self._heard: Collection[tuple[NodeId, int]] = frozenset()
         self._watched = False
-        """False as long as nobody looks; then nothing is told."""
+        """False until the first observation. Nothing is reported before then."""
         self._since_ms: int | None = None
-        """From when on the view has differed from what was told."""
+        """Since when the observed state has differed from the reported one."""
         self._next_ms = 0
 
     def update(self, links: dict[int, LinkStatus], heard: Collection[tuple[NodeId, int]]) -> None:
-        """What the machine says of the links, and who was heard where lately."""
+        """Record the link states and whose heartbeats recently arrived at which address."""
         self._links, self._heard, self._watched = links, heard, True
         self._next_ms = 0
 
     def pending_report(
         self, config: Config, lately: Callable[[], Collection[NodeId]], now_ms: int
     ) -> tuple[Interface, ...] | None:
-        """The view that is to be told now, if any. ``lately``: who was heard at all."""
+        """Return the report that is due now, if any. ``lately`` returns the peers that are reachable on any network."""
         if not self._watched or now_ms < self._next_ms:
             return None
         self._next_ms = now_ms + CHECK_INTERVAL_MS
@@ -58,11 +58,11 @@ class InterfaceReporter:
         return view if has_new_fault(reported, view) or now_ms - self._since_ms >= settle_ms else None
 
     def reset(self) -> None:
-        """A new incarnation has told nothing yet."""
+        """Restart the debounce timer for a new incarnation."""
         self._since_ms = None
 
     def working_client_networks(self, config: Config, *, member: bool) -> int:
-        """On how many client networks this node works. What the log says of the others counts for a member alone."""
+        """Return the number of client networks that work on this node. Reports in the log count only for a member."""
         if not member:
             me = config.nodes.get(self._node)
             config = replace(config, nodes={self._node: replace(me, interfaces=())} if me else {})

@@ -1,7 +1,7 @@
-"""Who takes which step next when the keys are exchanged: trust the new ones, use them, forget the old ones.
+"""Key rotation: orders the three steps (trust the new keys, use them, forget the old ones) across the nodes.
 
-Nobody takes a step before everybody has taken the one before it. Any node may lead this, several at once, and go on
-where another has stopped. See docs/decisions/keys.md.
+No node takes a step until all have taken the previous one. Any node may drive a rotation, several may do so at once,
+and one may continue where another stopped. See docs/decisions/keys.md.
 """
 
 from __future__ import annotations
@@ -17,20 +17,23 @@ STEPS: Final = 3
 
 @dataclass(frozen=True, slots=True)
 class RotationState:
-    """What a node says."""
+    """A node's progress in key rotation."""
 
     steps: int
     next_keys: str = field(default="", repr=False)
-    """After the first step, until the second."""
+    """The new keys. Set only between the first and the second step."""
 
 
 def rotation_number(nodes: Mapping[str, RotationState]) -> int:
-    """The number of the one that is under way, or else of the next."""
+    """Return the number of the rotation in progress, or else of the next one."""
     return min(each.steps for each in nodes.values()) // STEPS + 1
 
 
 def next_step(nodes: Mapping[str, RotationState]) -> tuple[RotationState, list[str]]:
-    """Where to, and who; ``nodes`` are all, in the order of their numbers. Raises ClusterError(``keys-differ``)."""
+    """Return the next state and the nodes that must move to it.
+
+    ``nodes`` must contain all nodes, ordered by number. Raises ClusterError(``keys-differ``).
+    """
     least = min(each.steps for each in nodes.values())
     behind = [name for name, each in nodes.items() if each.steps == least]
     offers = {name: each.next_keys for name, each in nodes.items() if each.steps == least - least % STEPS + 1}
@@ -40,4 +43,4 @@ def next_step(nodes: Mapping[str, RotationState]) -> tuple[RotationState, list[s
         return RotationState(least + 1), behind
     if offers:
         return RotationState(least + 1, next(iter(offers.values()))), behind
-    return RotationState(least + 1), [next(iter(nodes))]  # The first node alone makes keys, so all get the same.
+    return RotationState(least + 1), [next(iter(nodes))]  # Only the first node generates keys, so all get the same.

@@ -1,12 +1,12 @@
-"""What is wrong between two nodes, or with one of them, in words that name the way out.
+"""Link diagnosis: describes what is wrong with a node or between two nodes, and the remedy.
 
-Nodes talk in two ways: heartbeats are datagrams (UDP); the log and everything else are streams (TCP, certificates),
-both on the same port number. A firewall, a certificate or a full disk takes away one thing and leaves the others, so
-the node looks half alive. Every node sees a part of that: whom it hears, who says that it is heard, to whom a
-connection leads, and what each says of itself. :func:`trouble_with` makes a sentence of it, or none if nothing is wrong
-that lasts; a node that is simply off is not in trouble.
+Nodes communicate in two ways on the same port number: heartbeats use UDP, and the replicated log and everything else
+use TCP with certificates. A firewall, a bad certificate or a full disk breaks only one function, so the node looks half
+alive. Each node sees part of the picture: whose heartbeats arrive, who acknowledges its own, which connections work,
+and what each peer reports about itself. :func:`diagnose_peer` turns that into a sentence. A node that is simply powered
+off is not reported.
 
-:func:`unfit` says the same for whoever plans: which nodes get nothing, though the log says that they are up.
+:func:`unhealthy_nodes` gives the planner the nodes that are up but must not be assigned groups.
 """
 
 from __future__ import annotations
@@ -22,24 +22,25 @@ from clussvc.model.settings import Timing
 from clussvc.model.states import HealthFault
 
 NO_HEARTBEAT_MS = 7_000
-"""Longer than a connection to a machine that has lost its power is taken for one that works."""
+"""Longer than TCP takes to notice that a peer has lost power."""
 
 CHECK_INTERVAL_MS = 1_000
 SHOW_AFTER_MS = 2_000
 REPORT_AFTER_MS = 4_000
-"""What is over sooner is not worth an event."""
+"""Shorter problems are not worth an event."""
 FORGET_AFTER_MS = 60_000
-"""What comes back within this time is the same trouble."""
+"""A problem that recurs within this time counts as the same one."""
 SUMMARY_MAX = 3
 
 LAG_MS = 3_000
-"""Whoever has not taken up what the coordinator had so long ago does not follow the log at this moment. At least a
-lease, since heartbeats tell it."""
+"""A node is lagging if it has not applied what the coordinator had this long ago. At least one lease is used, because
+the index comes from heartbeats.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeLabel:
-    """What a node is called, and its port."""
+    """The name and port of a node, for messages."""
 
     name: str
     port: int
@@ -47,10 +48,10 @@ class NodeLabel:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LinkProblem:
-    """What is wrong with a node, in a sentence without its full stop."""
+    """A problem with a node, described in a sentence without a final period."""
 
     kind: str
-    """The same as long as the same is wrong, while the sentence may change: it names the last attempt."""
+    """Identifies the problem. The text can change while the problem lasts, because it quotes the latest error."""
     text: str
 
 
@@ -64,7 +65,7 @@ def diagnose_peer(
     timing: Timing,
     now_ms: int,
 ) -> LinkProblem | None:
-    """What keeps that node from acting, or from being heard, as this one sees it."""
+    """Return what makes a peer unhealthy or unreachable, as this node sees it."""
     heartbeat, silent_ms = table.last(peer), table.silent_ms(peer, now_ms)
     fault = heartbeat.fault if heartbeat is not None else HealthFault.NONE
     why = probe.unreachable.get(peer)
@@ -80,9 +81,9 @@ def diagnose_peer(
             return None
         return LinkProblem(
             kind="not heard",
-            text=f"{label.name} is reached over TCP port {label.port}, but none of its heartbeats (UDP port {label.port})"
-            f" arrives at {my_name}: open that port in the firewalls between them, unless the service on {label.name}"
-            " stands still",
+            text=f"{label.name} is reached over TCP port {label.port}, but none of its heartbeats (UDP port"
+            f" {label.port}) arrives at {my_name}: open that port in the firewalls between them, unless the service on"
+            f" {label.name} stands still",
         )
     if fault is not HealthFault.NONE:
         return LinkProblem(kind=fault.value, text=_describe_fault(label.name, fault, why))
@@ -92,18 +93,18 @@ def diagnose_peer(
     if not _receives_from(heartbeat, me, timing):
         return LinkProblem(
             kind="hears nothing",
-            text=f"{label.name} is heard, but hears no heartbeat (UDP port {label.port}) of {my_name}: open that port in"
-            " the firewalls between them",
+            text=f"{label.name} is heard, but hears no heartbeat (UDP port {label.port}) of {my_name}: open that port"
+            " in the firewalls between them",
         )
     return None
 
 
 def _key_mismatch(name: str, my_name: str, why: str) -> LinkProblem | None:
-    """The trouble with a node that answers over TCP but is not heard, if the connection fails for its keys."""
+    """Return a problem if a node sends no valid heartbeats and its TCP connection fails because of its keys."""
     if "certificate" in why:
         problem = f"{name} and {my_name} have different keys"
     elif "closed the connection" in why:
-        # In TLS 1.3 the client finishes its handshake before the server has judged its certificate.
+        # In TLS 1.3 the client finishes its handshake before the server has verified its certificate.
         problem = f"{name} does not accept {my_name}, probably because they have different keys"
     else:
         return None
@@ -115,19 +116,19 @@ def _key_mismatch(name: str, my_name: str, why: str) -> LinkProblem | None:
 
 
 def _describe_fault(name: str, fault: HealthFault, why: str | None) -> str:
-    """The ailment, and what this node sees of its cause."""
+    """Describe a fault, with the connection error that this node sees if it is relevant."""
     seen = f" ({why})" if why is not None and fault in (HealthFault.DEAF, HealthFault.MUTE) else ""
     return f"{name} cannot act: {fault.value}{seen}"
 
 
 def _receives_from(heartbeat: Heartbeat, node: NodeId, timing: Timing) -> bool:
-    """Whether the sender has heard that node lately; one that has just begun to listen is given time."""
+    """Return whether the sender has recently received heartbeats from ``node``, allowing time after a start."""
     timeout_ms = max(NO_HEARTBEAT_MS // 2, 2 * timing.lease_ms)
     return all(each.node != node or each.silent_ms <= timeout_ms for each in heartbeat.reports)
 
 
 def diagnose_self(me: NodeLabel, fault: HealthFault, probe: HealthProbe, leader: NodeId | None) -> LinkProblem | None:
-    """What ails this node itself, with the way out as far as it can be known here."""
+    """Describe this node's own fault, with the remedy if one is known."""
     if fault is HealthFault.NONE:
         return None
     why = probe.unwritable if fault in (HealthFault.UNWRITABLE, HealthFault.STUCK) else ""
@@ -139,20 +140,19 @@ def diagnose_self(me: NodeLabel, fault: HealthFault, probe: HealthProbe, leader:
 
 
 class LinkDiagnosis:
-    """All troubles that one node sees, its own among them, looked at once in a second; whoever tells of them tells each
-    once."""
+    """Tracks all problems that one node sees, including its own. Evaluated once a second; each is reported once."""
 
     def __init__(self) -> None:
         self.problems: Mapping[NodeId, str] = {}
-        """What is wrong now, by the node with which it is."""
+        """The current problems, by node."""
         self._next_ms = 0
         self._from_ms: dict[tuple[NodeId, str], int] = {}
-        """Since when each kind of trouble lasts."""
+        """When each problem began."""
         self._reported: dict[tuple[NodeId, str], int] = {}
-        """Of which was told, and when that was still true last."""
+        """The problems already reported, and when each was last seen."""
 
     def due(self, now_ms: int) -> bool:
-        """Whether it is time to look."""
+        """Return whether the next evaluation is due."""
         return now_ms >= self._next_ms
 
     def evaluate(
@@ -165,7 +165,7 @@ class LinkDiagnosis:
         timing: Timing,
         now_ms: int,
     ) -> None:
-        """Judge anew. ``nodes`` are all, this one (``me``) included; ``own``: see own_trouble."""
+        """Re-evaluate all ``nodes``, which include this one (``me``). ``own`` is the result of diagnose_self."""
         self._next_ms = now_ms + CHECK_INTERVAL_MS
         found = {me: own} if own else {}
         for peer, label in nodes.items():
@@ -179,51 +179,53 @@ class LinkDiagnosis:
             for each, at_ms in self._reported.items()
             if each[0] in nodes and (each in present or now_ms - at_ms < FORGET_AFTER_MS)
         }
-        # A node that starts, or a connection that is made anew, is in trouble for a moment.
+        # Brief problems are normal while a node starts or a connection is re-established.
         lasting = {each: problem for each, problem in present.items() if now_ms - self._from_ms[each] >= SHOW_AFTER_MS}
         self.problems = {node: problem.text for (node, _), problem in lasting.items()}
 
     def take_unreported(self, now_ms: int) -> dict[NodeId, str]:
-        """What has lasted for a while and nobody has been told of; it counts as told from now on."""
+        """Return the lasting problems that have not been reported yet, and mark them as reported."""
         fresh = [each for each, since_ms in self._from_ms.items() if now_ms - since_ms >= REPORT_AFTER_MS]
         fresh = [each for each in fresh if each not in self._reported]
         self._reported |= dict.fromkeys(fresh, now_ms)
         return {node: self.problems[node] for node, _ in fresh}
 
     def summary(self) -> str:
-        """All of it in one sentence, for a node that does not take part."""
+        """Summarize the problems in one sentence, for the status of a node that is not a member."""
         first = list(self.problems.values())[:SUMMARY_MAX]
         more = len(self.problems) - len(first)
         return "; ".join([*first, *([f"and the same with {more} more"] if more else [])])
 
 
 class LogLag:
-    """Who does not keep up with the log: remembers what the coordinator itself had applied some seconds ago."""
+    """Detects nodes that lag behind the replicated log, by remembering the coordinator's index of some seconds ago."""
 
     def __init__(self) -> None:
         self._marks = (0, 0), (0, 0)
-        """The older and the newer one: when, and which index."""
+        """The older and the newer sample, each as time and index."""
 
     def record(self, index: int, timing: Timing, now_ms: int) -> None:
-        """This node leads, and has applied that much."""
+        """Record the applied index while this node is the leader."""
         _, newer = self._marks
         if now_ms - newer[0] >= max(LAG_MS, timing.lease_ms):
             self._marks = newer, (now_ms, index)
 
     def reset(self) -> None:
-        """This node does not lead."""
+        """Discard the samples, because this node is not the leader."""
         self._marks = (0, 0), (0, 0)
 
     def behind(self, index: int) -> bool:
-        """Whether a node with that index lacks what this one had at least LAG_MS ago."""
+        """Return whether ``index`` is lower than this node's index of at least LAG_MS ago."""
         return index < self._marks[0][1]
 
 
 def unhealthy_nodes(
     config: Config, node: NodeId, table: HeartbeatTable, probe: HealthProbe, lag: LogLag, own: HealthFault, now_ms: int
 ) -> Mapping[NodeId, str]:
-    """The nodes that are up by the log and cannot act by what the coordinator, ``node``, sees; each with the reason.
-    ``own``: what ails that one itself."""
+    """Return the nodes that the coordinator, ``node``, sees as unable to take groups, each with the reason.
+
+    ``own`` is the coordinator's own fault.
+    """
     found: dict[NodeId, str] = {}
     for member in config.nodes.values():
         if member.id == node:

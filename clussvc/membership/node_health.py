@@ -1,45 +1,42 @@
-"""Fitness: a node is fit only if it can act. Here a node judges itself.
+"""Node health: a node checks whether it can do a member's work, and withdraws if it cannot (gray failure).
 
-Heartbeats prove that a service lives, and nothing more. They are small datagrams (UDP) of a thread of their own, and
-they go on while the node can do nothing of what a member is for: read in the log what it was given (TCP, certificates),
-write that down (its disk), and say what became of it. Such a node looks healthy to all others, is given groups, and
-leaves them offline.
+Heartbeats only prove that the service is alive. They are small UDP datagrams from a separate thread, and they continue
+even if the node cannot read its assignments from the replicated log (TCP, certificates), store them (its disk) or
+report results. Such a node looks healthy to the others, is assigned groups and leaves them offline. No other node can
+take those groups: they might be running, and only the node's own statement or its silence proves otherwise (rules R1
+and R3). So the node itself must notice the fault, stop its resources and stay out until it has recovered.
 
-Nobody else can take its groups from it: they may run, and only its own word or its silence proves that they do not
-(rules R1 and R3). So the node itself has to notice, let go, and not come back before it can act.
+**Faults** (:class:`~clussvc.model.states.Ailment`), in the order in which they are checked:
 
-**What ails a node** (:class:`~clussvc.model.states.HealthFault`), in the order in which it is looked at:
+* UNWRITABLE, STUCK: writing a small file in the data directory fails or hangs.
+* MUTE: the node cannot connect to the log leader, or to any node.
+* DEAF: its log has no leader while the other nodes have one.
+* BEHIND: the leader has been ahead for a minute, and the node has applied nothing in that time.
 
-| ailment | it knows by |
-|---|---|
-| UNWRITABLE, STUCK | writing a small file in the data folder fails, or does not end |
-| MUTE | no connection leads to the leader of its log, or to anybody |
-| DEAF | its log hears no leader, while others do |
-| BEHIND | the leader is ahead for a minute, and nothing new was taken up in that time |
+**The others must be able to continue.** Withdrawing helps only if healthy nodes can take over. Each heartbeat carries a
+*healthy* flag: the sender's log has a leader and its disk is writable. A node withdraws only if a majority of the
+voters, not counting itself, is healthy and mutually reachable. With a quorum disk its owner suffices, and with a
+witness half of the voters. So if several nodes share a fault, as many stay as are needed. A cluster without a leader
+loses nothing, and neither does a stalled cluster whose other nodes run a release without the flag. A node of such a
+release counts as healthy if its log index is ahead of this node's.
 
-**Others go on without it.** Nothing is better than something only where there is something better. Each heartbeat says
-whether its sender is *fit*: its log is led and it can write. A node gives up only when a majority of the voters without
-itself is fit, and these hear each other; where the quorum is a disk its owner is enough, and where a witness breaks
-ties a half. So of several nodes with the same trouble as many go on as are needed, a cluster without a leader loses
-nothing, and neither does one whose other nodes run a release that says nothing of all this and stands still. One that
-moves on shows it by an index of the log that is ahead of this node's.
+**Timing.** After one second (``report_after_ms``) a fault is reported in heartbeats, and the coordinator assigns the
+node nothing new. After five seconds (``withdraw_after_ms``), longer than a reconnect or an election, the node
+withdraws. Both times are longer with slow timing profiles. Slowness, such as a long replay, a snapshot transfer or a
+busy disk, is not a fault.
 
-**Time.** An ailment is told in heartbeats when it has lasted for a second (``sure_ms``): whoever coordinates gives such
-a node nothing new. When it has lasted for five (``patience_ms``) the node gives up: more than a broken connection takes
-to be made anew, or an election. Both are longer with slow profiles. What is slow is not ill: a long replay, a snapshot
-on its way, a busy disk.
+**Withdrawing** ends the incarnation in the usual way (rule R2): all resources are terminated within the release budget.
+The node must then be declared down although it is still reachable. Its heartbeats state that it runs nothing, which a
+coordinator that receives them accepts. A coordinator that does not receive them, or runs an older release, needs
+silence (rule R3), so shortly afterwards the node suppresses its heartbeats.
 
-**Giving up** ends the incarnation in the ordinary way (rule R2): everything is terminated within the release budget.
-Then the node has to be declared down, though it may be heard by many. It says in its heartbeats that it holds nothing,
-and a coordinator that hears this takes it at its word. One that does not, or of an older release, needs what it always
-looks for (rule R3): a moment later the node falls *silent*.
-Silence and speech take turns, since nobody may have coordinated in the meantime, and since the log takes in only nodes
-that are heard. A node that leads the log goes on speaking, for the log needs its leader, and says in the log itself
-that it has let go; so does every other one whose word still gets there.
+Suppression alternates with normal sending, because there may have been no coordinator in the meantime, and because the
+log only adds reachable nodes. The log leader keeps sending, since the log needs it, and proposes its own NodeDown. So
+does any other withdrawn node that can still reach the leader.
 
-**Coming back.** A node asks to be admitted only when nothing ails it and it has taken up what the leader had when their
-contact began; after an ailment it has to be well for as long as giving up took. So it does not come and go with a bad
-contact, and what it is given then it begins.
+**Returning.** A node requests admission only if it has no fault and has applied everything that the leader had when
+they first made contact. After withdrawing, it must also stay healthy for ``withdraw_after_ms``. This prevents flapping
+on a bad link, and ensures that the node can start the groups it is assigned.
 """
 
 from __future__ import annotations
@@ -55,41 +52,40 @@ from clussvc.model.states import HealthFault
 
 REPORT_AFTER_MS = 1_000
 WITHDRAW_AFTER_MS = 5_000
-"""A connection whose packets were lost is given up after 3 s, and another one is made within 1 s."""
+"""A connection that loses its packets is dropped after 3 s, and a new one is made within 1 s."""
 
 BEHIND_MS = 60_000
-"""A snapshot of the largest configuration takes no longer on a slow line."""
+"""Long enough to transfer a snapshot of the largest configuration over a slow link."""
 
 SILENCE_MARGIN_MS = 2_000
-"""How much longer than necessary a node is silent, so that whoever coordinates can tell and decide."""
+"""Extra time for which heartbeats are suppressed, so that the coordinator can notice the silence and decide."""
 
 
 def report_after_ms(timing: Timing) -> int:
-    """How long an ailment lasts before others are told of it: longer than it takes to follow a new leader."""
+    """Return how long a fault must last before it is reported. This is longer than a change of leader."""
     return max(REPORT_AFTER_MS, 5 * timing.raft_election_ms // 2)
 
 
 def withdraw_after_ms(timing: Timing) -> int:
-    """How long it lasts before the node gives up: longer than any election."""
+    """Return how long a fault must last before the node withdraws. This is longer than any election."""
     return max(WITHDRAW_AFTER_MS, 4 * timing.raft_election_ms)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HealthProbe:
-    """What there is to see of a node's own ability to act, besides its log."""
+    """Result of probing this node's data directory and its connections to peers."""
 
     unwritable: str = ""
-    """Why its data folder cannot be written, in a sentence; empty: it can."""
+    """Why the data directory is not writable; empty if it is."""
     stuck: bool = False
-    """Not for an error, but since writing does not end."""
+    """Whether the write hangs instead of failing."""
     unreachable: Mapping[NodeId, str] = field(default_factory=dict)
-    """The other nodes to which no connection leads, and has not led for a while, each with what became of the last
-    attempt."""
+    """The peers that have had no connection for some time, each with the error of the last attempt."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogContact:
-    """What this node's part of the log knows at this moment."""
+    """The current state of this node's replicated log."""
 
     leader: NodeId | None
     leads: bool
@@ -99,18 +95,18 @@ class LogContact:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SurvivorQuorum:
-    """Who has to be fit if the cluster is to go on without this node."""
+    """The nodes that must be healthy for the cluster to continue without this node."""
 
     voter_sets: tuple[frozenset[NodeId], ...]
-    """A majority of any of these."""
+    """A majority of any of these sets suffices."""
     half_suffices: bool = False
-    """A witness breaks ties."""
+    """Whether a witness breaks ties."""
     owner_suffices: bool = False
-    """The quorum is a disk: whoever owns it needs nobody else."""
+    """Whether the quorum is a disk, whose owner needs no other node."""
 
 
 class NodeHealth:
-    """Of one node; times are its own clock."""
+    """Health state of one node. Times are on the node's own clock."""
 
     def __init__(self, node: NodeId, probe: HealthProbe | None = None) -> None:
         self._node = node
@@ -118,20 +114,20 @@ class NodeHealth:
         self._fault = HealthFault.NONE
         self._faulty_from_ms: int | None = None
         self._withdrawn_from_ms: int | None = None
-        """Since when the node has given up; until it is admitted again."""
+        """When the node withdrew. Cleared when it is admitted again."""
         self._healthy_from_ms: int | None = None
-        """Since when it is well again after that."""
+        """Since when the node has had no fault."""
         self._replaceable_from_ms: int | None = None
-        """Since when the others go on without this node."""
+        """Since when the other nodes could continue without this one."""
         self._peers_checked_ms = -1_000_000
         self._leader: NodeId | None = None
         self._wanted_index = 0
-        """What the leader had when their contact began."""
+        """The leader's log index at first contact."""
         self._index = 0
         self._index_from_ms = 0
-        """Since when nothing new was taken up although the leader has more."""
+        """Since when nothing has been applied although the leader is ahead."""
 
-    # --- what happens -----------------------------------------------------------------------------------------------
+    # --- inputs -------------------------------------------------------------------------------------------------------
 
     def evaluate(
         self,
@@ -141,19 +137,19 @@ class NodeHealth:
         timing: Timing,
         now_ms: int,
     ) -> None:
-        """Judge by what is known at this moment; before every decision."""
+        """Update the health state from the current information. Call this before any query."""
         self._track_leader(contact, table, now_ms)
         fault = self._diagnose(contact, now_ms)
         if fault is HealthFault.NONE and contact.leader is not None:
             self._replaceable_from_ms = None
         elif now_ms - self._peers_checked_ms >= timing.heartbeat_interval_ms // 2:
-            # To look at everybody takes time where there are many, and only heartbeats bring news of it.
+            # Checking every peer is expensive in a large cluster, and the result only changes with heartbeats.
             self._peers_checked_ms = now_ms
             since_ms = self._replaceable_from_ms if self._replaceable_from_ms is not None else now_ms
             can_continue = others_can_continue(self._node, contact.index, table, survivors(), timing, now_ms)
             self._replaceable_from_ms = since_ms if can_continue else None
         if fault is HealthFault.NONE and contact.leader is None and self._replaceable_from_ms is not None:
-            # A log may wait until it can take the node in, but never takes in one that could not answer.
+            # A reachable node may just be waiting to be added to the log. One that reaches no peer is never added.
             fault = HealthFault.DEAF if table.peers - self.probe.unreachable.keys() else HealthFault.MUTE
         self._set_fault(fault, now_ms)
 
@@ -185,28 +181,30 @@ class NodeHealth:
             self._faulty_from_ms = now_ms if self._faulty_from_ms is None else self._faulty_from_ms
 
     def mark_withdrawn(self, now_ms: int) -> None:
-        """The node lets go of everything, has done so, or asks no more to be admitted, since it cannot act."""
+        """Record that the node is stopping its resources, has stopped them or has dropped its request, due to
+        a fault.
+        """
         self._withdrawn_from_ms = now_ms
 
     def admitted(self) -> None:
-        """The node is a member again; what was before does not count any more."""
+        """Clear the withdrawal, because the node is a member again."""
         self._withdrawn_from_ms = None
 
-    # --- what follows -----------------------------------------------------------------------------------------------
+    # --- queries ------------------------------------------------------------------------------------------------------
 
     def _faulty_ms(self, now_ms: int) -> int:
         return now_ms - self._faulty_from_ms if self._faulty_from_ms is not None else -1
 
     def fault(self, timing: Timing, now_ms: int) -> HealthFault:
-        """What others are to know of."""
+        """Return the fault to report to other nodes."""
         return self._fault if self._faulty_ms(now_ms) >= report_after_ms(timing) else HealthFault.NONE
 
     def is_healthy(self, contact: LogContact) -> bool:
-        """Whether others may count on this node to go on without them."""
+        """Return whether other nodes may rely on this one to continue without them."""
         return self._fault is HealthFault.NONE and contact.leader is not None
 
     def may_request_admission(self, contact: LogContact, timing: Timing, now_ms: int) -> bool:
-        """Whether a node that holds nothing may ask to be admitted."""
+        """Return whether a node that runs no resources may request admission."""
         if self._fault is not HealthFault.NONE or contact.index < self._wanted_index:
             return False
         if self._withdrawn_from_ms is None:
@@ -214,21 +212,21 @@ class NodeHealth:
         return self._healthy_from_ms is not None and now_ms - self._healthy_from_ms >= withdraw_after_ms(timing)
 
     def must_withdraw(self, timing: Timing, now_ms: int) -> bool:
-        """Whether the node has to let go of everything, since others can run it and this one cannot."""
+        """Return whether the node must stop all resources, because it is faulty and others can run them."""
         enough_ms = withdraw_after_ms(timing)
         replaceable_ms = now_ms - self._replaceable_from_ms if self._replaceable_from_ms is not None else -1
         return self._faulty_ms(now_ms) >= enough_ms and replaceable_ms >= enough_ms
 
     @property
     def withdrawn(self) -> bool:
-        """Whether the node has given up and was not admitted since."""
+        """Whether the node has withdrawn and has not been admitted since."""
         return self._withdrawn_from_ms is not None
 
     def suppresses_heartbeats(self, quorum: Quorum, timing: Timing, now_ms: int) -> bool:
-        """Whether a node that gave up is not to be heard now."""
+        """Return whether a withdrawn node should currently send no heartbeats."""
         if self._withdrawn_from_ms is None or self._fault is HealthFault.NONE:
             return False
-        # Those who judge may not know by which timing it has acted.
+        # The other nodes may not know which timing profile this node has used.
         turn_ms = slowest_silence_ms(quorum) + SILENCE_MARGIN_MS
         passed_ms = now_ms - self._withdrawn_from_ms - report_after_ms(timing)
         return passed_ms >= 0 and passed_ms // turn_ms % 2 == 0
@@ -237,8 +235,10 @@ class NodeHealth:
 def others_can_continue(
     node: NodeId, index: int, table: HeartbeatTable, survivors: SurvivorQuorum, timing: Timing, now_ms: int
 ) -> bool:
-    """Whether enough other nodes are fit, and hear each other, to be a cluster without this one. ``index``: what this
-    node has applied; who has more without being led by it is led by somebody else."""
+    """Return whether enough other nodes are healthy and mutually reachable to form a cluster without ``node``.
+
+    ``index`` is this node's applied index. A peer that is ahead of it must have another leader, and counts as healthy.
+    """
     healthy: dict[NodeId, Collection[NodeId]] = {}
     for peer in table.peers:
         heartbeat, silent_ms = table.last(peer), table.silent_ms(peer, now_ms)

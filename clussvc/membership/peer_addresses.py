@@ -1,11 +1,10 @@
-"""Where the nodes are reached: at what the log says, or at what a node that has moved says itself.
+"""Peer address table: the addresses in the configuration, overridden by those that a moved node announces.
 
-The addresses of a node stand in its node file, and the others have them from the log. When the file was changed they
-look for the node in the wrong place: it speaks to them, and does not hear them, so it is no member and can change
-nothing in the log. It therefore tells each of them over a connection of its own
-(:mod:`clussvc.service.workers.address_announcer`). They believe it, since its certificate shows who it is, and send
-there from then on. Once it is a member it has the log say the same, for those who are down now; this needs functional
-level 1.
+A node's addresses come from its node configuration file, and its peers get them from the replicated log. After the file
+is changed, the peers send to the old addresses. The node receives nothing, so it is not a member and cannot update the
+log. It therefore announces its addresses to each peer over a separate connection
+(:mod:`clussvc.service.workers.address_announcer`). The peers trust its certificate and use the new addresses. Once it
+is a member, the node records them in the log for the nodes that are down. That requires functional level 1.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from clussvc.model.ids import NodeId
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Endpoint:
-    """Where one node listens."""
+    """The addresses and ports on which a node listens."""
 
     addresses: tuple[str, ...]
     port: int
@@ -27,33 +26,35 @@ class Endpoint:
 
 
 class PeerAddresses:
-    """What one node knows of its own place, and of those of others."""
+    """The addresses of this node and its peers."""
 
     def __init__(self, node: NodeId, endpoint: Endpoint | None) -> None:
-        """``home`` is what the node file says; None: nothing is ever told of it."""
+        """``endpoint`` comes from the node configuration file. If it is None, no address change is ever proposed."""
         self._node = node
         self._endpoint = endpoint
         self._moved: dict[NodeId, Endpoint] = {}
         self._refused: tuple[object, ...] = ()
 
     def moved(self, node: NodeId, endpoint: Endpoint) -> None:
-        """A node says where it is now."""
+        """Record the addresses that a node has announced."""
         self._moved[node] = endpoint
 
     def apply_config(self, before: Config | None, config: Config) -> None:
-        """Forget what nodes have said of themselves when the log has said it, or something newer."""
+        """Drop a node's announced addresses once its entry in the configuration has changed or is gone."""
         for node in list(self._moved):
             known, earlier = config.nodes.get(node), before.nodes.get(node) if before else None
             if known is None or (earlier is not None and _address_and_port(known) != _address_and_port(earlier)):
                 del self._moved[node]
 
     def address_of(self, node: Node) -> tuple[tuple[str, ...], int]:
-        """Addresses and port at which the node is to be reached."""
+        """Return the addresses and the port at which to reach a node."""
         moved = self._moved.get(node.id)
         return (moved.addresses, moved.port) if moved is not None else _address_and_port(node)
 
     def differs_from_config(self, config: Config) -> bool:
-        """Whether the log says something else of this node than its node file."""
+        """Return whether the cluster configuration and the node configuration file disagree about this node's
+        endpoint.
+        """
         known, endpoint = config.nodes.get(self._node), self._endpoint
         if known is None or endpoint is None:
             return False
@@ -64,14 +65,16 @@ class PeerAddresses:
         )
 
     def addresses_replaced(self, config: Config) -> bool:
-        """Whether what is seen at this node's addresses is not what the log has them for. An address that is only new
-        does no harm to the others."""
+        """Return whether one of this node's addresses in the configuration was replaced or removed, not merely added
+        to.
+        """
         known = config.nodes[self._node]
         return self._endpoint is not None and self._endpoint.addresses[: len(known.addresses)] != known.addresses
 
     def pending_update(self, config: Config) -> SetNodeAddresses | None:
-        """What the log is to say of this node, if it says something else; not again after it was refused, before the
-        networks have changed."""
+        """Return the update that records this node's endpoint, if needed. After a refusal, wait until the networks
+        change.
+        """
         if config.level < 1 or self._endpoint is None or not self.differs_from_config(config):
             return None
         if self._refused and self._refused == _networks(config):
@@ -82,7 +85,7 @@ class PeerAddresses:
         )
 
     def refused(self, config: Config) -> None:
-        """The log does not take it."""
+        """Record that the log refused the update."""
         self._refused = _networks(config)
 
 

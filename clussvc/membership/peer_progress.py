@@ -1,8 +1,8 @@
-"""What this node remembers of how far the others had gone, to remind those that have forgotten it.
+"""Highest log index seen from each peer, used to detect nodes reverted to a snapshot or backup.
 
-Every heartbeat says which entry its sender has applied, and a node applies only what it has on its disk. So one that
-begins a new life with less than it had said before may just not have read its log again yet, or it was put back to an
-earlier moment. It can tell which, once it is reminded (docs/decisions/nodes-put-back.md).
+Every heartbeat carries the sender's applied index, and a node applies only entries that are on its disk. If a new
+process reports a lower index than before, it either has not replayed its log yet or was reverted. The node can tell
+which once a peer reminds it of its earlier index (docs/decisions/nodes-put-back.md).
 """
 
 from __future__ import annotations
@@ -14,19 +14,19 @@ from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 
 PAUSE_MS: Final = 300
-"""A node is reminded no more often."""
+"""Minimum interval between reminders to one node."""
 
 
 class PeerProgress:
-    """Of one life of this node."""
+    """The peers' highest indexes as seen by this service process."""
 
     def __init__(self) -> None:
         self._known: dict[NodeId, tuple[int, int]] = {}
-        """The newest boot of each node, and the highest entry that it has said it had applied."""
+        """The newest boot of each node and the highest applied index that it has reported."""
         self._next_ms: dict[NodeId, int] = {}
 
     def record(self, heartbeat: Heartbeat, now_ms: int) -> int:
-        """Take in what a node says. The entry of which it has to be reminded; 0: of none."""
+        """Record a heartbeat. Return the index to remind its sender of, or 0."""
         node = heartbeat.sender
         boot, index = self._known.get(node, (heartbeat.boot, 0))
         self._known[node] = heartbeat.boot, max(index, heartbeat.index)
@@ -34,7 +34,7 @@ class PeerProgress:
             self._next_ms.pop(node, None)
             return 0
         if boot == heartbeat.boot and node not in self._next_ms:
-            # Within one life nobody forgets anything; a last will says nothing of the log.
+            # The index never decreases within one boot. A last will carries no index.
             return 0
         if now_ms < self._next_ms.get(node, now_ms):
             return 0
@@ -43,9 +43,10 @@ class PeerProgress:
 
 
 def was_reverted_to_single_node(config: Config, *, caller: int, highest_known: int) -> bool:
-    """Whether the call of a node proves that this one was put back to a moment at which it was alone.
+    """Return whether a connection from ``caller`` proves that this node was reverted to when it was the only node.
 
-    Nobody joins a cluster of one node without that node, so it would know the caller. But every log begins with one
-    node: who knows of a later one (``highest_known``, its own number included) is only reading that beginning.
+    No node can join a single-node cluster without that node, so this node should know the caller. However, every log
+    starts with one node. A node that knows of a later node (``highest_known``, including its own number) is merely
+    replaying that start.
     """
     return len(config.nodes) == 1 and highest_known < config.next_node_id <= caller

@@ -1,21 +1,21 @@
-"""What must not be done again too soon."""
+"""Rate limiting of repeated actions."""
 
 from __future__ import annotations
 
 from collections.abc import Hashable
 
 PRUNE_ABOVE = 64
-"""How many pauses are remembered before those that are over are forgotten."""
+"""Number of entries above which expired ones are removed."""
 
 
 class RateLimiter:
-    """A pause for each thing by itself."""
+    """Enforces a minimum interval between actions, separately for each key."""
 
     def __init__(self) -> None:
         self._until_ms: dict[Hashable, int] = {}
 
     def allow(self, key: Hashable, now_ms: int, *, pause_ms: int) -> bool:
-        """Whether the thing may be done now; if so its next pause begins."""
+        """Return whether the action may run now, and if so start its next pause."""
         if now_ms < self._until_ms.get(key, 0):
             return False
         if len(self._until_ms) > PRUNE_ABOVE:

@@ -1,7 +1,7 @@
-"""Regroup: from silences and requests to the next view of the membership.
+"""Regroup: computes the next membership change from silences and admission requests.
 
-Pure. The coordinator asks it after every heartbeat and every entry of the log; what it answers goes through the log
-with preconditions, so an answer that has become wrong meanwhile is refused there.
+The coordinator calls these functions after every heartbeat and log entry. The resulting updates carry preconditions, so
+the log refuses any that have become stale.
 """
 
 from __future__ import annotations
@@ -19,20 +19,25 @@ from clussvc.model.states import HealthFault, NodePhase
 from clussvc.quorum.majority import is_majority
 
 FORMATION_GRACE_MS = 3_000
-"""How long a coordinator waits for nodes that it has not heard in its own life before it counts their silence. At a
-start of the whole cluster the machines come one after the other; groups that stay where they were move least."""
+"""How long a new coordinator process waits for a node's first heartbeat before counting its silence. When the whole
+cluster starts, the machines come up one by one, and waiting avoids needless group moves.
+"""
 
 
 RESTART_GRACE_MS = 10_000
-"""How long a service that was started anew may take to clean up after its earlier life; a node that cannot fences
-itself then. Until lease and release budget have passed after that, its groups wait for it."""
+"""Time for a restarted service to clean up after the previous process. A node that takes longer self-fences. Its groups
+wait for it until a lease and the release budget after that.
+"""
 
 
 def declare_down(
     config: Config, table: HeartbeatTable, *, node: NodeId, failure_quorum: FailureQuorum, now_ms: int
 ) -> tuple[NodeDown, ...]:
-    """The nodes that a majority of the jury has heard nothing from for long enough (rule R3), those whose service
-    was started anew and does not come to ask for admission, and those whose last will was heard."""
+    """Return a NodeDown for each node that is proven down.
+
+    That is a node that has been silent at the failure quorum for long enough (rule R3), whose restarted service does
+    not request admission, or whose last will or withdrawal has arrived.
+    """
     found = []
     for member in config.nodes.values():
         if member.up and member.id != node and (because := _why_down(config, table, member, failure_quorum, now_ms)):
@@ -48,7 +53,7 @@ def declare_down(
 
 
 def _why_down(config: Config, table: HeartbeatTable, member: Node, failure_quorum: FailureQuorum, now_ms: int) -> str:
-    """What proves that this incarnation of the node is over and holds nothing; empty if nothing does."""
+    """Return the proof that the node's incarnation has ended and runs nothing, or an empty string."""
     if last_will_received(table, member):
         return f"the service of {member.name} ended, and its resource monitors have terminated everything"
     if withdrawal_received(table, member):
@@ -71,10 +76,10 @@ def _why_down(config: Config, table: HeartbeatTable, member: Node, failure_quoru
 def proven_silence_ms(
     config: Config, table: HeartbeatTable, member: Node, failure_quorum: FailureQuorum, now_ms: int
 ) -> int:
-    """For how long those who judge the node have heard nothing of it.
+    """Return how long the node has been silent at the failure quorum.
 
-    One that may act by the majority that gave way to a quorum disk, or by a grant of the disk's owner, has let go only
-    when both are over: the owner has heard nothing, and so many of the former voters that the rest is no majority.
+    After a change from a majority to a quorum disk, an unsettled node may run on either kind of lease. It must then be
+    silent both at the owner and at so many former voters that the rest are no majority.
     """
     silence_ms = failure_quorum.silence_ms(table, member.id, now_ms, newborn_grace_ms=FORMATION_GRACE_MS)
     if member.unsettled and silence_ms:
@@ -86,8 +91,11 @@ def proven_silence_ms(
 
 
 def settled(config: Config, table: HeartbeatTable, *, node: NodeId, announced_version: int) -> tuple[NodeSettled, ...]:
-    """The nodes that have said that they act by the quorum disk alone, in the life and the incarnation that the log
-    knows; ``said_version`` is what this node itself says."""
+    """Return a NodeSettled for each node that announces that it relies on the quorum disk alone.
+
+    The announcement must come from the boot and incarnation in the configuration. ``announced_version`` is this node's
+    own.
+    """
     found = []
     for member in config.nodes.values():
         if not member.unsettled:
@@ -111,11 +119,11 @@ def settled(config: Config, table: HeartbeatTable, *, node: NodeId, announced_ve
 def why_log_cannot_switch(
     config: Config, table: HeartbeatTable, *, node: NodeId, announced_version: int, to_majority: bool, now_ms: int
 ) -> str:
-    """Why the log cannot be changed now, in a sentence; empty if it can.
+    """Return why the quorum cannot switch to another replicated log now, or an empty string.
 
-    Every node that is up must be heard, and act by the present voters and timing, so that nobody is more than one step
-    behind. Before a majority takes over from a disk all of them must hear each other, and be a majority; else the
-    change itself would take somebody's quorum.
+    Every node that is up must be reachable and use the current voters and timing, so that none is more than one step
+    behind. Before a switch from a disk to a majority, they must also all reach each other and form a majority.
+    Otherwise the switch itself would cost some node its quorum.
     """
     up = [member for member in config.nodes.values() if member.up]
     fresh_ms = 3 * config.timing.heartbeat_interval_ms
@@ -143,8 +151,11 @@ def why_log_cannot_switch(
 
 
 def why_level_cannot_rise(config: Config, table: HeartbeatTable, level: int, *, node: NodeId, now_ms: int) -> str:
-    """Why the functional level cannot be raised to this one now; empty: it can. Every member must be heard and say that
-    its release knows the level: who cannot read an entry of the log cannot go on, and there is no way back."""
+    """Return why the functional level cannot be raised to ``level`` now, or an empty string.
+
+    Every node must be reachable and support the level. A node that cannot read a log entry cannot continue, and the
+    level cannot be lowered again.
+    """
     if level <= config.level:
         return f"it is {config.level} already"
     for member in config.nodes.values():
@@ -161,11 +172,11 @@ def why_level_cannot_rise(config: Config, table: HeartbeatTable, level: int, *, 
 
 
 def silence_needed_ms(config: Config, table: HeartbeatTable, member: Node) -> int:
-    """How long a majority must have heard nothing of the node until it has let go, or fences itself (rule R3).
+    """Return the silence after which the node has stopped its resources or is self-fencing (rule R3).
 
-    That is known when the node has said that it acts by the present timing. A service says so only when its leases of a
-    slower kind have run out, so it is enough to have heard it once. It speaks for itself alone: the next one may begin
-    with what was stored before the change (docs/decisions/timing-profiles.md).
+    The current timing applies only if the node has announced that it uses it. A service announces that only after its
+    longer leases have expired, so one such heartbeat is enough. It covers only that process: the next one may start
+    from a configuration stored before the change (docs/decisions/timing-profiles.md).
     """
     heartbeat = table.last(member.id)
     announced = heartbeat.voters_version if heartbeat is not None and heartbeat.boot == member.boot else -1
@@ -173,15 +184,17 @@ def silence_needed_ms(config: Config, table: HeartbeatTable, member: Node) -> in
     if announced >= config.timing_version or not config.timing_version:
         return current_ms
     if former_ms and announced == config.timing_version - 1:
-        # It has not said that it knows of the present quorum, but that nothing slower is left than what was before it
+        # The node has not acknowledged the current quorum, but it has no lease longer than those of the previous one
         # (docs/decisions/change-of-quorum.md).
         return max(current_ms, former_ms)
     return slowest_silence_ms(config.quorum)
 
 
 def last_will_received(table: HeartbeatTable, member: Node) -> bool:
-    """Whether the incarnation in the log is over and holds nothing, by its own word: the process of its service has
-    ended, and every one of its monitors has terminated everything (docs/decisions/last-wills.md)."""
+    """Return whether the last will of the node's current incarnation has arrived.
+
+    It proves that the service has exited and every monitor has terminated all resources (docs/decisions/last-wills.md).
+    """
     heartbeat = table.last(member.id)
     return (
         heartbeat is not None
@@ -191,11 +204,11 @@ def last_will_received(table: HeartbeatTable, member: Node) -> bool:
 
 
 def withdrawal_received(table: HeartbeatTable, member: Node) -> bool:
-    """Whether a node that cannot act says that it has ended the incarnation in the log, and holds nothing.
+    """Return whether a faulty node reports that it has ended its current incarnation and runs nothing.
 
-    It says so of an incarnation under which it has acted, which it can never take up again: a new question gives it
-    another one, and then the log refuses this death. Of one that it has not read of it cannot speak
-    (docs/decisions/fitness.md).
+    The node reports this only for an incarnation in which it was active, and it can never resume that one. A new
+    admission gives it another incarnation, after which the log refuses this NodeDown. It cannot report on an
+    incarnation that it has not read from the log (docs/decisions/fitness.md).
     """
     heartbeat = table.last(member.id)
     return (
@@ -207,14 +220,16 @@ def withdrawal_received(table: HeartbeatTable, member: Node) -> bool:
 
 
 def _stuck_ms(config: Config, table: HeartbeatTable, member: Node, now_ms: int) -> int:
-    """For how long a new service of this node has been heard without asking, once that proves that the incarnation
-    in the log is over and holds nothing (docs/decisions/restarted-service.md); 0 before."""
+    """Return how long a restarted service has run without requesting admission, or 0 if it is too early to judge.
+
+    After the limit, the previous incarnation has provably ended and runs nothing (docs/decisions/restarted-service.md).
+    """
     heard_ms = waiting_ms(table, member, now_ms)
     return heard_ms if heard_ms >= RESTART_GRACE_MS + config.timing.silence_ms() else 0
 
 
 def waiting_ms(table: HeartbeatTable, member: Node, now_ms: int) -> int:
-    """For how long a new service of this node has been heard without asking to be admitted; 0 if there is none."""
+    """Return how long a restarted service has sent heartbeats without requesting admission, or 0."""
     heartbeat, heard_ms = table.last(member.id), table.boot_heard_ms(member.id, now_ms)
     if heartbeat is None or heard_ms is None or heartbeat.boot <= member.boot:
         return 0
@@ -225,10 +240,10 @@ def waiting_ms(table: HeartbeatTable, member: Node, now_ms: int) -> int:
 def admit(
     config: Config, table: HeartbeatTable, *, node: NodeId, own: tuple[int, int] | None, now_ms: int, wall_ms: int
 ) -> tuple[NodeUp | ClearQuarantine, ...]:
-    """The nodes that ask to be admitted, are heard now and are not in quarantine. ``own`` is this node's boot and
-    attempt if it asks.
+    """Return the updates that admit every reachable node that requests it and is not in quarantine.
 
-    A quarantine that has longer to run than it lasts was begun by a clock that showed another time, and is ended.
+    ``own`` is this node's boot and attempt if it requests admission itself. A quarantine that ends further in the
+    future than its duration was set by a wrong clock, and is cleared.
     """
     found: list[NodeUp | ClearQuarantine] = []
     for member in config.nodes.values():
@@ -253,8 +268,10 @@ def admit(
 
 
 def requests_readmission(config: Config, table: HeartbeatTable, member: Node, now_ms: int) -> bool:
-    """Whether the node asks a question that the log has not answered. Then it holds nothing, and the incarnation in the
-    log is over: only an answer lets it act, and that gives it another one."""
+    """Return whether the node has an unanswered admission request.
+
+    If so, it runs nothing and its recorded incarnation has ended: only a new admission lets it run resources again.
+    """
     request = _admission_request(table, member.id, now_ms, config.timing.lease_ms)
     return request is not None and request > (member.boot, member.attempt)
 
@@ -270,10 +287,9 @@ def _admission_request(table: HeartbeatTable, node: NodeId, now_ms: int, fresh_m
 
 
 def next_change(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: int) -> SetVoter | RemoveNode | None:
-    """The next change of the voters or of the members, once every node that is up uses the present set of voters.
+    """Return the next change of voters or members, once every node that is up uses the current voters.
 
-    That precondition makes the majorities of what any acting node believes and of what the log says overlap: the two
-    sets differ by one node at most.
+    This precondition keeps any active node's voter set within one node of the log's, so their majorities overlap.
     """
     if any(member.unsettled for member in config.nodes.values()):
         return None
@@ -290,7 +306,7 @@ def next_change(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: 
 
 
 def all_use_current_voters(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: int) -> bool:
-    """Whether every node that is up has said so lately."""
+    """Return whether every node that is up has recently announced the current voters version."""
     for member in config.nodes.values():
         if not member.up or member.id == node:
             continue
@@ -304,8 +320,11 @@ def all_use_current_voters(config: Config, table: HeartbeatTable, *, node: NodeI
 
 
 def _dynamic_change(config: Config, candidates: list[NodeId]) -> SetVoter | None:
-    """With dynamic votes: nodes that are down, or stop, lose theirs, and an even number becomes an odd one unless there
-    is a witness to break a tie. One that stops and has the only vote hands it on first."""
+    """Return the next vote change under dynamic quorum.
+
+    Nodes that are down or stopping lose their votes, and an even number of votes is made odd unless a witness breaks
+    ties. A stopping node with the only vote first passes it on.
+    """
     version, voters = config.voters_version, [config.nodes[each] for each in sorted(config.voters)]
     for voter in voters:
         if not voter.up and len(voters) > 1 and not down_voters_needed(config, voter):
@@ -326,9 +345,9 @@ def _dynamic_change(config: Config, candidates: list[NodeId]) -> SetVoter | None
 
 
 def next_eviction(config: Config) -> SetVoter | RemoveNode | None:
-    """The next step towards what administrators want evicted: first the vote, then the node.
+    """Return the next step of a requested eviction: first remove the vote, then the node.
 
-    A vote without which those that are up would be no majority stays until more are up, or its node is.
+    If the nodes that are up would be no majority without the vote, it stays until more nodes are up.
     """
     for member in config.nodes.values():
         if member.evicting and not member.up:
@@ -341,8 +360,10 @@ def next_eviction(config: Config) -> SetVoter | RemoveNode | None:
 
 
 def _vote_candidates(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: int) -> list[NodeId]:
-    """The nodes that could get a vote. Each and every node that is up must hear each other, or the change itself would
-    take the quorum from somebody."""
+    """Return the nodes that could be given a vote.
+
+    A candidate and every node that is up must reach each other, or the change itself would cost some node its quorum.
+    """
     up = [member.id for member in config.nodes.values() if member.up]
     return [
         candidate
@@ -360,7 +381,7 @@ def _vote_candidates(config: Config, table: HeartbeatTable, *, node: NodeId, now
 def _receives_from(
     config: Config, table: HeartbeatTable, receiver: NodeId, sender: NodeId, *, node: NodeId, now_ms: int
 ) -> bool:
-    """Whether a node has heard another one lately, as far as this node knows."""
+    """Return whether ``receiver`` has recently received a heartbeat from ``sender``, as far as this node knows."""
     fresh_ms = config.timing.lease_ms // 2
     if receiver == node:
         silent_ms = table.silent_ms(sender, now_ms)

@@ -1,9 +1,9 @@
-"""What nodes say to each other that take part in logs of different generations (docs/decisions/change-of-quorum.md).
+"""Quorum change notices between nodes that use logs of different generations (docs/decisions/change-of-quorum.md).
 
-Frames of a log carry its generation, and reach that log only. When a node connects it says in which one it takes part
-(:class:`Notice`); so does whoever hears from a later one. A node that hears of an earlier one sends :class:`NewsPiece`
-after piece what it needs to follow: the state of a node that acts by a quorum disk, or a snapshot of the log that is
-replicated among the nodes.
+Log frames carry their generation and are delivered only to that log. A node sends a :class:`GenerationNotice` when it
+connects, and when it receives a frame of a later generation. A node that learns of a peer on an earlier generation
+sends it the current state as a series of :class:`StateChunk`: the configuration if the quorum is a disk, otherwise a
+Raft snapshot.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ from clussvc.model.tags import tagged
 
 CHUNK_BYTES = 1024 * 1024
 CHUNKS_MAX = 257
-"""An image of the configuration is at most 256 MiB long."""
+"""An encoded configuration is at most 256 MiB."""
 
 
 @tagged("Notice")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GenerationNotice:
-    """In the log of which generation the sender takes part."""
+    """The generation of the log that the sender uses."""
 
     generation: int
 
@@ -29,20 +29,20 @@ class GenerationNotice:
 @tagged("NewsPiece")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StateChunk:
-    """A part of what a node needs that takes part in an earlier log; ``total`` parts make it whole."""
+    """One of ``total`` parts of the state for a node that uses an earlier log."""
 
     generation: int
     index: int
-    """What it has of the log; with a snapshot, what is in that."""
+    """The log index of the state."""
     snapshot: bool
-    """It is a snapshot of the log that is replicated among the nodes; else the configuration."""
+    """Whether the state is a Raft snapshot instead of a configuration."""
     number: int
     total: int
     data: bytes
 
 
 def split_state(*, generation: int, index: int, snapshot: bool, data: bytes) -> list[StateChunk]:
-    """The news in parts that fit into frames."""
+    """Split the state into chunks that fit into frames."""
     total = max(1, -(-len(data) // CHUNK_BYTES))
     assert total <= CHUNKS_MAX, f"news of {len(data)} bytes"
     return [
@@ -60,12 +60,12 @@ def split_state(*, generation: int, index: int, snapshot: bool, data: bytes) -> 
 
 @dataclass(slots=True)
 class StateAssembler:
-    """Puts parts together. From each sender one text is under way; whatever does not follow drops it."""
+    """Reassembles chunks, one transfer per sender. A chunk out of sequence aborts the transfer."""
 
     _parts: dict[NodeId, list[StateChunk]] = field(default_factory=dict)
 
     def add(self, sender: NodeId, chunk: StateChunk) -> bytes | None:
-        """The whole, if this was the last part of it."""
+        """Add a chunk, and return the whole state if it was the last one."""
         if not 0 <= chunk.number < chunk.total <= CHUNKS_MAX:
             self._parts.pop(sender, None)
             return None
@@ -85,5 +85,5 @@ class StateAssembler:
         return b"".join(part.data for part in parts)
 
     def forget(self, sender: NodeId) -> None:
-        """The connection to a node is gone."""
+        """Abort the transfer from a node whose connection has closed."""
         self._parts.pop(sender, None)

@@ -1,4 +1,4 @@
-"""What a node reports about its own access to the quorum disk or the witness."""
+"""Reports on this node's access to the quorum disk or the witness."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ REPORT_PAUSE_MS: Final = 10_000
 TROUBLE_LENGTH_MAX: Final = 1_000
 
 LogEvent = tuple[str, str, int, Severity]
-"""Name, message, number and severity of an event for this node's own log."""
+"""Name, message, number and severity of an event for this node's service log."""
 
 
 class QuorumAccess:
-    """The state of one node. Times are on its own clock."""
+    """Device access state of one node. Times are on the node's own clock."""
 
     def __init__(self, node: NodeId) -> None:
         self._node = node
@@ -38,7 +38,7 @@ class QuorumAccess:
         return None
 
     def disk_advice(self, name: str) -> str:
-        """The problem with the disk and its remedy, without a full stop."""
+        """Describe the disk problem and its remedy, without a final period."""
         problem = f"{name} cannot use the quorum disk: {self.disk_trouble}"
         if "/forcequorum" in problem:
             return problem
@@ -50,7 +50,7 @@ class QuorumAccess:
     def to_report(
         self, config: Config, witness_trouble: str | None, now_ms: int
     ) -> ReportQuorumAccess | ReportNodeFault | None:
-        """The update that tells the cluster of a change. Below functional level 2 it is only an event."""
+        """Return the update that reports a change, if one is due. Below functional level 2 it only records an event."""
         me = config.nodes.get(self._node)
         trouble = ((self.disk_trouble if config.quorum.on_disk else witness_trouble) or "")[:TROUBLE_LENGTH_MAX]
         stored = config.level >= 2

@@ -1,7 +1,8 @@
-"""What a node knows of the quorum disk besides its log: whether it owns it, and whether it should want to.
+"""Quorum disk ownership as the core sees it: whether this node owns the disk, and when it should try to.
 
-Pure. The log itself (:mod:`clussvc.quorum.disk.log`) finds out who may own the disk; here is what that means for the
-node: as long as its hold runs it acts, grants leases with its heartbeats and judges silences; others act by its grants.
+:mod:`clussvc.quorum.disk.log` decides who owns the disk. This module applies the result: while the owner's disk lease
+is valid, it may run resources, grants leases with its heartbeats and declares silent nodes down. The other nodes run on
+the leases that it grants.
 """
 
 from __future__ import annotations
@@ -12,36 +13,37 @@ from clussvc.model.ids import NodeId
 from clussvc.quorum.disk.messages import DiskLeaseRenewed, DiskLost, YieldDisk
 
 RIVAL_MS = 5_000
-"""How long two owners may hear each other's heartbeats before one gives way. Their logs settle it sooner, unless the
-connection between them stays down."""
+"""How long two owners may receive each other's heartbeats before one yields. Their logs resolve the conflict sooner
+unless the TCP connection between them stays down.
+"""
 
 
 class DiskOwnership:
-    """The part of one node; times are its own clock."""
+    """One node's view of who owns the quorum disk. Times are on the node's own clock."""
 
     def __init__(self, node: NodeId, suspect_ms: int, now_ms: int, *, first: bool = False) -> None:
-        """``first``: the disk has no owner yet, and this node need not wait for one."""
+        """``first`` is true if the disk has no owner yet, so that this node need not wait for one."""
         self._node = node
         self.suspect_ms = suspect_ms
-        """After so long without a grant the node looks after the disk."""
+        """Time without a grant after which the node starts polling the disk."""
         self._lease: DiskLeaseRenewed | None = None
         self._yields_to: NodeId | None = None
         self._quiet_from_ms = now_ms - suspect_ms if first else now_ms
-        """When the node began to listen, or was owner last."""
+        """When the node started listening for grants, or last owned the disk."""
         self.lost_because = ""
         self._rivals_from_ms: dict[NodeId, int] = {}
-        """When this owner first heard each other node grant leases."""
+        """When this owner first saw each other node grant leases."""
         self.has_rival = False
-        """Whether it gives way because another node owns a copy of the disk."""
+        """Whether this node is yielding because another node owns a copy of the disk."""
 
-    # --- what happens -----------------------------------------------------------------------------------------------
+    # --- inputs -------------------------------------------------------------------------------------------------------
 
     def handle(self, event: DiskLeaseRenewed | DiskLost | YieldDisk, table: HeartbeatTable, now_ms: int) -> None:
-        """What the log says of the disk."""
+        """Apply an ownership event from the quorum disk log."""
         match event:
             case DiskLeaseRenewed():
                 if self._lease is None or self._lease.epoch != event.epoch:
-                    # An owner acts by its hold alone: who follows it in office counts on that.
+                    # An owner must rely on its disk lease alone, because its successor's waiting time assumes that.
                     table.forget_grants()
                     self._yields_to = None
                 self._lease, self.lost_because = event, ""
@@ -53,17 +55,17 @@ class DiskOwnership:
                     self._yields_to = event.to
 
     def record_heartbeat(self, heard: ReceivedHeartbeat) -> None:
-        """Give way to a node with a lower number that keeps granting leases while this one owns the disk."""
+        """Yield to a node with a lower number that keeps granting leases while this node owns the disk."""
         sender = heard.heartbeat.sender
         if self._lease is None or not heard.heartbeat.grants or sender > self._node:
             return
         first_ms = self._rivals_from_ms.setdefault(sender, heard.received_ms)
-        # The acknowledgement proves that this is no delayed heartbeat of a former owner.
+        # The acknowledgement proves that this is not a delayed heartbeat from a former owner.
         if heard.acknowledged_ms is not None and heard.acknowledged_ms >= first_ms + RIVAL_MS:
             self._yields_to, self.has_rival = sender, True
 
     def released(self, now_ms: int) -> None:
-        """This node has asked its log to let the disk go."""
+        """Record that this node has told its log to release the disk."""
         self._clear(now_ms)
 
     def _clear(self, now_ms: int) -> None:
@@ -71,36 +73,36 @@ class DiskOwnership:
         self._quiet_from_ms = now_ms
         self._rivals_from_ms, self.has_rival = {}, False
 
-    # --- what follows -----------------------------------------------------------------------------------------------
+    # --- queries ------------------------------------------------------------------------------------------------------
 
     @property
     def owns(self) -> bool:
-        """Whether this node owns the disk, even if it is about to give it back."""
+        """Whether this node owns the disk, even if it is about to release it."""
         return self._lease is not None
 
     @property
     def disk_lease_until_ms(self) -> int:
-        """Until when this node acts by its own hold; -1: it has none."""
+        """When this node's disk lease expires; -1 if it has none."""
         return self._lease.until_ms if self._lease is not None else -1
 
     @property
     def yields_to(self) -> NodeId | None:
-        """Who is to have the disk, as soon as nothing runs here any more."""
+        """The node that is to get the disk once no resources run here."""
         return self._yields_to
 
     @property
     def grants_until_ms(self) -> int:
-        """Until when heartbeats of this node grant leases; 0: they do not."""
+        """Until when this node's heartbeats grant leases; 0 if they do not."""
         return self._lease.until_ms if self._lease is not None and self._yields_to is None else 0
 
     def until_ms(self, table: HeartbeatTable) -> int:
-        """Until when this node may act if it hears nothing more; -1: it may not."""
+        """Return until when this node may run resources without further heartbeats; -1 if it may not."""
         if self._yields_to is not None:
             return -1
         return self._lease.until_ms if self._lease is not None else table.granted_until_ms()
 
     def failure_quorum(self, left_over_ms: int | None = None) -> FailureQuorum:
-        """Who judges a silence: the owner alone. ``left_over_ms``: see Jury."""
+        """Return the failure quorum, which is the owner alone. See FailureQuorum for ``left_over_ms``."""
         if self._lease is None:
             return FailureQuorum(voters=frozenset(), over_ms=0)
         return FailureQuorum(
@@ -111,5 +113,5 @@ class DiskOwnership:
         )
 
     def suspects_at_ms(self, table: HeartbeatTable) -> int:
-        """When this node begins to want the disk, if it hears no grant until then."""
+        """Return when this node starts seeking the disk, unless a grant arrives first."""
         return max(self._quiet_from_ms, table.last_grant_ms) + self.suspect_ms

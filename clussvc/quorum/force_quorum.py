@@ -1,12 +1,12 @@
-"""Going on without a majority by force: which of the listed nodes has the newest state.
+"""Force quorum: selects the node with the newest state when the cluster is started without a majority.
 
-An administrator lists nodes and starts each of them with the same list; all others must stay stopped. Each listed node
-*offers* what it has: the generation of its quorum, the term and index of its log's last entry. When everybody on the
-list has offered, the newest offer wins, and that node (the *chosen* one) begins the log of a new generation with its
-state; the others follow it as any node follows that has missed a change of the quorum.
+The administrator starts each node of a list with that same list, and all other nodes must stay stopped. Each listed
+node *offers* its quorum generation and the term and index of its last log entry. When all have offered, the newest
+offer wins. The *chosen* node starts the log of a new generation from its state, and the others follow it like any node
+that has missed a quorum change.
 
-Nobody decides before all have offered: an entry that was acknowledged may be on a single one of the listed nodes. What
-is on none of them is lost; that is the price of force (docs/decisions/forced-start.md).
+Nothing is decided until all have offered, because an acknowledged entry may exist on only one listed node. Entries on
+none of them are lost (docs/decisions/forced-start.md).
 """
 
 from __future__ import annotations
@@ -19,35 +19,36 @@ from clussvc.model.ids import NodeId
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Offer:
-    """What one node has. Of two offers the one with the later generation is newer, then by term, then by index, as in
-    Raft; among equals it is the lower number of the node."""
+    """One node's log position. Offers compare by generation, then term, then index; the lower node number
+    wins a tie.
+    """
 
     node: NodeId
     listed: tuple[NodeId, ...]
-    """The list that it was started with, in order."""
+    """The sorted node list that the node was started with."""
     generation: int
     term: int
-    """0 for a log that knows no terms."""
+    """0 for a log without terms."""
     index: int
 
     @property
     def rank(self) -> tuple[int, int, int, int]:
-        """Offers in order, the newest last."""
+        """Sort key under which the newest offer is the greatest."""
         return self.generation, self.term, self.index, -self.node
 
 
 class ForceQuorumElection:
-    """One node's part. Not thread-safe."""
+    """Collects the offers on one node. Not thread-safe."""
 
     def __init__(self, own: Offer) -> None:
         assert own.node in own.listed
         self.own = own
         self._offers = {own.node: own}
         self.mismatch: Offer | None = None
-        """The last offer of a listed node that was started with another list."""
+        """The last offer from a listed node that was started with a different list."""
 
     def record(self, offer: Offer) -> None:
-        """What another node says; ``offer.node`` is authenticated. Who is not listed is not asked."""
+        """Record another node's offer, ignoring unlisted nodes. ``offer.node`` must be authenticated."""
         if offer.node not in self.own.listed or offer.node == self.own.node:
             return
         if offer.listed != self.own.listed:
@@ -65,10 +66,10 @@ class ForceQuorumElection:
 
     @property
     def chosen(self) -> NodeId | None:
-        """Who begins; None while somebody is missing."""
+        """The node that starts the new log, or None while an offer is missing."""
         return None if self.missing else newest(self._offers.values()).node
 
 
 def newest(offers: Iterable[Offer]) -> Offer:
-    """The offer that wins."""
+    """Return the winning offer."""
     return max(offers, key=lambda offer: offer.rank)

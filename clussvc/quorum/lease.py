@@ -1,17 +1,18 @@
-"""By what a node may act, and how that changes with the quorum (docs/decisions/change-of-quorum.md).
+"""Quorum lease: the source of a node's right to run resources, also during a quorum change.
 
-Pure. A *majority* lets a node act by the leases of the voters; a *quorum disk* by the grants of its owner, or by the
-node's own hold on the disk. When the quorum changes, the node has what it needs of the new one only a moment later, and
-nobody must lose its groups for that. So a node that acts when it reads of the change goes on:
+With a *majority* quorum, a node runs on leases from the voters. With a *quorum disk*, it runs on the owner's grants or
+on its own disk lease. After a quorum change it takes a moment to get a lease from the new quorum, and no node should
+lose its groups because of that (docs/decisions/change-of-quorum.md). A node that is active when it reads the change
+continues as follows:
 
-* **from a majority to a disk**: by the majority's leases as well, until it has had a first grant of the disk's owner,
-  or owns the disk. From then on it acts by the disk alone and never goes back; it says so (``says_so_ms``) when what
-  its monitors were told by a majority's lease has run out. Until the log says that it is *settled* the owner declares
-  it down only if the former voters agree (:mod:`clussvc.membership.regroup`);
-* **away from a disk**: by what it had at that moment, which nobody extends (the *bridge*). For a node that is granted
-  leases that is its last one. For the owner it is a lease after its hold: as much as it could have granted itself.
+* **From a majority to a disk**: the majority's leases still count until the node gets its first grant or owns the disk.
+  From then on only the disk counts. The node announces that (``settled_from_ms``) once the deadlines that its monitors
+  got from a majority lease have passed. Until the log records the node as *settled*, the owner declares it down only if
+  the former voters agree (:mod:`clussvc.membership.regroup`).
+* **Away from a disk**: the node keeps the lease that it had, which is never extended (the *bridge*). For a standby that
+  is its last grant. For the owner it is its disk lease plus one lease, the most that it could have granted.
 
-Who does not act at that moment has nothing to keep, and begins with the new quorum alone.
+A node that is not active at that moment starts with the new quorum alone.
 """
 
 from __future__ import annotations
@@ -25,16 +26,16 @@ from clussvc.quorum.disk_ownership import DiskOwnership
 
 
 class QuorumLease:
-    """Of one node; times are its own clock."""
+    """The quorum lease of one node. Times are on the node's own clock."""
 
     def __init__(self, node: NodeId, quorum: Quorum, *, suspect_ms: int, drift_ppm: int, now_ms: int) -> None:
-        """Of a node that begins its life: it may have missed the last change by a moment."""
+        """Start conservatively: a new process may have missed the last quorum change by a moment."""
         self._node = node
         self._by_majority = False
-        """A majority's leases count beside the disk, since this node had no grant yet."""
+        """Whether majority leases still count beside the disk, because this node has had no grant yet."""
         self._bridge_until_ms = -1
         self.settled_from_ms = -1
-        """From when on the node may say that it acts by the disk alone."""
+        """From when the node may announce that it relies on the disk alone."""
         self._begin(quorum, suspect_ms, drift_ppm, now_ms, first=False)
 
     def _begin(self, quorum: Quorum, suspect_ms: int, drift_ppm: int, now_ms: int, *, first: bool) -> None:
@@ -42,7 +43,7 @@ class QuorumLease:
         hold_ms = quorum.former_hold_ms
         self._left_over_ms = now_ms + hold_ms + 1 + hold_ms * drift_ppm // 1_000_000 if hold_ms else None
 
-    # --- what happens -----------------------------------------------------------------------------------------------
+    # --- inputs -------------------------------------------------------------------------------------------------------
 
     def change(
         self,
@@ -55,8 +56,11 @@ class QuorumLease:
         now_ms: int,
         first: bool,
     ) -> None:
-        """The quorum has another log from now on. ``acts``: this node runs resources, or may; ``former``: the timing by
-        which it acted; ``first``: it need not wait for others before it wants the new disk."""
+        """Switch to a quorum with another replicated log.
+
+        ``active`` is true if this node may be running resources, ``former`` is the timing it has used, and ``first``
+        lets it seek the new disk without waiting for other nodes.
+        """
         bridge_ms = -1
         if active and self.disk is not None:
             held_ms = min(self.disk.disk_lease_until_ms, now_ms + quorum.former_hold_ms)
@@ -68,35 +72,35 @@ class QuorumLease:
         self._begin(quorum, suspect_ms, former.drift_ppm, now_ms, first=first)
 
     def try_settle(self, table: HeartbeatTable, timing: Timing, now_ms: int, *, active: bool) -> bool:
-        """Whether the node acts by the disk alone from this moment on."""
+        """Stop counting majority leases if the disk now suffices. Return whether that happened in this call."""
         if not self._by_majority:
             return False
         assert self.disk is not None
         if active and not self.disk.owns and table.granted_until_ms() <= now_ms:
             return False
         self._by_majority = False
-        # What monitors were told by a majority's lease is over a lease from now, and their work a budget later.
+        # Monitor deadlines from a majority lease pass within one lease, and termination takes one budget more.
         self.settled_from_ms = now_ms + timing.silence_ms()
         return True
 
-    # --- what follows -----------------------------------------------------------------------------------------------
+    # --- queries ------------------------------------------------------------------------------------------------------
 
     @property
     def by_majority(self) -> bool:
-        """Whether a majority's leases count beside the quorum disk."""
+        """Whether majority leases still count beside the quorum disk."""
         return self._by_majority
 
     @property
     def bridge_until_ms(self) -> int:
-        """Until when the node acts by what it had of the quorum before; -1: it had nothing."""
+        """Expiry of the lease carried over from the previous quorum; -1 if there is none."""
         return self._bridge_until_ms
 
     def settled(self, now_ms: int) -> bool:
-        """Whether the node may say that it acts by the present quorum alone."""
+        """Return whether the node may announce that it relies on the current quorum alone."""
         return not self._by_majority and now_ms >= self.settled_from_ms
 
     def until_ms(self, table: HeartbeatTable, voters: frozenset[NodeId], now_ms: int) -> int:
-        """Until when the node may act if it hears nothing more; not after ``now_ms``: it may not."""
+        """Return until when the node may run resources without further heartbeats. Up to ``now_ms`` means no quorum."""
         if self.disk is None:
             return max(table.quorum_until_ms(voters, now_ms), self._bridge_until_ms)
         if self.disk.yields_to is not None:
@@ -105,7 +109,7 @@ class QuorumLease:
         return max(until_ms, table.quorum_until_ms(voters, now_ms)) if self._by_majority else until_ms
 
     def failure_quorum(self, voters: frozenset[NodeId]) -> FailureQuorum:
-        """Who judges silences."""
+        """Return the nodes that decide whether a silent node is down."""
         if self.disk is None:
             return FailureQuorum(voters=voters, left_over_ms=self._left_over_ms)
         return self.disk.failure_quorum(self._left_over_ms)

@@ -1,20 +1,19 @@
-"""The coordinator's steps that keep a tie-breaker in force: the witness, or a dropped vote
-(docs/decisions/tie-breakers.md).
+"""Tie-breaker management: the coordinator's steps that keep a witness or a dropped vote in force.
 
-Pure. Two things change one step at a time and independently of each other, each by rules of its own: the voters in the
-configuration, whose leases and silences count, and the members of the log, whose journals do. Here is decided what is
-next for both, so that they end with the same voters and, if these are an even number, with a tie-breaker:
+Two sets change independently, one step at a time and each by its own rules: the voters in the configuration, whose
+leases and silences count, and the members of the Raft log, whose journals count. This module chooses the next step for
+both, so that they converge on the same voters, with a tie-breaker if their number is even
+(docs/decisions/tie-breakers.md)::
 
-```
-  closed --all up use this version; log = voters--> log takes in the stand-in --> open
-    ^                                                                              |
-    |   somebody is to join, to leave, or to get or lose a vote: CloseWitness      |
-    +------------------------------------------------------------------------------+
-    |   the witness has dropped a vote: DropVote                                   |
-    +------------------------------------------------------------------------------+
-  closed, with the stand-in of an earlier version in the log: the node whose vote was dropped leaves the log, then the
-  stand-in does, then nodes come and go as they are heard
-```
+    closed --all up use this version; log = voters--> virtual voter joins the log --> open
+      ^                                                                                |
+      |   a node is to join, leave, or gain or lose a vote: CloseWitness               |
+      +--------------------------------------------------------------------------------+
+      |   the witness has dropped a vote: DropVote                                     |
+      +--------------------------------------------------------------------------------+
+
+If the witness is closed and the log still has the virtual voter of an earlier version, the node whose vote was dropped
+leaves the log first, then the virtual voter. After that, nodes join and leave according to their heartbeats.
 """
 
 from __future__ import annotations
@@ -38,7 +37,7 @@ from clussvc.quorum.virtual_voter import (
 )
 
 FRESH_HEARTBEATS = 2
-"""Whoever is to take part in the log was heard within so many intervals; who was lost has been silent for longer."""
+"""A node joins the log only if its last heartbeat is at most this many intervals old. A lost node's is older."""
 SLOWEST_INTERVAL_MS = max(each.heartbeat_interval_ms for each in PROFILES.values())
 
 VoteChange = SetVoter | RemoveNode | OpenWitness | CloseWitness | DropVote
@@ -46,7 +45,7 @@ VoteChange = SetVoter | RemoveNode | OpenWitness | CloseWitness | DropVote
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class VoteStep:
-    """What is to change now: at most one thing in the configuration, and members of the log."""
+    """The next step: at most one configuration update, and changes to the members of the Raft log."""
 
     update: VoteChange | None = None
     add_log_members: tuple[NodeId, ...] = ()
@@ -58,14 +57,14 @@ class _Situation:
     config: Config
     node: NodeId
     nodes: frozenset[NodeId]
-    """The members of the log that are nodes."""
+    """The log members that are real nodes."""
     virtual_voter: NodeId | None
     joiners: tuple[NodeId, ...]
     leavers: tuple[NodeId, ...]
     change: SetVoter | RemoveNode | None
-    """What else is to change among the voters and members."""
+    """The next change to voters or members that is unrelated to the tie-breaker."""
     settled: bool
-    """Every node that is up uses the present version of the voters."""
+    """Whether every node that is up uses the current voters version."""
 
     @property
     def change_pending(self) -> bool:
@@ -81,9 +80,9 @@ def next_step(
     decision: WitnessDecision | None,
     now_ms: int,
 ) -> VoteStep:
-    """The next step towards what the nodes that are up, and the administrators, want."""
+    """Return the next step towards the voters and log members that the live nodes and the administrator require."""
     if config.quorum.on_disk:
-        # The log has no votes of its own, and the owner of the disk needs nobody's.
+        # The disk log has no votes, and the disk's owner needs none.
         return VoteStep(update=next_change(config, table, node=node, now_ms=now_ms))
     nodes, virtual_voter = split_members(log_members)
     situation = _Situation(
@@ -106,13 +105,16 @@ def next_step(
 def _is_reachable(
     config: Config, table: HeartbeatTable, me: NodeId, node: NodeId, now_ms: int, interval_ms: int = 0
 ) -> bool:
-    """Whether the node hears this one and is heard, at this moment: a member that the log takes in is needed at once,
-    and one that has just been lost must not be. Or others hear one that does not know of this node yet, since it was
-    away for long: it learns of this node from the log alone."""
+    """Return whether the node currently exchanges heartbeats with this one.
+
+    A new log member is needed for commits immediately, so a node that was just lost must not be added. A node also
+    counts as reachable if only others receive its heartbeats: after a long absence it may not know this node, and can
+    learn of it only from the log.
+    """
     fresh_ms = FRESH_HEARTBEATS * (interval_ms or config.timing.heartbeat_interval_ms)
     heartbeat, silent_ms = table.last(node), table.silent_ms(node, now_ms)
     if heartbeat is not None and heartbeat.fault is HealthFault.MUTE:
-        # Its silence would hold up the log.
+        # It could not reply, which would stall the log.
         return False
     if heartbeat is not None and silent_ms is not None and silent_ms <= fresh_ms:
         return any(report.node == me and report.seq and report.silent_ms <= fresh_ms for report in heartbeat.reports)
@@ -126,8 +128,11 @@ def _is_reachable(
 
 
 def _is_awaited(config: Config, table: HeartbeatTable, me: NodeId, node: NodeId, now_ms: int) -> bool:
-    """Whether it lives by the profile that it may be using. Outside of the log it has not read of a faster one, and
-    seems lost between two of its heartbeats: the steps that make room for it would be done and undone by turns."""
+    """Return whether the node is reachable, allowing for the timing profile that it may still be using.
+
+    A node outside the log has not learned of a faster profile and would seem lost between two heartbeats. The steps
+    that prepare for it would then be done and undone repeatedly.
+    """
     last = table.last(node)
     if last is not None and last.phase is NodePhase.ASKING and last.voters_version < config.timing_version:
         return _is_reachable(config, table, me, node, now_ms, interval_ms=SLOWEST_INTERVAL_MS)
@@ -135,8 +140,11 @@ def _is_awaited(config: Config, table: HeartbeatTable, me: NodeId, node: NodeId,
 
 
 def _leaves_the_log(config: Config, table: HeartbeatTable, me: NodeId, member: NodeId, now_ms: int) -> bool:
-    """Evicted; or, if votes are dynamic, down and without one. Not who is well and on the way back: a node that has
-    given up must follow the log for a while before it may ask, and never could if it were sent out again and again."""
+    """Return whether a member must leave the log: it was evicted or, with dynamic votes, is down and has no vote.
+
+    A healthy node that is rejoining stays. After withdrawing it must follow the log for some time before it may request
+    admission, which it never could if it were removed repeatedly.
+    """
     known = config.nodes.get(member)
     if known is None:
         return member in config.evicted
@@ -177,20 +185,19 @@ def _while_closed(state: _Situation, decision: WitnessDecision | None) -> VoteSt
         return VoteStep(update=state.change, add_log_members=state.joiners)
     waits = not state.joiners and not state.leavers and (state.change is not None or not state.settled)
     if waits and dropped in config.voters and state.nodes == config.voters and config.witness.configured:
-        # Until the witness can be opened for both of them, the log goes on without the one that has come.
+        # Until the witness can be opened for all voters, the log does not count the new node.
         return VoteStep(update=state.change)
     in_force = dropped is not None and dropped not in config.voters and state.nodes == config.voters | {dropped}
     wanted = config.dynamic_votes or config.witness.configured
     if in_force and wanted and not state.joiners and not set(state.leavers) - {dropped}:
-        # As it should be; the node itself leaves the log when it is down.
+        # This is the target state. The dropped node leaves the log when it is down.
         return VoteStep(update=state.change, remove_log_members=state.leavers)
     step = _remove_virtual_voter(state, decision)
     return VoteStep(update=state.change, remove_log_members=step.remove_log_members)
 
 
 def _remove_virtual_voter(state: _Situation, decision: WitnessDecision | None) -> VoteStep:
-    """A tie-breaker that is over goes, but not before the node whose vote it had dropped: without that the others may
-    be no majority."""
+    """Remove an obsolete virtual voter, but first the node whose vote it dropped, or the rest may be no majority."""
     assert state.virtual_voter is not None
     dropped = dropped_by(state.virtual_voter)
     if dropped is None and decision is not None and decision.version == version_of(state.virtual_voter):
@@ -206,7 +213,7 @@ def _without_tie_breaker(state: _Situation) -> VoteStep:
     config = state.config
     ties = config.dynamic_votes or config.witness.configured
     if ties and len(state.joiners) == 1 and not state.leavers and len(state.nodes) % 2:
-        # It is not to be needed at once: if it is lost again, those that are there go on.
+        # Add the node with its vote dropped, so that the others can continue if it is lost again.
         return VoteStep(update=state.change, add_log_members=(dropped_vote_voter(state.joiners[0]),))
     if state.change_pending:
         return VoteStep(update=state.change, add_log_members=state.joiners, remove_log_members=state.leavers)

@@ -1,22 +1,22 @@
-"""Stand-ins: votes of the log without a machine, and what a witness has decided (docs/decisions/tie-breakers.md).
+"""Virtual voters: Raft members without a machine, which implement tie-breakers (docs/decisions/tie-breakers.md).
 
-An even number of voters has no majority when half of them is lost. A *tie-breaker* then takes the vote of one of them,
-so that an odd number remains: a witness outside the cluster may do so once for each version of the voters (its
-*decision*), or the log itself may have done so beforehand (dynamic votes).
+An even number of voters has no majority when half of them are lost. A *tie-breaker* drops one vote so that an odd
+number remains. Either a witness outside the cluster does that, once per voters version (its *decision*), or the log has
+done it in advance (dynamic votes).
 
-The library that keeps the log counts its members, and knows nothing of that. So the log has one more member while a
-tie-breaker is in force, a *stand-in*, for which the guard of whoever leads or campaigns answers: yes, as soon as a
-majority of an *electorate* has said yes. The number of a stand-in says what it stands for, and the log therefore says
-from which entry on, and until which, a tie-breaker is in force:
+The Raft library only counts members. While a tie-breaker is in force, the log therefore has one extra member, the
+*virtual voter*. The guard of the leader or candidate answers yes on its behalf as soon as a majority of a *voter set*
+has answered yes. The virtual voter's id encodes its meaning, so the log records exactly which entries a tie-breaker
+covers. With an even number of real members:
 
-* the stand-in of the witness, for one version of the voters. With an even number of other members, and once the witness
-  has dropped the vote of d, the electorates are all members and all but d; before that, all members;
-* the stand-in of a dropped vote: with an even number of other members the only electorate is all but that one.
+* For the witness's virtual voter, the voter set is all members. Once the witness has dropped the vote of d, all members
+  except d are a second voter set.
+* For the virtual voter of a dropped vote, the only voter set is all members except the dropped one.
 
-With an odd number of other members a stand-in changes nothing: the electorate is all of them.
+With an odd number of real members, a virtual voter changes nothing: the voter set is all members.
 
-Any two majorities of such electorates share a node, also of those before and after one step of ``may_change``. That is
-all that safety needs; see the decision for the arithmetic.
+Any two majorities of these sets share a node, also across one membership change that ``change_refused`` allows. Safety
+needs nothing more; the decision page has the arithmetic.
 """
 
 from __future__ import annotations
@@ -27,21 +27,21 @@ from dataclasses import dataclass
 from clussvc.model.ids import NodeId
 
 WITNESS_FROM = 100_000_000
-"""Numbers from here on are stand-ins of the witness; the rest is the version of the voters. Nodes have small ones."""
+"""A witness's virtual voter has this id plus the voters version. Real nodes have small ids."""
 DROPPED_FROM = 200_000_000
-"""Numbers from here on are stand-ins of a dropped vote; the rest is the number of the node."""
+"""The virtual voter of a dropped vote has this id plus the node's id."""
 NUMBER_END = 300_000_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WitnessDecision:
-    """What a witness has decided, once and for all, for one version of the voters."""
+    """The witness's permanent decision for one voters version."""
 
     version: int
     voters: frozenset[NodeId]
-    """All of that version; an even number."""
+    """All voters of that version, an even number."""
     dropped: NodeId
-    """Whose vote does not count any more."""
+    """The node whose vote no longer counts."""
 
     @property
     def remaining(self) -> frozenset[NodeId]:
@@ -50,33 +50,33 @@ class WitnessDecision:
 
 
 def witness_voter(version: int) -> NodeId:
-    """The stand-in of the witness for a version of the voters."""
+    """Return the id of the witness's virtual voter for a voters version."""
     assert 0 < version < DROPPED_FROM - WITNESS_FROM, version
     return NodeId(WITNESS_FROM + version)
 
 
 def dropped_vote_voter(node: NodeId) -> NodeId:
-    """The stand-in that says that the vote of a node is dropped."""
+    """Return the id of the virtual voter that drops a node's vote."""
     return NodeId(DROPPED_FROM + node)
 
 
 def is_virtual_voter(member: int) -> bool:
-    """Whether that is no node."""
+    """Return whether a log member is a virtual voter instead of a node."""
     return member >= WITNESS_FROM
 
 
 def version_of(virtual_voter: int) -> int | None:
-    """For which version the witness is asked; None for the stand-in of a dropped vote."""
+    """Return the voters version of a witness's virtual voter, or None for that of a dropped vote."""
     return virtual_voter - WITNESS_FROM if WITNESS_FROM <= virtual_voter < DROPPED_FROM else None
 
 
 def dropped_by(virtual_voter: int) -> NodeId | None:
-    """Whose vote is dropped; None for the stand-in of the witness."""
+    """Return the node whose vote the virtual voter drops, or None for that of a witness."""
     return NodeId(virtual_voter - DROPPED_FROM) if virtual_voter >= DROPPED_FROM else None
 
 
 def split_members(members: Iterable[int]) -> tuple[frozenset[NodeId], NodeId | None]:
-    """The nodes among the members of the log, and the stand-in if there is one."""
+    """Split the log members into the real nodes and the virtual voter, if any."""
     nodes, virtual_voter = set(), None
     for member in members:
         if is_virtual_voter(member):
@@ -87,7 +87,7 @@ def split_members(members: Iterable[int]) -> tuple[frozenset[NodeId], NodeId | N
 
 
 def voter_sets(members: Collection[int], decision: WitnessDecision | None) -> tuple[frozenset[NodeId], ...]:
-    """Of which sets a majority decides. ``decision`` is one that the witness has made, for whatever version."""
+    """Return the sets of which any majority decides. ``decision`` may be for any voters version."""
     nodes, virtual_voter = split_members(members)
     if virtual_voter is None or len(nodes) % 2:
         return (nodes,)
@@ -100,10 +100,10 @@ def voter_sets(members: Collection[int], decision: WitnessDecision | None) -> tu
 
 
 def change_refused(members: Collection[int], decision: WitnessDecision | None, member: int, *, adding: bool) -> str:
-    """Why the log must not take in this member, or let it go, now; empty if it may.
+    """Return why the log must not add or remove this member now, or an empty string.
 
-    While there is a stand-in, nothing changes but that it goes, or that the node goes whose vote was dropped. A node
-    may also come when its vote was dropped beforehand: then nobody needs it before it is there.
+    While there is a virtual voter, only that voter or the node whose vote was dropped may leave. A node whose vote was
+    dropped in advance may also join, because no commit depends on it.
     """
     nodes, virtual_voter = split_members(members)
     if not is_virtual_voter(member):

@@ -1,12 +1,13 @@
-"""What a node knows of the file share witness, and when it asks it (docs/decisions/tie-breakers.md).
+"""File share witness client: when a node queries the witness, and how it uses the decision.
 
-Pure. The witness is a register on a share that is written once for each version of the voters: whose vote is dropped.
-Whoever has read it counts by the voters that are left as well as by all of them; any two majorities of these sets share
-a voter, so it does not matter who has read it and when, and nothing of this rests on time.
+The witness is a write-once register on a share. For each voters version it records whose vote is dropped. A node that
+has read the decision accepts a majority of the remaining voters as well as a majority of all voters. Any two such
+majorities share a voter, so it does not matter who has read the decision or when, and nothing depends on timing
+(docs/decisions/tie-breakers.md).
 
-The witness is asked when it matters: exactly half of the voters, this node among them, are heard and have heard this
-node lately. The half with the leader asks at once, and the other one a heartbeat later, so that a cut between two
-halves is decided for the leader, as long as its half reaches the share.
+A node queries the witness when it recently exchanged heartbeats with exactly half of the voters, counting itself. The
+half with the Raft leader queries at once and the other half one heartbeat later. An even split is therefore decided for
+the leader, provided that its half can reach the share.
 """
 
 from __future__ import annotations
@@ -20,27 +21,31 @@ from clussvc.model.witness import Witness
 from clussvc.quorum.virtual_voter import WitnessDecision
 
 FIRST_WAIT_MS = 3_000
-"""How long a node that has just been started waits for the others before it asks for the decision: when the whole
-cluster starts, nobody is to lose a vote for being a little later."""
+"""How long a newly started node waits for the others before requesting a decision, so that no node loses its vote for
+starting slightly later than the rest.
+"""
 
 RETRY_MS = 250
-"""Pause before the witness is asked again, after it could not be reached or has decided nothing yet."""
+"""Pause before querying again after the witness was unreachable or had no decision."""
 
 SILENT_HEARTBEATS = 2.2
-"""After so many intervals without a word a voter is not on this node's side any more: two heartbeats are missing."""
+"""Intervals of silence after which a voter counts as being in the other partition. Two heartbeats are then missing."""
 
 FOLLOWER_HEARTBEATS = 3.0
-"""After so many the half that does not hear the leader asks."""
+"""Intervals of silence after which the half without the leader queries the witness."""
 
 LEASE_SHARE = 0.2
-"""With so much of a lease left whoever gave it is not on this node's side any more, however well it is heard; and with
-so much left every half asks."""
+"""Fraction of a lease. With only this much left, the voter that gave the lease counts as being in the other partition
+even if its heartbeats arrive, and either half queries the witness.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class QueryWitness:
-    """Read what the witness has decided for a version of the voters; with ``drop``, have it decide that if it has not
-    yet. Answered by WitnessAnswered; the newest question counts."""
+    """Read the witness's decision for a voters version. If there is none and ``drop`` is set, decide to drop that vote.
+
+    The result arrives as WitnessAnswered. A newer query replaces an older one.
+    """
 
     witness: Witness
     version: int
@@ -50,17 +55,17 @@ class QueryWitness:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WitnessAnswered:
-    """What came of a question."""
+    """The result of a witness query."""
 
     version: int
     decision: WitnessDecision | None
-    """None: nothing is decided, or nobody can say."""
+    """None if there is no decision or the query failed."""
     trouble: str = ""
-    """Why nobody can say; empty if the witness was reached."""
+    """Why the query failed; empty if the witness was reached."""
 
 
 class WitnessClient:
-    """The part of one node; times are its own clock."""
+    """One node's knowledge of the witness. Times are on the node's own clock."""
 
     def __init__(self, node: NodeId, now_ms: int) -> None:
         self._node = node
@@ -69,27 +74,27 @@ class WitnessClient:
         self._retry_ms = 0
         self._not_before_ms = now_ms + FIRST_WAIT_MS
         self.next_ms: int | None = None
-        """When it has to be looked at again although nothing happens."""
+        """When to re-evaluate even if no event occurs."""
 
     @property
     def decision(self) -> WitnessDecision | None:
-        """The newest one that is known, for whatever version."""
+        """The newest known decision, for any version."""
         return self._decision
 
     def dropped(self, config: Config | None) -> NodeId | None:
-        """Whose vote does not count for this configuration; None: all count."""
+        """Return the node whose vote does not count in this configuration, or None if all votes count."""
         decision = self._decision
         if config is None or decision is None or not config.witness_open:
             return None
         return decision.dropped if decision.version == config.voters_version else None
 
     def voter_sets(self, config: Config | None, voters: frozenset[NodeId]) -> tuple[frozenset[NodeId], ...]:
-        """The sets of which a majority counts."""
+        """Return the voter sets. A majority of any of them gives quorum."""
         dropped = self.dropped(config)
         return (voters,) if dropped is None else (voters, voters - {dropped})
 
     def record_answer(self, event: WitnessAnswered, now_ms: int) -> WitnessDecision | None:
-        """Take in an answer; the decision if it is news."""
+        """Record the result of a query, and return the decision if it is new."""
         self._pending = None
         self._retry_ms = now_ms + RETRY_MS
         decision = event.decision
@@ -107,13 +112,14 @@ class WitnessClient:
         until_ms: int,
         now_ms: int,
     ) -> QueryWitness | None:
-        """The question that is due now. ``until_ms``: until when this node holds quorum if it hears nothing more;
-        ``leader``: of the log, this node or another.
+        """Return the query that is due now, if any.
+
+        ``until_ms`` is the expiry of this node's quorum lease. ``leader`` is the Raft leader, which may be this node.
         """
         self.next_ms = None
         if config is None or not config.witness.configured or not config.witness.opened:
             return None
-        # Also when that is over: the log may still have its stand-in.
+        # Query even a closed witness, because its virtual voter may still be in the log.
         version = config.witness.opened
         if self._decision is not None and self._decision.version >= version:
             return None
@@ -139,8 +145,9 @@ class WitnessClient:
         return query
 
     def _partition(self, config: Config, table: HeartbeatTable, now_ms: int) -> frozenset[NodeId]:
-        """The voters that are heard and have heard this node lately, itself included; and when that has to be looked at
-        again."""
+        """Return the voters, including this node, that recently exchanged heartbeats with it. Also update
+        ``next_ms``.
+        """
         partition = {self._node} & config.voters
         timing = config.timing
         for voter in config.voters - partition:
@@ -158,7 +165,7 @@ class WitnessClient:
     def _follower_query_ms(
         self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId], until_ms: int
     ) -> int:
-        """When this node asks although the leader may be in the other half."""
+        """Return when to query although the leader may be in the other half."""
         timing = config.timing
         quiet = [quiet_ms for each in config.voters - partition if (quiet_ms := table.quiet_from_ms(each)) is not None]
         query_ms = max(quiet, default=0) + int(FOLLOWER_HEARTBEATS * timing.heartbeat_interval_ms)

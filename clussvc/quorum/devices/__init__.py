@@ -1,4 +1,4 @@
-"""Adapters of the port QuorumDevice: block devices, iSCSI LUNs, files on shared storage; and the file share witness."""
+"""Quorum device adapters: block devices, iSCSI LUNs, files on shared storage, and the file share witness."""
 
 from clussvc.quorum.devices.discovery import DeviceFacts, candidates, examine
 from clussvc.quorum.devices.factory import device_opener, names_quorum_type, open_device

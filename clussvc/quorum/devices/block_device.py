@@ -1,8 +1,7 @@
-"""A block device of the kernel as a quorum disk, with its persistent reservations where it has them
-(:mod:`clussvc.linux.storage.reservations`).
+"""Quorum disk on a kernel block device, with SCSI or NVMe persistent reservations where the device supports them.
 
-The device is claimed (``O_EXCL``): while it is open, this machine mounts nothing of it, and what is mounted cannot be
-opened.
+The device is opened exclusively (``O_EXCL``). It cannot be mounted on this machine while it is open, and cannot be
+opened while it is mounted. See :mod:`clussvc.linux.storage.reservations`.
 """
 
 from __future__ import annotations
@@ -18,7 +17,7 @@ from clussvc.quorum.devices.shared_file import SharedFile, device_error
 
 
 class BlockDevice(SharedFile):
-    """See the module and :class:`clussvc.ports.QuorumDevice`."""
+    """A :class:`clussvc.ports.QuorumDevice` on a block device."""
 
     def __init__(self, path: str, ioctl: Ioctl | None = None) -> None:
         """Raises ClusterError: ``device-lost``, ``device-unsuitable``."""
@@ -40,32 +39,25 @@ class BlockDevice(SharedFile):
             raise
 
     def register(self, key: int) -> None:
-        """See QuorumDevice."""
         self._kernel.register(key)
 
     def reserve(self, key: int) -> None:
-        """See QuorumDevice."""
         self._kernel.reserve(key)
 
     def preempt(self, key: int, victim: int) -> None:
-        """See QuorumDevice."""
         self._kernel.preempt(key, victim)
 
     def release(self, key: int) -> None:
-        """See QuorumDevice."""
         self._kernel.release(key)
 
     def clear(self, key: int) -> None:
-        """See QuorumDevice."""
         self._kernel.clear(key)
 
     def unregister(self, key: int) -> None:
-        """See QuorumDevice."""
         self._kernel.unregister(key)
 
     def resume(self, key: int) -> None:
-        """See QuorumDevice; nothing to do, since the kernel was the registrant all the time."""
+        """Do nothing: the kernel's registration survives reopening the device."""
 
     def registrants(self) -> Registrants | None:
-        """See QuorumDevice."""
         return self._kernel.registrants() if self.reservations else None

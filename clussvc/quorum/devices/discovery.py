@@ -1,4 +1,4 @@
-"""What this machine says of a disk before it becomes a quorum disk, and which of its disks could become one."""
+"""Disk discovery: inspects a prospective quorum disk, and lists this machine's disks that could serve as one."""
 
 from __future__ import annotations
 
@@ -17,61 +17,62 @@ from clussvc.quorum.disk.layout import DISK_BYTES_MIN
 
 TOOL_TIMEOUT_S = 10.0
 SHARED_TRANSPORTS = ("iscsi", "fc", "fcoe", "srp")
-"""Ways to a disk that several machines have. SAS is none of them: most of its disks belong to one machine, and nothing
-tells those apart that do not, so they have to be named."""
+"""Transports that indicate a shared disk. SAS is not included: most SAS disks are local and the shared ones cannot be
+told apart, so they must be named explicitly.
+"""
 FABRICS = ("tcp", "rdma", "fc", "loop")
-"""The same for NVMe, whose disks are otherwise in the machine itself (pcie)."""
+"""NVMe transports that indicate a shared disk. Other NVMe disks are local (pcie)."""
 STABLE_NAMES = ("dm-uuid-mpath-", "wwn-", "nvme-eui.", "nvme-uuid.", "nvme-", "scsi-3", "scsi-")
-"""How names of disks begin that mean the same disk after the next start and on other machines, the best first."""
+"""Prefixes of device names that are stable across reboots and machines, best first."""
 SHARED_FILE_SYSTEMS = (
     "nfs", "nfs4", "gfs2", "ocfs2", "ceph", "lustre", "cifs", "smb3", "gpfs", "beegfs", "9p", "virtiofs", "afs",
     "fuse.glusterfs", "fuse.ceph", "fuse.moosefs",
 )  # fmt: skip
-"""File systems that several machines can have at the same time."""
+"""File systems that several machines can mount at the same time."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeviceFacts:
-    """What lies at a place. Empty texts mean that nothing is known against it."""
+    """Facts about a device or file. An empty string means that no objection is known."""
 
     path: str
     size_bytes: int = 0
     used_by: str = ""
-    """Who works with it now on this machine."""
+    """What currently uses it on this machine."""
     signature: str = ""
-    """What seems to lie on it: a file system, a table of partitions, another cluster's lock space."""
+    """What it appears to contain, such as a file system, a partition table or another cluster's lock space."""
     hints: tuple[str, ...] = ()
-    """What to mind about the storage itself, in sentences."""
+    """Warnings about the storage, as sentences."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FileSystem:
-    """Where a file lies."""
+    """The file system that contains a file."""
 
     kind: str = ""
-    """As the kernel calls it; empty: nobody knows."""
+    """The kernel's name for the file system type; empty if unknown."""
     options: tuple[str, ...] = ()
 
     @property
     def shared(self) -> bool:
-        """Whether other machines can have it at the same time."""
+        """Whether other machines can mount it at the same time."""
         return self.kind in SHARED_FILE_SYSTEMS
 
 
 def file_system_of(path: str, mountinfo: str | None = None) -> FileSystem:
-    """The file system of the longest mount point above the path, the latest if several were made there."""
+    """Return the file system of the longest mount point above ``path``. Of stacked mounts, the latest counts."""
     mount = mount_over(path, mountinfo)
     return FileSystem(kind=mount.kind, options=mount.options) if mount is not None else FileSystem()
 
 
 def mount_source_of(path: str, mountinfo: str | None = None) -> str:
-    """What is mounted there, as the kernel calls it: a device, or a server and what it serves; empty: nobody knows."""
+    """Return the source of the mount above ``path`` (a device, or a server and export), or an empty string."""
     mount = mount_over(path, mountinfo)
     return mount.source if mount is not None else ""
 
 
 def storage_hints(system: FileSystem) -> tuple[str, ...]:
-    """What an administrator should know about a file there that is to be the quorum disk of several nodes."""
+    """Return warnings about using a file on this file system as the quorum disk of several nodes."""
     if not system.kind:
         return ()
     if not system.shared:
@@ -93,7 +94,7 @@ def storage_hints(system: FileSystem) -> tuple[str, ...]:
 
 
 def examine(path: str) -> DeviceFacts:
-    """Look at a device or file without writing; places that this machine has no node for tell nothing."""
+    """Inspect a device or file without writing to it. A path that does not exist locally yields no facts."""
     try:
         mode = os.stat(path)
     except OSError:
@@ -113,7 +114,7 @@ def examine(path: str) -> DeviceFacts:
 
 
 def _block_bytes(number: tuple[int, int], sys: Path) -> int:
-    """The size of a block device; 0 if the kernel does not tell."""
+    """Return the size of a block device, or 0 if the kernel does not report it."""
     try:
         return int((sys / "dev" / "block" / "{}:{}".format(*number) / "size").read_text()) * 512
     except (OSError, ValueError):
@@ -121,7 +122,7 @@ def _block_bytes(number: tuple[int, int], sys: Path) -> int:
 
 
 def loop_device_using(path: str, sys: Path) -> str:
-    """Which loop device shows the content of that file or device as its own; empty: none."""
+    """Describe the loop device that is backed by this file or device, or return an empty string."""
     wanted = os.path.realpath(path)
     for told in sorted((sys / "block").glob("loop*/loop/backing_file")):
         try:
@@ -133,14 +134,14 @@ def loop_device_using(path: str, sys: Path) -> str:
 
 
 def swap_using(path: str, swaps: str) -> str:
-    """Whether a file is used as swap; empty: it is not."""
+    """Describe the file's use as swap, or return an empty string."""
     wanted = os.path.realpath(path)
     names = [unescaped(line.split()[0]) for line in swaps.splitlines()[1:] if line.strip()]
     return "it is used as swap" if any(os.path.realpath(name) == wanted for name in names) else ""
 
 
 def block_used_by(number: tuple[int, int], sys: Path, mountinfo: str | None, swaps: str) -> str:
-    """Where a block device or one of its partitions is mounted or used as swap, or what is built on it."""
+    """Describe how a block device or one of its partitions is in use: mounted, as swap, or under another device."""
     directory = sys / "dev" / "block" / "{}:{}".format(*number)
     parts = [directory, *(entry.parent for entry in directory.glob("*/partition"))]
     mounted: dict[str, str] = {}
@@ -166,7 +167,7 @@ def block_used_by(number: tuple[int, int], sys: Path, mountinfo: str | None, swa
 
 
 def _signature(path: str) -> str:
-    """What blkid finds; nothing where that program is missing."""
+    """Return what blkid finds, or an empty string if blkid is not installed."""
     try:
         found = subprocess.run(
             ["blkid", "-p", "-o", "export", path], capture_output=True, text=True, check=False, timeout=TOOL_TIMEOUT_S
@@ -177,7 +178,7 @@ def _signature(path: str) -> str:
 
 
 def signature_of(text: str) -> str:
-    """The answer of blkid in words."""
+    """Describe the output of blkid."""
     told = dict(line.split("=", 1) for line in text.splitlines() if "=" in line)
     if "TYPE" in told:
         label = f" called {told['LABEL']!r}" if told.get("LABEL") else ""
@@ -188,8 +189,7 @@ def signature_of(text: str) -> str:
 
 
 def stable_name(path: str, directory: Path = Path("/dev/disk/by-id")) -> str:
-    """A name that means this disk for ever: /dev/sdb may be another one after the next start. The same name if there is
-    none."""
+    """Return a persistent name for the disk, or ``path`` if there is none. /dev/sdb can change with a reboot."""
     real = os.path.realpath(path)
     links = sorted(directory.iterdir()) if directory.is_dir() else []
     found = [str(link) for link in links if os.path.realpath(link) == real]
@@ -201,8 +201,11 @@ def stable_name(path: str, directory: Path = Path("/dev/disk/by-id")) -> str:
 
 
 def is_multipath(path: str, sys: Path = Path("/sys")) -> bool:
-    """Whether the kernel reaches the disk on several paths, each of which registers for itself. One that comes later is
-    not registered, and a dead one keeps all from it, so no reservation is relied on there."""
+    """Return whether the disk is a multipath device.
+
+    Each path registers separately. A path added later is not registered, and a dead path blocks registration for all,
+    so reservations are not relied on for such disks.
+    """
     try:
         number = os.stat(path).st_rdev
         told = (sys / "dev" / "block" / f"{os.major(number)}:{os.minor(number)}" / "dm" / "uuid").read_text()
@@ -212,15 +215,14 @@ def is_multipath(path: str, sys: Path = Path("/sys")) -> bool:
 
 
 def over_fabric(name: str, sys: Path = Path("/sys")) -> bool:
-    """Whether an NVMe disk, such as nvme0n1, is reached over a network."""
+    """Return whether an NVMe disk, such as nvme0n1, is attached over a network."""
     device = sys / "block" / name / "device"
     told = [device / "transport", *device.glob("nvme*/transport")]
     return any(each.is_file() and each.read_text().strip() in FABRICS for each in told)
 
 
 def candidates() -> tuple[DeviceFacts, ...]:
-    """The disks of this machine that could be the quorum disk: shared, free, empty, larger than 50 MB (MSCS); the
-    smallest first."""
+    """Return the possible quorum disks, smallest first: shared, unused, empty and larger than 50 MB (as in MSCS)."""
     columns = "PATH,SIZE,TYPE,TRAN,RO,FSTYPE,PTTYPE,MOUNTPOINTS"
     try:
         found = subprocess.run(
@@ -238,9 +240,9 @@ def candidates() -> tuple[DeviceFacts, ...]:
 
 
 def shared_disks(listed: Iterable[Mapping[str, Any]], sys: Path = Path("/sys")) -> list[DeviceFacts]:
-    """Of what lsblk lists, the disks that several machines can have and that nothing is known to lie on.
+    """Select the shared, apparently empty disks from the output of lsblk.
 
-    A disk with several paths is listed below each of them; the paths themselves are not to be used then.
+    A multipath device is listed under each of its paths, and the paths themselves must not be used.
     """
     found: dict[str, int] = {}
     for disk in listed:

@@ -1,4 +1,4 @@
-"""Which adapter a quorum device needs, by how its place is written."""
+"""Quorum device factory: selects the adapter for a path or URL."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ from clussvc.quorum.devices.type_device import TypeDevice, TypeProcess
 from clussvc.quorum.devices.type_protocol import parse_url
 
 PREPARE_IDLE_MS = 60_000
-"""How long somebody who prepares a quorum of a type may take between two looks."""
+"""Idle timeout of a quorum type's process while the quorum is being prepared."""
 
 
 def names_quorum_type(spec: str) -> bool:
-    """Whether it names a quorum-capable resource type. Raises ClusterError(``device-unsuitable``)."""
+    """Return whether ``spec`` names a quorum-capable resource type. Raises ClusterError(``device-unsuitable``)."""
     return parse_url(spec) is not None
 
 
 def device_opener(spec: str, *, initiator: str, timeout_ms: int) -> Callable[[], QuorumDevice]:
-    """How to open that disk again and again; the process of a type is used anew then."""
+    """Return a function that opens the disk. For a quorum type, all calls share one helper process."""
     if not spec.startswith("iscsi:") and names_quorum_type(spec):
         process = TypeProcess(spec, timeout_ms=timeout_ms)
         return lambda: TypeDevice(process, ends=False)
@@ -32,11 +32,11 @@ def device_opener(spec: str, *, initiator: str, timeout_ms: int) -> Callable[[],
 
 
 def open_device(spec: str, *, initiator: str, timeout_ms: int) -> QuorumDevice:
-    """Open the disk of that place: a device file, a plain file, ``iscsi://HOST[:PORT]/TARGET/LUN``, or
-    ``TYPE://ARGUMENT`` of a quorum-capable resource type, which is arbitrated for.
+    """Open a block device, a regular file, ``iscsi://HOST[:PORT]/TARGET/LUN`` or ``TYPE://ARGUMENT``.
 
-    ``initiator`` is this node's name for an iSCSI target. Raises ClusterError: ``device-lost``, ``device-unsuitable``,
-    ``reservation-conflict`` (another node has won the arbitration).
+    The last form names a quorum-capable resource type, and opening it arbitrates for it. ``initiator`` is this node's
+    iSCSI initiator name. Raises ClusterError: ``device-lost``, ``device-unsuitable``, ``reservation-conflict`` (another
+    node won the arbitration).
     """
     if spec.startswith("iscsi:"):
         return IscsiDevice(spec, initiator=initiator, timeout_ms=timeout_ms)

@@ -1,19 +1,19 @@
-"""The file share witness: a folder on a share with a register for each version of the voters, each written once.
+"""File share witness: a directory on a share with one write-once register for each voters version.
 
-```
-PATH/clussvc-witness/cluster.json          whose witness this is; a second cluster is refused
-PATH/clussvc-witness/TOKEN/                made when this witness was chosen; the configuration knows the token
-PATH/clussvc-witness/TOKEN/decision-17     whose vote was dropped for version 17
-```
+Layout::
 
-A decision is written whole under a name of its own, synced, and then linked to its own name. ``link`` fails if the name
-exists, on the server and whatever a client has in its cache, so the first one wins and stands for ever; a request that
-takes effect late finds the name taken or takes it, and both are right (docs/decisions/tie-breakers.md). Nothing is
-renewed, and no clock is read.
+    PATH/clussvc-witness/cluster.json          the owning cluster; a second cluster is refused
+    PATH/clussvc-witness/TOKEN/                created when the witness is configured; the token is in the configuration
+    PATH/clussvc-witness/TOKEN/decision-17     whose vote was dropped for version 17
 
-Everything happens in the folder that was opened once for a question, so a share that is mounted or unmounted in
-between cannot make two folders look like one. The folder of the token is made when the witness is chosen, and never by
-a node that is about to decide: an empty mount point has none.
+A decision is written to a temporary file, synced, and then hard-linked to its final name. The server fails ``link`` if
+the name exists, regardless of client caches, so the first decision wins and is permanent. A delayed request either
+finds the name taken or takes it, and both are correct (docs/decisions/tie-breakers.md). Nothing is renewed, and no
+clock is read.
+
+Each operation opens the directory once and works relative to that descriptor, so a mount or unmount in between cannot
+mix up two directories. The token directory is created only when the witness is configured, never while deciding, so an
+empty mount point is not mistaken for the share.
 """
 
 from __future__ import annotations
@@ -43,14 +43,14 @@ VOTERS_MAX = 64
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WitnessWriter:
-    """Who writes; names files that nobody else writes."""
+    """Identity of the writing process, which makes its temporary file names unique."""
 
     node: NodeId
     boot: int
 
 
 class FileShareWitness:
-    """One witness as this node sees it. Every method may block for as long as the share does."""
+    """Access to one witness from this node. Every method blocks for as long as the share does."""
 
     def __init__(self, witness: Witness, cluster: str, writer: WitnessWriter) -> None:
         self._directory = Path(witness.path) / DIRECTORY
@@ -60,8 +60,10 @@ class FileShareWitness:
         self._written = 0
 
     def check(self) -> None:
-        """See whether the witness can be reached and is the one that was chosen; raises ClusterError
-        (``witness-lost``). What this node began to write and gave up is removed: nothing of it is on its way now."""
+        """Verify that the witness is reachable and is the configured one. Raises ClusterError(``witness-lost``).
+
+        Also remove this node's abandoned temporary files, none of which can still be in use.
+        """
         with self._opened() as directory:
             if not os.access(".", os.W_OK, dir_fd=directory):
                 raise ClusterError(
@@ -73,29 +75,31 @@ class FileShareWitness:
                         os.unlink(name, dir_fd=directory)
 
     def write_marker(self, marker: int) -> None:
-        """Create a file by which other nodes can tell that they see the same directory. Raises as :meth:`check`."""
+        """Create a file with which other nodes can verify that they see the same directory. Raises like
+        :meth:`check`.
+        """
         with self._opened() as directory:
             _write(directory, f".marker-{marker}", b"")
 
     def find_marker(self, marker: int) -> None:
-        """Raises ClusterError(``witness-lost``) unless this node sees the file that another one has just created."""
+        """Raise ClusterError(``witness-lost``) unless this node sees the marker that another node has just created."""
         with self._opened() as directory:
             if _read_record(directory, f".marker-{marker}") is None:
                 raise ClusterError(
                     "witness-lost",
-                    f"{self._directory.parent} does not show what another node has written there, so it is a copy; mount"
-                    " the same share on every node",
+                    f"{self._directory.parent} does not show what another node has written there, so it is a copy;"
+                    " mount the same share on every node",
                 )
 
     def remove_marker(self, marker: int) -> None:
-        """Delete that file. Raises as :meth:`check`."""
+        """Delete a marker. Raises like :meth:`check`."""
         with self._opened() as directory, suppress(FileNotFoundError):
             os.unlink(f".marker-{marker}", dir_fd=directory)
 
     def restore(self, known: WitnessDecision) -> bool:
-        """Write a decision again that the share has lost, and return whether that was necessary.
+        """Rewrite a decision that the share has lost, and return whether that was necessary.
 
-        Raises as :meth:`read`; ``witness-damaged`` if the share has another decision by now.
+        Raises like :meth:`read`, with ``witness-damaged`` if the share now has a different decision.
         """
         if self.read(known.version) == known:
             return False
@@ -108,13 +112,15 @@ class FileShareWitness:
         return True
 
     def read(self, version: int) -> WitnessDecision | None:
-        """What was decided for a version, if anything was; or ClusterError (``witness-lost``, ``witness-damaged``)."""
+        """Return the decision for a version, if any. Raises ClusterError(``witness-lost``, ``witness-damaged``)."""
         with self._opened() as directory:
             return self._read(directory, version)
 
     def decide(self, wanted: WitnessDecision) -> WitnessDecision:
-        """What is decided for that version from now on: this, or what was decided before. Raises as :meth:`read`;
-        then nobody knows whether it was decided, or will be."""
+        """Record ``wanted`` unless its version is already decided, and return the decision in force.
+
+        Raises like :meth:`read`. After an error it is unknown whether the decision was or will be recorded.
+        """
         with self._opened() as directory:
             found = self._read(directory, wanted.version)
             if found is not None:
@@ -125,7 +131,7 @@ class FileShareWitness:
             try:
                 os.link(name, _name(wanted.version), src_dir_fd=directory, dst_dir_fd=directory)
             except FileExistsError:
-                # Another node was first, or this one was and has not heard the answer.
+                # Another node was first, or this node was and the reply got lost.
                 pass
             finally:
                 os.unlink(name, dir_fd=directory)
@@ -137,7 +143,7 @@ class FileShareWitness:
 
     @contextmanager
     def _opened(self) -> Iterator[int]:
-        """The folder of the token, as a file descriptor."""
+        """Open and verify the token directory, and yield its file descriptor."""
         try:
             directory = os.open(self._directory / self._token, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
             try:
@@ -174,9 +180,11 @@ class FileShareWitness:
 def prepare(
     path: str, token: str, *, cluster: str, name: str, nodes: Collection[str], writer: WitnessWriter, force: bool
 ) -> Witness:
-    """Make the folder of a witness at ``path``, and try what it has to be able to do. ``nodes``: addresses and names of
-    the cluster's nodes, none of which may serve the share. ``force``: also where it cannot be told who serves it, or
-    where a node does. Raises ClusterError (``witness-refused``), with the reason."""
+    """Create a witness directory under ``path`` and test the operations that a witness needs.
+
+    ``nodes`` are the addresses and names of the cluster's nodes, none of which may serve the share. ``force`` skips
+    that check. Raises ClusterError(``witness-refused``) with the reason.
+    """
     where = Path(path)
     if not where.is_absolute():
         raise ClusterError("witness-refused", f"{path} is no absolute path; every node must find it under one name")
@@ -226,7 +234,7 @@ def _claim(directory: Path, cluster: str, name: str) -> None:
 
 
 def _check_exclusive_links(directory: int) -> None:
-    """A second link to one name must be refused, or two nodes could decide."""
+    """Verify that linking to an existing name fails. Otherwise two nodes could both decide."""
     _write(directory, "trial", b"")
     try:
         os.link("trial", "trial-link", src_dir_fd=directory, dst_dir_fd=directory)
@@ -242,7 +250,7 @@ def _check_exclusive_links(directory: int) -> None:
 
 
 def why_not_independent(path: str, nodes: Collection[str]) -> str:
-    """Why this is not a share that somebody else serves; empty if it is one."""
+    """Return why ``path`` is not on a share served from outside the cluster, or an empty string."""
     system = file_system_of(path)
     source = mount_source_of(path)
     if not system.shared:
@@ -261,7 +269,7 @@ def why_not_independent(path: str, nodes: Collection[str]) -> str:
 
 
 def server_of(source: str) -> str:
-    """The server in what the kernel calls the source of a mount: ``SERVER:/PATH`` or ``//SERVER/PATH``."""
+    """Return the server in a mount source of the form ``SERVER:/PATH`` or ``//SERVER/PATH``."""
     if source.startswith("//"):
         return source[2:].partition("/")[0]
     servers, colon, _ = source.rpartition(":/")
@@ -279,7 +287,7 @@ def _addresses_of(server: str) -> set[str]:
 
 
 def _is_own(address: str) -> bool:
-    """Whether this machine has the address, as one of its nets or on a loopback."""
+    """Return whether the address belongs to this machine, including loopback addresses."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     with socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC) as trial:
         try:
@@ -297,7 +305,7 @@ def _name(version: int) -> str:
 
 
 def _write(directory: int, name: str, data: bytes) -> None:
-    """A new file, whole and durable when this returns."""
+    """Create a file and write it completely and durably."""
     file = os.open(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600, dir_fd=directory)
     try:
         view = memoryview(data)
@@ -309,7 +317,7 @@ def _write(directory: int, name: str, data: bytes) -> None:
 
 
 def _read_record(directory: int, name: str) -> dict[str, Any] | None:
-    """What stands in a file; None if there is none. What is damaged has nothing in it."""
+    """Return the content of a file: None if it does not exist, an empty dict if it is damaged."""
     try:
         file = os.open(name, os.O_RDONLY | os.O_CLOEXEC, dir_fd=directory)
     except FileNotFoundError:

@@ -1,15 +1,15 @@
-"""An iSCSI LUN as a quorum disk, spoken to from this process through libiscsi: no initiator in the kernel is needed.
+"""Quorum disk on an iSCSI LUN, accessed through libiscsi so that no kernel initiator is needed.
 
-The library is loaded when the first such disk is opened. A session that breaks is not mended behind our back: the call
-fails with ``device-lost``, and who owns the device opens it anew.
+The library is loaded when the first such disk is opened. Automatic reconnection is off: a call on a broken session
+fails with ``device-lost``, and the caller reopens the device.
 
-**Durable.** A write is on the medium when it returns: it is forced there (FUA), or, where the target has no such thing,
-followed by SYNCHRONIZE CACHE. A target that keeps writes in memory and knows neither is no quorum disk.
+**Durability.** A write is on the medium when it returns. It uses force unit access (FUA) or, if the target does not
+support that, is followed by SYNCHRONIZE CACHE. A target with a volatile cache that supports neither is refused.
 
-**Who a session is.** Reservations belong to the initiator's name and its session number (ISID). Both are the same
-whenever this node opens this LUN, and others for any other node or LUN, so the standard makes a new session the same
-registrant. Some targets (tgt) take every new session for a stranger all the same; :meth:`IscsiDevice.resume` gets the
-registration back then.
+**Session identity.** Reservations belong to the initiator name and session number (ISID). Both are the same whenever
+this node opens this LUN, and differ for any other node or LUN, so by the standard a new session is the same registrant.
+Some targets (tgt) still treat every session as a new initiator; :meth:`IscsiDevice.resume` then recovers the
+registration.
 """
 
 from __future__ import annotations
@@ -33,15 +33,14 @@ LIBRARIES: Final = ("libiscsi.so.11", "libiscsi.so.10", "libiscsi.so.9", "libisc
 DEFAULT_PORT: Final = 3260
 TRANSFER_BYTES_MAX: Final = 256 * 1024
 ATTENTIONS_MAX: Final = 8
-"""A target has this many things to say at most before it does what it is asked for (unit attentions), or is busy so
-often."""
+"""Maximum number of retries of a command after unit attentions or busy replies."""
 BUSY_PAUSE_S: Final = 0.02
 TEMPORARY_KEY_BIT: Final = 1 << 39
-"""Tells the key under which a new session gets its registration back from every key of a node."""
+"""Distinguishes the temporary key with which a new session recovers its registration from every node's key."""
 
 _SESSION_NORMAL: Final = 2
 _NOTHING, _IN, _OUT = 0, 1, 2
-"""Which way data goes with a command (enum scsi_xfer_dir)."""
+"""Data direction of a command (enum scsi_xfer_dir)."""
 
 _URL = re.compile(
     r"iscsi://(?P<host>\[[0-9A-Fa-f:.%]+\]|[^/:\[\]]+)(:(?P<port>\d{1,5}))?/(?P<target>[^/]+)/(?P<lun>\d{1,3})"
@@ -55,11 +54,11 @@ class _Data(ctypes.Structure):
 
 
 class _UnsupportedError(Exception):
-    """The target does not know what it was asked."""
+    """The target does not support the command."""
 
 
 def available() -> bool:
-    """Whether this machine has the library."""
+    """Return whether libiscsi is installed."""
     try:
         _library()
     except ClusterError:
@@ -69,9 +68,8 @@ def available() -> bool:
 
 @cache
 def _library() -> Any:
-    """libiscsi with the types of what is used of it.
-
-    Raises ClusterError(``device-unsuitable``) when it is missing.
+    """Load libiscsi and declare the functions used here. Raises ClusterError(``device-unsuitable``) if it is
+    missing.
     """
     for name in LIBRARIES:
         try:
@@ -108,17 +106,19 @@ def _library() -> Any:
 
 
 def session_number(target: str, lun: int) -> tuple[int, int]:
-    """The two numbers of a session to that LUN (24 and 16 bits). A second session of the same number would end the
-    first one, so each LUN has its own."""
+    """Return the two parts (24 and 16 bits) of the ISID for a LUN.
+
+    Each LUN has its own, because a second session with the same ISID would end the first.
+    """
     digest = hashlib.sha256(f"{target}/{lun}".encode()).digest()
     return int.from_bytes(digest[:3]), int.from_bytes(digest[3:5])
 
 
 class IscsiDevice:
-    """One session with one LUN. See the module and :class:`clussvc.ports.QuorumDevice`."""
+    """A :class:`clussvc.ports.QuorumDevice` on one iSCSI session with one LUN."""
 
     def __init__(self, url: str, *, initiator: str, timeout_ms: int) -> None:
-        """``iscsi://HOST[:PORT]/TARGET/LUN``. ``timeout_ms`` bounds every request; the library counts whole seconds.
+        """Connect to ``iscsi://HOST[:PORT]/TARGET/LUN``. ``timeout_ms`` limits each request, rounded up to seconds.
 
         Raises ClusterError: ``device-unsuitable``, ``device-lost``.
         """
@@ -144,7 +144,7 @@ class IscsiDevice:
 
     def _connect(self, host: str, port: int, target: str, timeout_ms: int) -> None:
         try:
-            # The library would wait for as long as the kernel tries.
+            # Test the connection first, because the library would wait for the kernel's whole connect timeout.
             socket.create_connection((host.strip("[]"), port), timeout_ms / 1000).close()
         except OSError as error:
             raise self._lost(f"{host} port {port}: {error.strerror or error}") from error
@@ -166,16 +166,18 @@ class IscsiDevice:
         return size, count
 
     def _detect_caching(self) -> None:
-        """Whether writes are to be forced to the medium, or to be followed by a flush. Asked before the first write:
-        a disk that others have reserved does not tell strangers."""
+        """Choose between FUA and a cache flush after each write.
+
+        This is deferred until the first write, because a reserved disk rejects the query from unregistered initiators.
+        """
         try:
-            # It is a part of writing, also in what is said of a refusal.
+            # Errors name this step "write", because it is part of writing.
             reply = self._query("write", scsi.mode_sense(scsi.CACHING_PAGE), scsi.MODE_SENSE_BYTES)
             caching = scsi.caching_of(reply)
         except _UnsupportedError:
             caching = None
         if caching is None or caching.fua:
-            # If it says nothing, the first write will show whether it can be forced.
+            # If the target does not report it, the first write shows whether FUA works.
             self._fua = True
         elif caching.volatile:
             self._need_flush()
@@ -195,20 +197,18 @@ class IscsiDevice:
             return False
         return True
 
-    # --- the port ---------------------------------------------------------------------------------------------------
+    # --- QuorumDevice -------------------------------------------------------------------------------------------------
 
     @property
     def sectors(self) -> int:
-        """See QuorumDevice."""
         return self._sectors
 
     @property
     def forces_writes(self) -> bool:
-        """Whether every write is forced to the medium by itself (FUA); known after the first one."""
+        """Whether writes use FUA. Known only after the first write."""
         return self._fua
 
     def read(self, sector: int, count: int) -> bytes:
-        """See QuorumDevice."""
         parts = []
         at, left = sector * SECTOR_BYTES, count * SECTOR_BYTES
         while left:
@@ -222,7 +222,6 @@ class IscsiDevice:
         return b"".join(parts)
 
     def write(self, sector: int, data: bytes) -> None:
-        """See QuorumDevice."""
         try:
             if not self._caching_known:
                 self._detect_caching()
@@ -239,14 +238,14 @@ class IscsiDevice:
             except _UnsupportedError:
                 if not self._fua:
                     raise
-                # It may know writes, but none that are forced.
+                # The target may support writes but not FUA.
                 self._need_flush()
                 self._execute("write", scsi.write(block, blocks, fua=False), data=piece)
         if self._flush:
             self._flush_cache()
 
     def _flush_cache(self) -> None:
-        """Raises ClusterError(``device-unsuitable``) when the disk cannot."""
+        """Flush the write cache. Raises ClusterError(``device-unsuitable``) if the disk does not support that."""
         for command in self._flushes:
             try:
                 self._execute("write its cache back", command)
@@ -261,11 +260,10 @@ class IscsiDevice:
         )
 
     def register(self, key: int) -> None:
-        """See QuorumDevice."""
         self._registration(scsi.REGISTER_AND_IGNORE, 0, key)
 
     def _registration(self, action: int, key: int, new: int) -> None:
-        """It outlives a loss of power of the target where that can be had."""
+        """Register so that the key survives a power loss of the target, if the target supports that."""
         try:
             self._execute(
                 "register", scsi.persistent_reserve_out(action), data=scsi.reserve_parameters(key, new, persistent=True)
@@ -274,15 +272,12 @@ class IscsiDevice:
             self._reserve_out("register", action, key, new)
 
     def reserve(self, key: int) -> None:
-        """See QuorumDevice."""
         self._reserve_out("reserve", scsi.RESERVE, key, 0)
 
     def preempt(self, key: int, victim: int) -> None:
-        """See QuorumDevice."""
         self._reserve_out("preempt", scsi.PREEMPT, key, victim)
 
     def release(self, key: int) -> None:
-        """See QuorumDevice."""
         try:
             self._reserve_out("release", scsi.RELEASE, key, 0)
         except ClusterError as error:
@@ -290,18 +285,17 @@ class IscsiDevice:
                 raise
 
     def clear(self, key: int) -> None:
-        """See QuorumDevice."""
         self._reserve_out("clear the reservations", scsi.CLEAR, key, 0)
 
     def unregister(self, key: int) -> None:
-        """See QuorumDevice."""
         self._reserve_out("end the registration", scsi.REGISTER_AND_IGNORE, key, 0)
 
     def resume(self, key: int) -> None:
-        """See QuorumDevice.
+        """Recover the registration in a new session.
 
-        A stranger registers with a key of its own and preempts the one that it had. The target does that only while
-        the old key is registered; whoever has taken over in between has removed it. Nothing is written before.
+        If the target treats the session as a new initiator, register a temporary key and preempt the old one. That
+        succeeds only while the old key is registered, and a node that has taken over has removed it. Nothing is written
+        before that.
         """
         try:
             self._registration(scsi.REGISTER, key, key)
@@ -319,7 +313,6 @@ class IscsiDevice:
             raise
 
     def registrants(self) -> Registrants | None:
-        """See QuorumDevice."""
         if not self.reservations:
             return None
         try:
@@ -330,14 +323,13 @@ class IscsiDevice:
         return Registrants(keys=keys, holder=holder, generation=generation)
 
     def close(self) -> None:
-        """See QuorumDevice."""
         context, self._context = self._context, None
         if context is not None:
-            # No logout: a target that does not answer would keep us.
+            # Skip the logout, which would block on an unresponsive target.
             self._library.iscsi_disconnect(context)
             self._library.iscsi_destroy_context(context)
 
-    # --- parts ------------------------------------------------------------------------------------------------------
+    # --- helpers ------------------------------------------------------------------------------------------------------
 
     def _query_registrants(self, action: int) -> bytes:
         return self._query("tell its registrants", scsi.persistent_reserve_in(action), scsi.PERSISTENT_RESERVE_IN_BYTES)
@@ -351,7 +343,7 @@ class IscsiDevice:
             raise ClusterError("device-unsuitable", str(error)) from error
 
     def _query(self, what: str, command: bytes, size: int) -> bytes:
-        """What the target answers; zeros behind a shorter answer."""
+        """Run a command and return its data, padded with zeros to ``size``."""
         buffer = ctypes.create_string_buffer(size)
         self._execute(what, command, answer=buffer)
         return buffer.raw
@@ -359,9 +351,9 @@ class IscsiDevice:
     def _execute(
         self, what: str, command: bytes, *, data: bytes = b"", answer: ctypes.Array[ctypes.c_char] | None = None
     ) -> None:
-        """One command, sent again while the target has something else to say first, or is busy.
+        """Run a command, retrying after unit attentions and busy replies.
 
-        Raises _Unknown when the target does not know the command, ClusterError as QuorumDevice says.
+        Raises _UnsupportedError for an unsupported command, and ClusterError as described in QuorumDevice.
         """
         why = "it is busy"
         for attempt in range(ATTENTIONS_MAX + 1):
@@ -399,7 +391,7 @@ class IscsiDevice:
         out = ctypes.byref(_Data(len(data), data)) if data else None
         done = library.iscsi_scsi_command_sync(self._context, self._lun, task, out)
         if not done:
-            # The library may still know the task; it frees it with the session.
+            # The library may still reference the task, and frees it with the session.
             raise self._lost(self._error())
         try:
             status = ctypes.c_int.from_address(done).value

@@ -1,12 +1,12 @@
-"""The quorum of a third-party type as a quorum device; see :mod:`clussvc.resources.types.quorum`.
+"""Quorum device provided by a third-party resource type; see :mod:`clussvc.resources.types.quorum`.
 
-The type runs in a process of its own. A call that is not answered in time looks like a disk that does not answer, and
-the process is killed; so is one that breaks the protocol. What a type does wrong costs nobody else anything.
+The type runs in a separate process. A call that times out looks like an unresponsive disk, and the process is killed.
+So is a process that violates the protocol. A faulty type therefore cannot harm the service.
 
-Opening the device is the arbitration, so only one node at a time can read the storage. All the rest, who may act and
-for how long, follows from the log's own slots on it as on any disk: a type that lets two nodes win at the same time
-does not make two owners, as long as both reach the same storage. The reservations of the port are therefore the type's
-affair: who has opened the device has them.
+Opening the device performs the arbitration, so only one node at a time can read the storage. Which node may run
+resources, and for how long, still follows from the slots, as on any disk. A type that lets two nodes win at once does
+not create two owners, provided that both reach the same storage. The reservation methods have nothing to do: the node
+that opened the device holds the reservation.
 """
 
 from __future__ import annotations
@@ -45,11 +45,12 @@ from clussvc.quorum.devices.type_protocol import (
 from clussvc.quorum.disk.layout import SECTOR_BYTES
 
 ARBITRATE_TIMEOUT_MS: Final = 20_000
-"""How long an arbitration may take (QuorumArbitrationTimeMax, as since Windows Server 2008; in 2003 it was 60 s)."""
+"""Arbitration timeout. It matches QuorumArbitrationTimeMax since Windows Server 2008 (60 s in 2003)."""
 RELEASE_TIMEOUT_MS: Final = 2_000
 IDLE_TIMEOUT_MS: Final = 10_000
-"""After so long without a question the process lets the quorum go: the service is stuck, or does not want it. An owner
-renews its slot every 4 s at least."""
+"""Time without a request after which the process releases the quorum, because the service is stuck or does not want it.
+An owner renews its slot at least every 4 s.
+"""
 END_TIMEOUT_S: Final = 5.0
 PROGRAM: Final = "clussvc.service.quorum_type_main"
 _CODES: Final = ("device-lost", "device-unsuitable", "reservation-conflict")
@@ -59,11 +60,13 @@ log = structlog.get_logger()
 
 
 class TypeProcess:
-    """The process of a type. It is started when it is needed, and again after it was killed or has ended."""
+    """The helper process of a quorum type. It is started on demand, and again after it has exited or was killed."""
 
     def __init__(self, url: str, *, timeout_ms: int, silence_ms: int = IDLE_TIMEOUT_MS) -> None:
-        """``timeout_ms`` bounds every request but the arbitration; ``silence_ms``: how long the quorum stays won when
-        nothing is asked. Raises ClusterError(``device-unsuitable``)."""
+        """``timeout_ms`` limits every request except arbitration. ``silence_ms`` is the idle timeout.
+
+        Raises ClusterError(``device-unsuitable``).
+        """
         found = type_protocol.parse_url(url)
         if found is None:
             raise ClusterError("device-unsuitable", f"{url!r} names no quorum type; write TYPE://ARGUMENT")
@@ -75,15 +78,15 @@ class TypeProcess:
         self._number = 0
         self._hung = False
         self.lost_because = ""
-        """Why this node has lost the quorum after it had won it; empty: it has not."""
+        """Why this node lost the quorum after winning it; empty if it has not."""
 
     @property
     def pid(self) -> int | None:
-        """Of the process; None while there is none."""
+        """The process id, or None if the process is not running."""
         return self._process.pid if self._process is not None else None
 
     def arbitrate(self) -> int:
-        """Win the quorum; the size of the storage in bytes. Raises ClusterError as a device that is opened."""
+        """Win the quorum and return the size of the storage in bytes. Raises ClusterError like opening a device."""
         found_one = self._process is not None
         if self._process is None:
             self._start()
@@ -93,7 +96,7 @@ class TypeProcess:
         except ClusterError:
             if not found_one or self._process is not None or self._hung:
                 raise
-            # The process that was there has ended by itself, as it does without work.
+            # The previous process has exited on its own, as it does when idle.
             self._start()
             return self._arbitrated()
 
@@ -102,18 +105,18 @@ class TypeProcess:
         return self._request(request, ARBITRATE_TIMEOUT_MS).size_bytes
 
     def read(self, at: int, size: int) -> bytes:
-        """From the storage. Raises ClusterError as QuorumDevice."""
+        """Read from the storage. Raises ClusterError as described in QuorumDevice."""
         data = self._request(ReadAt(self._next(), at, size), self._timeout_ms).data
         if len(data) != size:
             raise self._lost(f"it read {len(data)} bytes instead of {size}")
         return data
 
     def write(self, at: int, data: bytes) -> None:
-        """To the storage. Raises ClusterError as QuorumDevice."""
+        """Write to the storage. Raises ClusterError as described in QuorumDevice."""
         self._request(WriteAt(self._next(), at, data), self._timeout_ms)
 
     def release(self) -> None:
-        """Let another node have the quorum; a process that does not do that is killed."""
+        """Release the quorum. Kill the process if that fails."""
         if self._process is not None:
             try:
                 self._request(Release(self._next()), max(self._timeout_ms, RELEASE_TIMEOUT_MS))
@@ -122,7 +125,7 @@ class TypeProcess:
                 self.kill()
 
     def kill(self) -> None:
-        """End the process; whatever it holds in the system goes with it."""
+        """Kill the process, which frees whatever it holds in the operating system."""
         process, self._process = self._process, None
         if self._socket is not None:
             self._socket.close()
@@ -132,15 +135,15 @@ class TypeProcess:
             try:
                 process.wait(END_TIMEOUT_S)
             except subprocess.TimeoutExpired:
-                # It hangs in the kernel, and cannot write once it comes back.
+                # The process is blocked in the kernel, and dies before it can write again.
                 log.warning("quorum.type_stuck", device=self.url, pid=process.pid)
 
     def __del__(self) -> None:
-        """Nobody can ask any more, such as after a change to another quorum."""
+        """Kill the process when it is no longer referenced, for example after a quorum change."""
         with contextlib.suppress(Exception):
             self.kill()
 
-    # --- parts ------------------------------------------------------------------------------------------------------
+    # --- helpers ------------------------------------------------------------------------------------------------------
 
     def _start(self) -> None:
         ours, theirs = socket.socketpair()
@@ -164,7 +167,7 @@ class TypeProcess:
         return self._number
 
     def _request(self, question: TypeRequest, timeout_ms: int) -> Done:
-        """One question and its answer. Whatever is wrong with the process ends it."""
+        """Send one request and return its reply. Any protocol error or timeout kills the process."""
         deadline_s = time.monotonic() + timeout_ms / 1000
         self._hung = False
         try:
@@ -235,16 +238,16 @@ class TypeProcess:
 
 
 class _ProtocolError(Exception):
-    """The process does not do what it should."""
+    """The process has exited, timed out or violated the protocol."""
 
 
 class TypeDevice:
-    """The storage that this node has won. See the module and :class:`clussvc.ports.QuorumDevice`."""
+    """A :class:`clussvc.ports.QuorumDevice` on storage that this node has won by arbitration."""
 
     reservations = True
 
     def __init__(self, process: TypeProcess, *, ends: bool) -> None:
-        """Arbitrates. ``ends``: the process ends with the device.
+        """Arbitrate for the quorum. With ``ends``, closing the device kills the process.
 
         Raises ClusterError: ``reservation-conflict`` (another node has it), ``device-unsuitable``, ``device-lost``.
         """
@@ -261,11 +264,9 @@ class TypeDevice:
 
     @property
     def sectors(self) -> int:
-        """See QuorumDevice."""
         return self._sectors
 
     def read(self, sector: int, count: int) -> bytes:
-        """See QuorumDevice."""
         self._check(sector, count)
         end = (sector + count) * SECTOR_BYTES
         offsets = range(sector * SECTOR_BYTES, end, TRANSFER_BYTES_MAX)
@@ -273,7 +274,6 @@ class TypeDevice:
             return b"".join(self._process.read(at, min(TRANSFER_BYTES_MAX, end - at)) for at in offsets)
 
     def write(self, sector: int, data: bytes) -> None:
-        """See QuorumDevice."""
         self._check(sector, len(data) // SECTOR_BYTES)
         with self._release_on_conflict():
             for begin in range(0, len(data), TRANSFER_BYTES_MAX):
@@ -281,7 +281,7 @@ class TypeDevice:
 
     @contextlib.contextmanager
     def _release_on_conflict(self) -> Iterator[None]:
-        """Who has lost the quorum says so once, as on a conflict of reservations, and has to win it again."""
+        """Report a lost quorum once, as a reservation conflict. The node must then arbitrate again."""
         try:
             yield
         except ClusterError as error:
@@ -296,32 +296,31 @@ class TypeDevice:
             raise ClusterError("device-lost", f"quorum {self._process.url} ends before that")
 
     def register(self, key: int) -> None:
-        """See QuorumDevice; nothing to do, as the module says."""
+        """Do nothing: opening the device has already won the arbitration."""
 
     reserve = unregister = register
 
     def resume(self, key: int) -> None:
-        """See QuorumDevice. Who had to arbitrate anew had lost the quorum: another node may have had it meanwhile."""
+        """Always fail: reopening means that the quorum was lost, and another node may have owned it in between."""
         raise ClusterError(
             "reservation-conflict", f"quorum {self._process.url} had to be won anew, so this node owns it no longer"
         )
 
     def preempt(self, key: int, victim: int) -> None:
-        """See QuorumDevice; who has opened the device has won already."""
+        """Do nothing: opening the device has already won the arbitration."""
 
     def release(self, key: int) -> None:
-        """See QuorumDevice. Whoever wants the storage again has to open the device anew."""
+        """Release the quorum. The device must be reopened before it can be used again."""
         self._won = False
         self._process.release()
 
     clear = release
 
     def registrants(self) -> Registrants | None:
-        """See QuorumDevice; nobody else can have it now."""
+        """Return no registrants, since no other node can have the storage now."""
         return Registrants(keys=(), holder=0, generation=0)
 
     def close(self) -> None:
-        """See QuorumDevice."""
         if self._won:
             self.release(0)
         if self._ends:

@@ -1,1 +1,1 @@
-"""The log on a quorum disk, and who may own it. Floor 0: the devices stand in ``quorum/devices``."""
+"""Quorum disk log and disk ownership, without I/O. The device adapters are in ``clussvc.quorum.devices``."""

@@ -1,4 +1,4 @@
-"""The entries as this node has applied them, and the newest of them for nodes that lag behind."""
+"""The applied state of the quorum disk log, with the most recent entries kept for lagging nodes."""
 
 from __future__ import annotations
 
@@ -10,28 +10,30 @@ from clussvc.quorum.disk.messages import DiskStateMachine, Diverged
 
 KEPT_ENTRIES_MAX = 5_000
 KEPT_BYTES_MAX = 32 * 1024 * 1024
-"""Entries kept for nodes that lag behind; who lags more gets an image."""
+"""Limits on the entries kept for lagging nodes. A node that lags further gets a snapshot."""
 
 
 class AppliedLog:
-    """Every entry is applied once, in order and without gaps; an image takes the place of all that it holds."""
+    """Applies each entry once, in order and without gaps. A snapshot replaces all the entries that it covers."""
 
     def __init__(self, state: DiskStateMachine, index: int, *, applied: Callable[[int], None]) -> None:
-        """``index``: what ``state`` holds already. ``applied`` is told the index of each entry that is applied."""
+        """``index`` is the last entry in ``state``. ``applied`` is called with the index of each newly
+        applied entry.
+        """
         self.state = state
         self.index = index
         """The last entry that this node has applied."""
         self.retired = False
-        """Whether that was the last one of this log: the cluster has another quorum."""
+        """Whether that entry ended this log, because the cluster has switched to another quorum."""
         self._on_applied = applied
         self._kept: deque[bytes] = deque()
-        """The last entries applied, of which the newest has the index ``index``."""
+        """The most recently applied entries. The newest has the index ``index``."""
         self._kept_bytes = 0
         self._marks: deque[str] = deque([state.mark])
         """The mark of the state before the oldest kept entry, and after each of them."""
 
     def apply(self, index: int, command: bytes) -> None:
-        """The next entry."""
+        """Apply the next entry."""
         assert index == self.index + 1, (index, self.index)
         self.state.apply(index, command)
         self.retired = self.state.retired
@@ -45,7 +47,7 @@ class AppliedLog:
         self._on_applied(index)
 
     def restore(self, index: int, image: bytes) -> None:
-        """Become what the image says."""
+        """Replace the state with a snapshot."""
         self.state.restore(index, image)
         self.index = index
         self._kept.clear()
@@ -53,31 +55,31 @@ class AppliedLog:
         self._marks = deque([self.state.mark])
 
     def mark_at(self, index: int) -> str:
-        """The mark of the state after that entry, which is ``first_kept - 1`` or a later one."""
+        """Return the mark of the state after entry ``index``, which must be at least ``first_kept - 1``."""
         return self._marks[index - self.index - 1]
 
     def check_mark(self, index: int, mark: str) -> None:
-        """Raises Diverged if the owner's history has another mark at that index."""
+        """Raise Diverged if the owner's mark at that index differs from this node's."""
         if self.first_kept - 1 <= index <= self.index and mark != self.mark_at(index):
             raise _diverged(index)
 
     def check_entry(self, index: int, command: bytes) -> None:
-        """Raises Diverged if this is the index of the newest applied entry, and that was another command."""
+        """Raise Diverged if ``index`` is the newest applied entry and this node applied a different command there."""
         if index == self.index and not self.state.has_applied(command):
             raise _diverged(index)
 
     def check_snapshot(self, index: int, snapshot: bytes) -> None:
-        """Raises Diverged if an image of this or a slightly later index lacks the newest applied entry."""
+        """Raise Diverged if a snapshot at this or a slightly later index does not include the newest applied entry."""
         if 0 <= index - self.index < RECENT_REQUESTS_MAX and not self.state.precedes(snapshot):
             raise _diverged(self.index)
 
     @property
     def first_kept(self) -> int:
-        """The index of the oldest entry that :meth:`kept_from` can tell."""
+        """The index of the oldest entry that :meth:`kept_from` can return."""
         return self.index - len(self._kept) + 1
 
     def kept_from(self, index: int, *, bytes_max: int) -> tuple[bytes, ...]:
-        """The entries from there on, as many as fit; one at least."""
+        """Return the entries from ``index`` on that fit into ``bytes_max``, but at least one."""
         commands: list[bytes] = []
         size = 0
         for offset in range(index - self.first_kept, len(self._kept)):

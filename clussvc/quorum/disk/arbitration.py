@@ -1,33 +1,36 @@
-"""Arbitration: who may own the quorum disk. Challenge and defence, and a vote that no timing can spoil.
+"""Quorum disk arbitration: challenge and defense, with an election that is safe under any timing.
 
-The owner *defends* by writing its slot again and again, with a counter that rises. It acts as the owner only while its
-*hold* runs: for the ``hold_ms`` of the newest such writing from the moment at which that began, on its own clock, and
-only if the slots that it has read after that writing showed no contest for a later epoch.
+The owner *defends* the disk by rewriting its slot with an increasing counter. It acts as owner only while its *disk
+lease* is valid: for ``hold_ms`` from the start of the newest such write, on its own clock, and only if the slots that
+it read after that write showed no election for a later epoch.
 
-Who hears no owner *watches*. When the owner's slot has stood still for longer than a hold, counted from the end of the
-first reading that showed its present counter, that writing's hold is over on any clock, and the node *contests* the
-next epoch. Several may; among them Disk Paxos decides (Gafni and Lamport, 2003; here with one disk). In one contest a
-node's slot holds a ballot, the newest ballot that it has accepted, and the choice that goes with it:
+A node that receives no grants *watches* the owner's slot. If the slot stays unchanged for longer than a disk lease,
+measured from the end of the first read that showed its current counter, the lease has expired on any clock. The node
+then starts an election for the next epoch. Disk Paxos (Gafni and Lamport, 2003; here with one disk) decides among
+several candidates. In one election, a node's slot holds a ballot, the newest accepted ballot and the corresponding
+choice:
 
-1. write a ballot higher than any seen; read all slots. A higher ballot of another node: begin again later. Else the
-   choice is that of the highest accepted ballot, or this node if there is none;
-2. write that ballot as accepted, with the choice; read all slots. No higher ballot: the choice is made, for ever.
+1. Write a ballot higher than any seen, then read all slots. If another node has a higher ballot, retry later. Otherwise
+the choice is that of the highest accepted ballot, or this node if there is none.
+2. Write the ballot as accepted, with the choice, then read all slots. If there is no higher ballot, the choice is
+final.
 
-Every reading of a contest is also a look at the owner. If its slot has moved, the contest ends without harm. So:
+Every read in an election also checks the owner's slot. If it has changed, the election is abandoned. Therefore:
 
-* at most one node is ever chosen for an epoch, however slow anybody is;
-* the chosen node writes its claim and reads all slots before it acts. If somebody contests a later epoch it does not
-  act; if nobody does yet, whoever begins later finds the claim, which is a movement. So an owner that renews and a
-  challenger cannot both go on;
-* the hold of the owner before is over when the chosen node begins to act, so what it has granted ends a lease later.
+* At most one node is ever elected for an epoch, however slow any node is.
+* The elected node writes its claim and reads all slots before it acts. If an election for a later epoch has begun, it
+  does not act. Otherwise any later candidate sees the claim as a change. So a renewing owner and a challenger cannot
+  both continue.
+* The previous owner's disk lease has expired when the elected node starts acting, so the leases that it granted end one
+  lease later.
 
-With persistent reservations the new owner also preempts the key of the one before, whose late writes the device then
-refuses. Without, they meet only areas that are not in use (:mod:`clussvc.quorum.disk.layout`), and what is written
-after the hold has ended is acknowledged to nobody.
+With persistent reservations, the new owner also preempts the previous owner's key, so the device rejects its late
+writes. Without them, late writes only reach unused areas (:mod:`clussvc.quorum.disk.layout`), and nothing written after
+the disk lease has expired is acknowledged.
 
-**Better connected nodes.** A node that is cut off from the owner, but sees its slot move, says in its own slot that it
-*wants* the disk, and how many networks of clients work on it. An owner without any gives way to one that has some
-(MSCS 2003; in 2000 the owner always won). A challenger without any waits longer, so that others are first.
+**Better connected nodes.** A node that cannot reach the owner but sees its slot change records in its own slot that it
+*wants* the disk, and how many of its client networks work. An owner with none yields to a node that has some (as in
+MSCS 2003; in 2000 the owner always won). A challenger with none waits longer, so that others go first.
 """
 
 from __future__ import annotations
@@ -40,26 +43,26 @@ from clussvc.model.quorum import NODE_NUMBER_MAX
 from clussvc.quorum.disk.layout import PAIRS, LogLocation, NodeSlot
 
 HANDICAP_LEASES = 1
-"""So many holds more a node without any network of clients waits before it contests."""
+"""Extra disk leases that a node without working client networks waits before it starts an election."""
 
 Slots = Mapping[NodeId, NodeSlot]
 
 
 def owner_of(slots: Slots) -> NodeSlot | None:
-    """Who has acted as owner last, whether it still holds the disk or not."""
+    """Return the slot of the most recent owner, whether or not it still holds the disk."""
     return max((slot for slot in slots.values() if slot.epoch), key=lambda slot: slot.epoch, default=None)
 
 
 def log_of(slots: Slots) -> LogLocation | None:
-    """Where the log is; None on a disk that was never owned."""
+    """Return the location of the log, or None if the disk has never had an owner."""
     return max((slot.log for slot in slots.values() if slot.log), key=lambda log: log.epoch, default=None)
 
 
 def pair_for(slots: Slots) -> int:
-    """The pair of areas for the next owner: not the one that the log is in, and of the others the one that has not been
-    claimed for longest. An owner that was overtaken while it wrote its image may have a write on its way.
+    """Choose the pair of areas for the next owner: the least recently claimed one that does not hold the log.
 
-    A slot shows only the last claim of its node, so an old claim or none proves nothing: then the pairs take turns.
+    An owner that was overtaken while writing its snapshot may still have a write in flight. A slot shows only its
+    node's last claim, so an old or missing claim proves nothing. In that case the pairs are used in rotation.
     """
     log = log_of(slots)
     claimed = {pair: 0 for pair in range(PAIRS) if log is None or pair != log.area // 2}
@@ -71,35 +74,35 @@ def pair_for(slots: Slots) -> int:
 
 
 def next_epoch(slots: Slots, *, given_up: int = 0) -> int:
-    """The epoch that is decided next. ``given_up``: the choice for it was made, and the chosen node never came."""
+    """Return the epoch of the next election. ``given_up`` is an epoch whose elected node never claimed the disk."""
     owned = max((slot.epoch for slot in slots.values()), default=0)
     contested = max((slot.contested for slot in slots.values()), default=0)
     return max(owned + 1, contested, given_up + 1)
 
 
 def overtaken(slots: Slots, me: NodeId, epoch: int) -> bool:
-    """Whether another node takes part in the contest for a later epoch, or has won one."""
+    """Return whether another node is a candidate for, or has won, a later epoch."""
     return any(max(slot.contested, slot.epoch) > epoch for slot in slots.values() if slot.node != me)
 
 
 def claimed_twice(slots: Slots, me: NodeId, epoch: int) -> bool:
-    """Whether another node has claimed the same epoch, which is possible only on a disk that was rolled back."""
+    """Return whether another node has claimed the same epoch, which is possible only on a disk that was rolled back."""
     return any(slot.epoch == epoch for slot in slots.values() if slot.node != me)
 
 
 def next_ballot(slots: Slots, me: NodeId, epoch: int) -> int:
-    """A ballot that is higher than all that are known and that no other node uses."""
+    """Return a ballot that is higher than all known ones and unique to this node."""
     highest = max((slot.ballot for slot in slots.values() if slot.contested == epoch), default=0)
     return (highest // (NODE_NUMBER_MAX + 1) + 1) * (NODE_NUMBER_MAX + 1) + me
 
 
 def outvoted(slots: Slots, me: NodeId, epoch: int, ballot: int) -> bool:
-    """Whether another node has begun with a higher ballot for this epoch."""
+    """Return whether another node has a higher ballot for this epoch."""
     return any(slot.contested == epoch and slot.ballot > ballot for slot in slots.values() if slot.node != me)
 
 
 def choice_of(slots: Slots, me: NodeId, epoch: int) -> NodeId:
-    """Whom to propose: the choice that may have been made already, else the node itself."""
+    """Return the node to propose: the choice that may already be final, otherwise this node."""
     accepted = max(
         (slot for slot in slots.values() if slot.contested == epoch and slot.accepted),
         key=lambda slot: slot.accepted,
@@ -109,7 +112,7 @@ def choice_of(slots: Slots, me: NodeId, epoch: int) -> NodeId:
 
 
 def better_connected_node(slots: Slots, before: Slots, me: NodeId) -> NodeId | None:
-    """The best connected node that wants the disk, with networks of clients, and is alive; for an owner without any."""
+    """Return the live node with the most client networks that wants the disk. An owner without any yields to it."""
     wanting = [
         slot
         for slot in slots.values()
@@ -123,25 +126,25 @@ def better_connected_node(slots: Slots, before: Slots, me: NodeId) -> NodeId | N
 
 @dataclass(slots=True)
 class OwnerWatch:
-    """For how long the owner's slot has stood still, on this node's clock."""
+    """Measures how long the owner's slot has been unchanged, on this node's clock."""
 
     me: NodeId
     own_hold_ms: int
     drift_ppm: int
     owner: NodeSlot | None = None
     since_ms: int = -1
-    """When the first reading ended that showed the owner's slot as it is; -1: nothing was read yet."""
+    """End of the first read that showed the owner's slot in its current state; -1 before the first read."""
     given_up: int = 0
-    """An epoch for which another node was chosen that did not come to act."""
+    """An epoch whose elected node never claimed the disk."""
     _signature: tuple[object, ...] = (None,)
     _chosen: tuple[int, int] | None = None
 
     def observe(self, slots: Slots, now_ms: int) -> bool:
-        """Take in a reading that ended now; says whether the owner is another one, or has moved."""
+        """Record a read that has just finished. Return whether the owner or its slot has changed."""
         owner = owner_of(slots)
         signature: tuple[object, ...] = (owner.node, owner.epoch) if owner else ()
         if owner is not None and owner.node != self.me:
-            # Who holds nothing any more, and who watches, writes its slot as well when it wants the disk.
+            # A former owner also writes its slot when it wants the disk, so the counter matters only while it holds it.
             signature += (owner.held, owner.boot, owner.counter) if owner.held else (owner.held,)
         moved = signature != self._signature
         self.owner = owner
@@ -152,25 +155,29 @@ class OwnerWatch:
         return moved
 
     def chosen(self, epoch: int, now_ms: int) -> None:
-        """Another node was chosen for that epoch; it may come to act for a while."""
+        """Record that another node was elected for ``epoch``, and give it time to claim the disk."""
         if self._chosen is None or self._chosen[0] != epoch:
             self._chosen = epoch, now_ms
 
     @property
     def lease_wait_ms(self) -> int:
-        """After so long without a new counter the owner's hold is over, drift of the clocks allowed for."""
+        """Time without a new counter after which the owner's disk lease has expired, allowing for clock drift."""
         hold_ms = self.owner.hold_ms if self.owner is not None and self.owner.held else self.own_hold_ms
         return hold_ms + 1 + hold_ms * self.drift_ppm // 1_000_000
 
     def over_ms(self) -> int:
-        """When the owner's hold is over for certain if nothing moves; it gave nothing away after that."""
+        """Return when the owner's disk lease has certainly expired if its slot stays unchanged. It grants nothing
+        later.
+        """
         assert self.since_ms >= 0, "nothing was read yet"
         if self.owner is None or not self.owner.held:
             return self.since_ms
         return self.since_ms + self.lease_wait_ms
 
     def may_start_election(self, now_ms: int, *, client_networks: int) -> bool:
-        """Whether the next epoch may be contested now; raises ``given_up`` when a chosen node has not come."""
+        """Return whether an election may start now. Advances ``given_up`` if an elected node has not claimed
+        the disk.
+        """
         if self.since_ms < 0:
             return False
         handicap_ms = 0 if client_networks else HANDICAP_LEASES * self.lease_wait_ms

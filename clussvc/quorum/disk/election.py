@@ -1,6 +1,6 @@
-"""Watching the owner of the quorum disk, and the contest for the next ownership when it seems to be gone.
+"""Quorum disk election: polls the owner's slot, and elects a new owner when it stops changing.
 
-The rules are those of :mod:`clussvc.quorum.disk.arbitration`; here is the order in which a node reads and writes.
+The rules are in :mod:`clussvc.quorum.disk.arbitration`. This module orders the reads and writes.
 """
 
 from __future__ import annotations
@@ -28,18 +28,18 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Elected:
-    """This node may claim the disk."""
+    """Result of an election that this node has won. It may now claim the disk."""
 
     epoch: int
     slots: arbitration.Slots
     former: NodeSlot | None
-    """Who owned it before; None: nobody ever did."""
+    """The previous owner's slot; None if the disk has never had an owner."""
     former_over_ms: int
-    """From then on the one before acted as the owner no more."""
+    """When the previous owner's disk lease expired."""
 
 
 class DiskCandidate:
-    """A node that follows, or nobody to follow."""
+    """A node that does not own the disk and may stand for election."""
 
     def __init__(
         self,
@@ -65,22 +65,26 @@ class DiskCandidate:
         self._watch = OwnerWatch(node, context.timing.hold_ms, context.timing.drift_ppm)
         self.next_poll_ms = context.now_ms
         self._replaced_over_ms = 0
-        """When a hold has ended that its owner renewed on the disk before it was replaced."""
+        """When any disk lease that was renewed before the disk was replaced has expired."""
 
     def reset(self) -> None:
-        """This node has lost the disk: nothing that it has seen before counts."""
+        """Discard all observations, after this node has lost the disk."""
         timing = self._context.timing
         self._watch = OwnerWatch(self._node, timing.hold_ms, timing.drift_ppm, given_up=self._watch.given_up)
         self.next_poll_ms = max(self.next_poll_ms, self._context.now_ms + timing.poll_ms)
 
     def disk_replaced(self) -> None:
-        """Forget what was read, and wait for one hold: the slots of a copy do not show the hold that runs now."""
+        """Discard all observations and wait for one disk lease, because a copy of the disk does not show the current
+        one.
+        """
         lease_wait_ms = self._watch.lease_wait_ms
         self.reset()
         self._replaced_over_ms = self._context.now_ms + max(lease_wait_ms, self._watch.lease_wait_ms)
 
     def read_current(self, nodes: int = NODE_NUMBER_MAX) -> Generator[Request, bytes, arbitration.Slots]:
-        """Read the slots. Raises ClusterError(``quorum-stale``) if they lack a write that the owner reported before."""
+        """Read the slots. Raises ClusterError(``quorum-stale``) if they are missing a write that the owner has
+        reported.
+        """
         wrote = self._context.owner_wrote
         slots = yield from self._slots.read(max(nodes, wrote[0] if wrote else 0))
         if wrote is not None and not self._slots.reset_wanted and is_stale(slots, *wrote):
@@ -93,7 +97,7 @@ class DiskCandidate:
         return slots
 
     def poll(self) -> Generator[Request, bytes, Elected | None]:
-        """Look at the slots once; contest, or say what this node wants."""
+        """Read the slots once. Then run an election if allowed, or record that this node wants the disk."""
         self.next_poll_ms = self._context.now_ms + self._context.timing.poll_ms
         slots = yield from self.read_current()
         self._health.passed(has_owner=False)
@@ -135,12 +139,12 @@ class DiskCandidate:
         return Elected(epoch=epoch, slots=slots, former=self._watch.owner, former_over_ms=over_ms)
 
     def _check(self, slots: arbitration.Slots, epoch: int, ballot: int) -> None:
-        """Raises Withdrawn if this node must not go on."""
+        """Raise Withdrawn if this node must abandon the election."""
         moved = self._watch.observe(slots, self._context.now_ms)
         if moved or not self._context.election_wanted or arbitration.overtaken(slots, self._node, epoch):
             raise Withdrawn
         if arbitration.outvoted(slots, self._node, epoch, ballot):
-            # Two that always begin at the same time would always outvote each other.
+            # Back off randomly, or two candidates could outvote each other indefinitely.
             self.next_poll_ms = self._context.now_ms + self._rng.randint(1, 2 * self._context.timing.poll_ms)
             raise Withdrawn
 

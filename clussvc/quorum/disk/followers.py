@@ -1,4 +1,6 @@
-"""What the owner of the quorum disk sends to the other nodes: each entry in order, or an image to who lags too much."""
+"""Replication from the quorum disk's owner to the other nodes: entries in order, or a snapshot if a node lags
+too far.
+"""
 
 from __future__ import annotations
 
@@ -21,30 +23,31 @@ from clussvc.quorum.disk.owner_lease import OwnerLease
 from clussvc.quorum.disk.tasks import DiskContext, DiskOutbox
 
 WINDOW_ENTRIES = 2_000
-"""Entries sent to a node that has not confirmed them."""
+"""Maximum number of unacknowledged entries per node."""
 MESSAGE_BYTES_MAX = 1024 * 1024
-"""Of entries or image in one message, but for a single command that is longer."""
+"""Size limit for the entries or snapshot data in one message. A single command may exceed it."""
 ANNOUNCE_MS = 500
-"""How often the owner tells everybody that it is, if there is nothing else to say."""
+"""Interval between the owner's announcements."""
 AHEAD_MS = 4 * ANNOUNCE_MS
-"""An owner that meets a longer history within this time after its takeover stops, so that an administrator can choose.
-Later the cluster has gone on, and the other node is given this time to stop instead."""
+"""An owner that meets a node with a longer history within this time after taking over stops, so that an administrator
+can choose. Later the cluster has moved on, and the other node gets this much time to stop instead.
+"""
 
 
 @dataclass(slots=True)
 class _Follower:
-    """What the owner knows of another node that is connected."""
+    """The owner's state for one connected node."""
 
     confirmed: int = -1
-    """The last index it has said to have applied; -1: it has said nothing yet."""
+    """The last index that the node has acknowledged; -1 before its first acknowledgement."""
     sent: int = 0
     sent_ms: int = 0
     ahead_ms: int | None = None
-    """When it first reported entries that this log lacks."""
+    """When the node first reported entries that this log does not have."""
 
 
 class DiskFollowers:
-    """The nodes that this one is connected with, which follow it while it is the owner."""
+    """The connected nodes, to which this node replicates while it is the owner."""
 
     def __init__(self, context: DiskContext, lease: OwnerLease, applied_log: AppliedLog, out: DiskOutbox) -> None:
         self._context = context
@@ -54,36 +57,36 @@ class DiskFollowers:
         self._connected: dict[NodeId, _Follower] = {}
         self._began_ms = 0
         self.next_announce_ms = 0
-        """When the owner tells everybody that it is."""
+        """When the next announcement is due."""
 
     def __contains__(self, node: NodeId) -> bool:
         return node in self._connected
 
     def connect(self, node: NodeId) -> None:
-        """It can be reached, and has said nothing yet."""
+        """Add a newly connected node."""
         self._connected[node] = _Follower()
 
     def disconnect(self, node: NodeId) -> None:
-        """It cannot be reached any more."""
+        """Remove a disconnected node."""
         self._connected.pop(node, None)
 
     def begin(self) -> None:
-        """This node has become the owner, and knows nothing of the others."""
+        """Reset the progress of all nodes, because this node has just become the owner."""
         for follower in self._connected.values():
             follower.confirmed, follower.sent, follower.ahead_ms = -1, 0, None
         self.next_announce_ms = self._began_ms = self._context.now_ms
 
     def send(self, node: NodeId, message: LogMessage) -> None:
-        """To be sent; it may be lost."""
+        """Queue a message. Delivery is not guaranteed."""
         self._out.put(Send(node=node, message=message))
 
     def announce(self, node: NodeId) -> None:
-        """That this node is the owner, and how long its log is."""
+        """Send a node the owner's epoch, log index and slot counter."""
         self.send(node, OwnerAnnouncement(epoch=self._lease.epoch, index=self._applied.index))
         self.send(node, SlotWritten(epoch=self._lease.epoch, counter=self._lease.written))
 
     def serve(self) -> None:
-        """Send what the others lack, and speak when it is time."""
+        """Send missing entries to each node, and the announcement if it is due."""
         announce_due = self._context.now_ms >= self.next_announce_ms
         if announce_due:
             self.next_announce_ms = self._context.now_ms + ANNOUNCE_MS
@@ -94,13 +97,15 @@ class DiskFollowers:
                 self.announce(node)
 
     def send_last_entries(self) -> None:
-        """The log has ended: everybody who has said where it is has the rest from here."""
+        """Send the final entries of a retired log to every node whose position is known."""
         for node, follower in self._connected.items():
             if follower.confirmed >= 0:
                 self._send_entries(node, follower)
 
     def confirm(self, sender: NodeId, ack: Ack) -> None:
-        """Raises ClusterError(``quorum-damaged``) if another node has applied what this one's log lacks."""
+        """Record an acknowledgement. Raises ClusterError(``quorum-damaged``) if the node has entries missing from this
+        log.
+        """
         follower = self._connected.get(sender)
         if follower is None or ack.epoch != self._lease.epoch:
             return
@@ -109,16 +114,18 @@ class DiskFollowers:
             return
         now_ms = self._context.now_ms
         if follower.confirmed < 0 or (ack.index < follower.sent and now_ms - follower.sent_ms >= ANNOUNCE_MS):
-            # Nothing is known to be on its way: go on from where the node is.
+            # Nothing is known to be in flight, so resume from the node's position.
             follower.sent = ack.index
         if follower.confirmed < 0 and ack.index == self._applied.index:
-            # No entry follows that would bring the mark.
+            # No entry follows that would carry the mark.
             self._send_mark(sender, ack.index)
         follower.confirmed = ack.index
 
     def _refuse(self, node: NodeId, follower: _Follower, index: int) -> None:
-        """Tell a node that its history is not this log's. Nodes of earlier releases ignore that, so then this one
-        stops: the two must not both go on."""
+        """Notify a node that its history differs from this log.
+
+        Earlier releases ignore the notice. In that case this node stops, because the two must not both continue.
+        """
         now_ms = self._context.now_ms
         follower.confirmed = -1
         follower.ahead_ms = now_ms if follower.ahead_ms is None else follower.ahead_ms

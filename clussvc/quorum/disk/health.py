@@ -1,4 +1,4 @@
-"""Whether this node can use the quorum disk, as a status that changes only when the answer does."""
+"""Quorum disk health: whether this node can use the disk, reported only when that changes."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ from clussvc.quorum.disk.tasks import DiskOutbox
 CHECK_MS: Final = 2_000
 """How often a standby reads the slots, and how often the owner reads back the end of its log."""
 HUNG_MS: Final = 5_000
-"""A request without an answer after this time makes the disk count as unreachable."""
+"""Time without a reply after which the disk counts as unreachable."""
 
 STALE: Final = "quorum-stale"
-"""The code for a disk that lacks what its owner has written."""
+"""Error code for a disk that is missing what its owner has written."""
 _LOG_FAULTS: Final = frozenset({"quorum-damaged", "quorum-behind", "quorum-full"})
-"""Faults of the log on the disk. Reading the slots says nothing about them; only a working owner does."""
+"""Faults in the log on the disk. Reading the slots cannot clear them; only a working owner can."""
 
 
 class DiskHealth:
-    """Emits :class:`DiskSeen` for the first result and for every change."""
+    """Emits :class:`DiskChecked` for the first result and for every change."""
 
     def __init__(self, out: DiskOutbox, *, enabled: bool) -> None:
         """``enabled`` is false for a quorum that only its owner can open, where a standby has nothing to report."""

@@ -1,7 +1,7 @@
-"""What can be read of the log on a quorum disk, without writing anything: for looking at a damaged one.
+"""Read-only inspection of the log on a quorum disk, for examining a damaged one.
 
-Whoever takes the disk over refuses a damaged log as a whole (:mod:`clussvc.quorum.disk.log`). Here all is read that can
-be, up to the damage, which is named.
+A takeover refuses a damaged log entirely (:mod:`clussvc.quorum.disk.log`). This module reads everything up to the
+damage, and describes it.
 """
 
 from __future__ import annotations
@@ -22,37 +22,37 @@ from clussvc.quorum.disk.layout import (
 )
 
 READ_SECTORS = 256
-"""Read at once."""
+"""Sectors per read."""
 
 ReadSectors = Callable[[int, int], bytes]
-"""First sector and count; as QuorumDevice.read."""
+"""Takes the first sector and a count, like QuorumDevice.read."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DiskContents:
-    """What there is, as of one reading. An owner that is at work meanwhile may make it look damaged."""
+    """The readable contents of the disk. An owner that writes at the same time can make them look damaged."""
 
     owner: NodeId | None
-    """Who owned the disk last; None: nobody ever did, and there is no log."""
+    """The last owner; None if there never was one, in which case there is no log."""
     epoch: int = 0
     image_index: int = 0
     image: bytes = b""
-    """The state after entry ``image_index``; empty when it is damaged."""
+    """The snapshot after entry ``image_index``; empty if it is damaged."""
     commands: tuple[bytes, ...] = ()
-    """The entries that follow and can be read; without the image they cannot be applied."""
+    """The readable entries after the snapshot. They cannot be applied without it."""
     durable_index: int = 0
-    """The owner has said that so much is safe, at least."""
+    """A lower bound on the durable index, from the owner's slot."""
     damage: str = ""
-    """What cannot be read; empty when all of it can."""
+    """Description of the damage; empty if everything is readable."""
 
     @property
     def index(self) -> int:
-        """The last entry that can be read."""
+        """The index of the last readable entry."""
         return self.image_index + len(self.commands)
 
 
 def inspect_disk(read: ReadSectors, block: Superblock) -> DiskContents:
-    """Read slots, image and log. Whatever ``read`` raises passes through."""
+    """Read the slots, the snapshot and the log. Exceptions from ``read`` propagate."""
     slots = layout.decode_slots(_read(read, FIRST_SLOT_SECTOR, SLOT_SECTORS), block.disk)
     owner, location = arbitration.owner_of(slots), arbitration.log_of(slots)
     if owner is None or location is None:
@@ -77,7 +77,7 @@ def inspect_disk(read: ReadSectors, block: Superblock) -> DiskContents:
 
 
 def _entries(read: ReadSectors, start: int, capacity: int, location: LogLocation) -> tuple[list[bytes], str]:
-    """The entries up to the end of the log, or to the damage, which is named."""
+    """Return the entries up to the end of the log or the first damage, and a description of that damage."""
     commands: list[bytes] = []
     position, data = 0, b""
     while True:

@@ -1,28 +1,30 @@
-"""The quorum disk as bytes: superblock, node slots, areas of image and log.
+"""On-disk format of the quorum disk: superblock, node slots, and areas for snapshot and log.
 
-```
-  sector 0          superblock: whose disk this is, and its geometry; written once, and again when the disk is left
-  sectors 1..508    a slot for each of 127 nodes, in four copies, written by that node alone
-  sectors 512..     eight areas, each with an image of the configuration and the log that follows it
-```
+Layout::
 
-**Slots.** A node writes its slot into one of its four sectors, not into the one with its newest words; the newest copy
-counts. A write that was answered with an error, or whose process is gone, may still take effect later. So a sector that
-such a write went to is left alone for :data:`GHOST_MS`, or an old word could take the place of a newer one. And a node
-that was started anew writes nothing before :data:`LAST_WORDS_MS` have passed.
+    sector 0          superblock: cluster and geometry; written once, and again when the cluster leaves the disk
+    sectors 1..508    one slot for each of 127 nodes, in four copies, written only by that node
+    sectors 512..     eight areas, each with a snapshot of the configuration and the log that follows it
 
-A sector has 4096 bytes and a checksum, and is the unit that a device writes whole or not at all; every sector can be
-read without any other. There is no record that two nodes write: who owns the disk, and where the log is, follows from
-the slots (:mod:`clussvc.quorum.disk.arbitration`). An owner writes two areas alone, a *pair* that it names in its slot
-when it claims the disk; the next owner chooses another one. So a write of an earlier owner that arrives late, from a
-device without reservations, meets nothing that is in use.
+A sector has 4096 bytes and a checksum. The device writes it atomically, and it can be decoded without any other sector.
+The format calls a snapshot an *image*.
 
-**Log.** A batch of entries takes whole sectors, and no sector is written a second time with other content; so a write
-that is torn or lost can only harm the batch it belongs to, which nobody was told of. Each sector names the
-preparation of the disk, the epoch, the generation of the area and its own position, so what an earlier life of the area
-or of the disk has left is never taken for news.
-Reading ends at the first sector that is not the next one. That is the end of the log, unless the owner has said in its
-slot that there is more, or a later batch stands behind: then acknowledged entries are damaged, and nobody may go on.
+**Slots.** A node writes its slot to one of its four sectors, never over the newest copy, and readers use the newest. A
+write that failed, or whose process has exited, may still take effect later and replace newer content. Such a sector is
+therefore not reused for :data:`LATE_WRITE_MS`, and a restarted node writes nothing for :data:`PREVIOUS_BOOT_WRITE_MS`.
+
+No record is written by two nodes. The owner and the location of the log follow from the slots
+(:mod:`clussvc.quorum.disk.arbitration`). An owner writes only the *pair* of areas that it names in its claim, and the
+next owner chooses another pair. On a device without reservations, a late write from an earlier owner therefore hits
+nothing that is in use.
+
+**Log.** A batch of entries occupies whole sectors, and no sector is rewritten with different content. A torn or lost
+write can only damage its own batch, which has not been acknowledged. Each sector names the disk id, the epoch, the
+area's generation and its own position, so stale data is never mistaken for a new entry.
+
+Reading stops at the first sector that is not the expected one. That is the end of the log, unless the owner's slot
+records a longer log or a later batch follows. In those cases acknowledged entries are damaged, and no node may
+continue.
 """
 
 from __future__ import annotations
@@ -38,21 +40,21 @@ from clussvc.model.quorum import AREAS, AREAS_FROM_SECTOR, NODE_NUMBER_MAX, SECT
 
 SECTOR_BYTES = SECTOR_KB * 1024
 CHUNK_SECTORS = 256
-"""Images and logs are read and written in pieces of 1 MiB, so that the owner's renewal need not wait for long."""
+"""Snapshots and logs are transferred in chunks of 1 MiB, so that lease renewal never waits long."""
 FIRST_SLOT_SECTOR = 1
 SLOT_COPIES = 4
 SLOT_SECTORS = NODE_NUMBER_MAX * SLOT_COPIES
 FIRST_AREA_SECTOR = AREAS_FROM_SECTOR
 LATE_WRITE_MS = 30_000
-"""After so long a write that was not answered has taken effect, or never will; SCSI gives commands up after 30 s."""
+"""Time after which an unanswered write has either taken effect or never will. SCSI aborts commands after 30 s."""
 PREVIOUS_BOOT_WRITE_MS = 5_000
-"""After so long what a process or a machine that is gone has begun to write has taken effect, or never will."""
+"""Time after which a write from a dead process or machine has either taken effect or never will."""
 PAIRS = AREAS // 2
 DISK_BYTES_MIN = 50 * 1024 * 1024
-"""MSCS: the quorum disk has to be larger than 50 MB."""
+"""As in MSCS, the quorum disk must be larger than 50 MB."""
 SNAPSHOT_BYTES_MAX = 256 * 1024 * 1024
 BATCH_BYTES_MAX = 1024 * 1024
-"""Entries of one batch, their lengths included; a single command is shorter."""
+"""Size limit for the entries of one batch, including their length fields. A single command is smaller."""
 
 _SUPERBLOCK = struct.Struct("<8sII36s64sQQQQQ")
 _SLOT = struct.Struct("<8sIHHQQQQQHQHHIQQ")
@@ -62,36 +64,37 @@ _ENTRY = struct.Struct("<I")
 _FIRST = struct.Struct("<Q")
 _SUPERBLOCK_MAGIC, _SLOT_MAGIC, _SECTOR_MAGIC = b"CLQDISK\x01", b"CLQSLOT\x01", b"CLQL"
 _LEFT_MAGIC = b"CLQLEFT\x01"
-"""In place of the superblock's: a release that does not know it takes the disk for a strange one."""
+"""Replaces the superblock's magic on a disk that was left. Releases that do not know it treat the disk as foreign."""
 _PAYLOAD = SECTOR_BYTES - _SECTOR.size
 
 BATCH_SECTORS_MAX = -(-(BATCH_BYTES_MAX + _FIRST.size) // _PAYLOAD)
 
 
 class LogDamaged(Exception):
-    """Entries that were acknowledged cannot be read any more."""
+    """Acknowledged entries are no longer readable."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Superblock:
-    """Whose disk this is."""
+    """The first sector, which identifies the disk and its cluster."""
 
     cluster: str
-    """The identifier of the cluster."""
+    """The cluster id."""
     cluster_name: str
     disk: int
-    """A number drawn when the disk was prepared; another preparation draws another one."""
+    """The disk id, drawn at random each time the disk is initialized."""
     sectors: int
-    """How much of the device is used."""
+    """The number of sectors in use."""
     prepared_ms: int
-    """Wall clock, for people."""
+    """Wall-clock time, for display only."""
     base_index: int = 0
-    """Who begins the log on the empty disk must have applied so much of the log before it."""
+    """The index of the previous log that a node must have applied to start the log on the empty disk."""
     generation: int = 0
-    """For which of the cluster's quorums it was prepared."""
+    """The quorum generation for which the disk was initialized."""
     left: bool = False
-    """The cluster has another quorum now. Its log can still be read, by nodes that do not know yet; whoever wants the
-    disk for something else may have it."""
+    """Whether the cluster has switched to another quorum. Nodes that missed the switch can still read the log, and the
+    disk may be reused.
+    """
 
     @property
     def area_sectors(self) -> int:
@@ -101,23 +104,23 @@ class Superblock:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogLocation:
-    """Where an image and the log behind it are."""
+    """Location of a snapshot and the log that follows it."""
 
     disk: int
-    """The number of the superblock."""
+    """The disk id from the superblock."""
     epoch: int
-    """The ownership under which it was written."""
+    """The ownership epoch in which it was written."""
     generation: int
-    """Raised with every image of the epoch."""
+    """Incremented with every snapshot within the epoch."""
     area: int
     image_bytes: int
     image_crc: int
     image_index: int
-    """The log index that the image contains."""
+    """The log index of the snapshot."""
     tail: int = 0
-    """So many sectors of the log were durable when this was written, at least."""
+    """A lower bound on the number of durable log sectors when this was written."""
     tail_index: int = 0
-    """The index of the last entry in them."""
+    """The index of the last entry in those sectors."""
 
     @property
     def log_start(self) -> int:
@@ -127,37 +130,37 @@ class LogLocation:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeSlot:
-    """What one node says on the disk; :mod:`clussvc.quorum.disk.arbitration` explains the fields of the contest."""
+    """One node's record on the disk. :mod:`clussvc.quorum.disk.arbitration` explains the election fields."""
 
     node: NodeId
     boot: int = 0
     counter: int = 0
-    """Raised with every writing."""
+    """Incremented with every write."""
     contested: int = 0
-    """The epoch for which this node takes part in a contest, or did last."""
+    """The epoch of the node's current or last election."""
     ballot: int = 0
     accepted: int = 0
     choice: NodeId | None = None
     epoch: int = 0
-    """The last epoch as whose owner this node has acted; 0: none."""
+    """The last epoch in which the node was the owner; 0 if it never was."""
     held: bool = False
-    """It has not given that ownership back."""
+    """Whether the node has not yet released that ownership."""
     hold_ms: int = 0
-    """For how long this writing lets it act as the owner."""
+    """The length of the disk lease that this write gives."""
     pair: int = 0
-    """Which areas it writes as the owner."""
+    """The pair of areas that the node writes as owner."""
     wants: bool = False
-    """The node cannot hear the owner and would take over."""
+    """Whether the node cannot reach the owner and would take over."""
     client_networks: int = 0
-    """How many networks of clients work on this node; 65535 at most."""
+    """Number of client networks that work on the node, at most 65535."""
     key: int = 0
-    """Its key of persistent reservations; 0: it uses none."""
+    """The node's persistent reservation key; 0 if it uses none."""
     log: LogLocation | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogBatch:
-    """Entries that were written, and become durable, together."""
+    """Entries that are written and become durable together."""
 
     first_index: int
     commands: tuple[bytes, ...]
@@ -168,9 +171,9 @@ class LogBatch:
 
 
 def used_sectors(device_sectors: int) -> int:
-    """How much of a device is used: areas never need to be longer than the largest image and the largest log.
+    """Return how many sectors of a device to use. No area needs more than the largest snapshot plus the largest log.
 
-    Raises ClusterError(``device-unsuitable``) when the device is too small.
+    Raises ClusterError(``device-unsuitable``) if the device is too small.
     """
     if device_sectors * SECTOR_BYTES < DISK_BYTES_MIN:
         raise ClusterError(
@@ -183,7 +186,7 @@ def used_sectors(device_sectors: int) -> int:
 
 
 def encode_superblock(block: Superblock) -> bytes:
-    """One sector."""
+    """Encode the superblock as one sector."""
     body = _SUPERBLOCK.pack(
         _LEFT_MAGIC if block.left else _SUPERBLOCK_MAGIC,
         0,
@@ -200,9 +203,9 @@ def encode_superblock(block: Superblock) -> bytes:
 
 
 def decode_superblock(sector: bytes) -> Superblock | None:
-    """What the first sector says; None when it is no superblock of a quorum disk.
+    """Decode the first sector. Return None if it is not a quorum disk superblock.
 
-    Raises ClusterError(``quorum-damaged``) when it is one, but damaged.
+    Raises ClusterError(``quorum-damaged``) if its checksum is wrong.
     """
     magic, _, _, cluster, name, disk, sectors, prepared_ms, base_index, generation = _SUPERBLOCK.unpack_from(sector)
     if magic not in (_SUPERBLOCK_MAGIC, _LEFT_MAGIC):
@@ -225,14 +228,14 @@ def decode_superblock(sector: bytes) -> Superblock | None:
 
 
 def slot_sector(node: NodeId, copy: int) -> int:
-    """Where a copy of a node's slot is."""
+    """Return the sector that holds one copy of a node's slot."""
     assert 1 <= node <= NODE_NUMBER_MAX, node
     assert 0 <= copy < SLOT_COPIES, copy
     return FIRST_SLOT_SECTOR + (node - 1) * SLOT_COPIES + copy
 
 
 def encode_slot(slot: NodeSlot, disk: int) -> bytes:
-    """One sector; ``disk`` is the number of the superblock."""
+    """Encode a slot as one sector. ``disk`` is the disk id from the superblock."""
     flags = slot.held | slot.wants << 1 | (slot.log is not None) << 2
     body = _SLOT.pack(
         _SLOT_MAGIC,
@@ -268,7 +271,7 @@ def encode_slot(slot: NodeSlot, disk: int) -> bytes:
 
 
 def decode_slot(sector: bytes, node: NodeId, disk: int) -> NodeSlot | None:
-    """What a node says; None for a slot that was never written, belongs to an earlier preparation, or is torn."""
+    """Decode a slot. Return None if it was never written, is torn, or has another disk id."""
     (magic, _, stored, flags, of_disk, *numbers) = _SLOT.unpack_from(sector)
     if magic != _SLOT_MAGIC or not _checksum_matches(sector, 8) or stored != node or of_disk != disk:
         return None
@@ -298,7 +301,7 @@ def decode_slot(sector: bytes, node: NodeId, disk: int) -> NodeSlot | None:
 
 
 def decode_copies(data: bytes, node: NodeId, disk: int) -> list[NodeSlot | None]:
-    """All copies of one slot, in sectors that were read from the first slot on."""
+    """Decode all copies of one node's slot. ``data`` starts at the first slot sector."""
     begin = (node - 1) * SLOT_COPIES * SECTOR_BYTES
     offsets = range(begin, begin + SLOT_COPIES * SECTOR_BYTES, SECTOR_BYTES)
     return [
@@ -308,7 +311,7 @@ def decode_copies(data: bytes, node: NodeId, disk: int) -> list[NodeSlot | None]
 
 
 def newest_copy(copies: Sequence[NodeSlot | None]) -> int | None:
-    """The number of the copy with the node's newest words; None if it has said nothing yet."""
+    """Return the position of the newest copy, or None if the node has never written its slot."""
     stored = [number for number, slot in enumerate(copies) if slot is not None]
     return max(stored, key=lambda number: _age(copies[number]), default=None)
 
@@ -319,7 +322,7 @@ def _age(slot: NodeSlot | None) -> tuple[int, int]:
 
 
 def decode_slots(data: bytes, disk: int) -> dict[NodeId, NodeSlot]:
-    """The slots in sectors that were read from the first one on."""
+    """Decode the newest slot of each node. ``data`` starts at the first slot sector."""
     found = {}
     for number in range(1, len(data) // (SLOT_COPIES * SECTOR_BYTES) + 1):
         copies = decode_copies(data, NodeId(number), disk)
@@ -333,12 +336,12 @@ def decode_slots(data: bytes, disk: int) -> dict[NodeId, NodeSlot]:
 
 
 def area_start(block: Superblock, area: int) -> int:
-    """The first sector of an area."""
+    """Return the first sector of an area."""
     return FIRST_AREA_SECTOR + area * block.area_sectors
 
 
 def encode_batch(location: LogLocation, position: int, first_index: int, commands: Sequence[bytes]) -> bytes:
-    """Whole sectors for entries ``first_index``, ``first_index + 1``, …, to be written from there on in the log."""
+    """Encode the entries from ``first_index`` on as whole sectors, to be written at ``position`` in the log."""
     payload = _FIRST.pack(first_index) + b"".join(_ENTRY.pack(len(each)) + each for each in commands)
     assert commands
     assert len(payload) <= BATCH_BYTES_MAX + _FIRST.size, len(payload)
@@ -355,18 +358,20 @@ def encode_batch(location: LogLocation, position: int, first_index: int, command
 
 
 def batch_bytes(commands: Sequence[bytes]) -> int:
-    """How many bytes of BATCH_BYTES_MAX these commands take."""
+    """Return how many bytes these commands count towards BATCH_BYTES_MAX."""
     return sum(_ENTRY.size + len(each) for each in commands)
 
 
 def batch_sectors(commands: Sequence[bytes]) -> int:
-    """How many sectors a batch of these commands takes."""
+    """Return the number of sectors in a batch of these commands."""
     return -(-(_FIRST.size + batch_bytes(commands)) // _PAYLOAD)
 
 
 def _log_sector(sector: bytes, location: LogLocation, position: int) -> tuple[int, int, bytes] | None:
-    """Start of its batch, length of the batch in sectors, and content of a log sector; None if it is not the one that
-    belongs there."""
+    """Decode a log sector into its batch's start, the batch's length in sectors, and its content.
+
+    Return None if it is not the sector that belongs at ``position``.
+    """
     magic, _, disk, epoch, generation, stored, start, count, length = _SECTOR.unpack_from(sector)
     wanted = _SECTOR_MAGIC, location.disk, location.epoch, location.generation, position
     fits = (magic, disk, epoch, generation, stored) == wanted
@@ -376,9 +381,9 @@ def _log_sector(sector: bytes, location: LogLocation, position: int) -> tuple[in
 
 
 def decode_batch(data: bytes, location: LogLocation, position: int) -> LogBatch | int | None:
-    """The batch that begins at ``position``, where ``data`` begins.
+    """Decode the batch at ``position``, where ``data`` starts.
 
-    A number says that so many sectors are needed to tell; None: no whole batch begins there.
+    Return the number of sectors needed if ``data`` is too short, or None if no complete batch starts there.
     """
     if len(data) < SECTOR_BYTES:
         return 1
@@ -405,10 +410,9 @@ def decode_batch(data: bytes, location: LogLocation, position: int) -> LogBatch 
 
 
 def check_end(data: bytes, location: LogLocation, position: int) -> None:
-    """The log seems to end at ``position``, from where ``data`` was read (BATCH_SECTORS_MAX + 1 sectors, or all that is
-    left of the area).
+    """Verify that the log ends at ``position``. Raises LogDamaged if there is evidence that more was acknowledged.
 
-    Raises LogDamaged when it can be told that more was acknowledged.
+    ``data`` starts there and has BATCH_SECTORS_MAX + 1 sectors, or the rest of the area.
     """
     if position < location.tail:
         raise LogDamaged(f"sector {position} of the log cannot be read, and {location.tail} were durable")
@@ -419,12 +423,12 @@ def check_end(data: bytes, location: LogLocation, position: int) -> None:
 
 
 def crc(data: bytes) -> int:
-    """The checksum used on the disk (CRC-32 of ISO 3309)."""
+    """Return the checksum used on the disk (CRC-32 of ISO 3309)."""
     return zlib.crc32(data)
 
 
 def _with_checksum(body: bytes, crc_at: int) -> bytes:
-    """A whole sector with its checksum, which is computed with zeros in its place."""
+    """Pad ``body`` to a sector and insert the checksum, which is computed with its own field zeroed."""
     assert len(body) <= SECTOR_BYTES
     sector = bytearray(body.ljust(SECTOR_BYTES, b"\0"))
     sector[crc_at : crc_at + 4] = zlib.crc32(sector).to_bytes(4, "little")

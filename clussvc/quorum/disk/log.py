@@ -1,21 +1,24 @@
-"""The log on a quorum disk: one node's part, without a device, a clock or a socket.
+"""The replicated log on a quorum disk: one node's state machine, with no device, clock or socket.
 
-What the device answers, what other nodes say and the time go in; what is to be done comes out of
-:meth:`QuorumDiskLog.take`. Here the parts are put together: ``tasks`` says which request the device is given next,
-``slots`` and ``reservation`` are this node's place on the disk, ``contest`` and ``office`` win the ownership and keep
-it, ``reading`` and ``writing`` are the log there, ``followers`` and ``following`` are the two ends of what the owner
-and the others say to each other.
+The inputs are device replies, messages from other nodes and the time. :meth:`QuorumDiskLog.take` returns the resulting
+actions. This module connects the parts:
+
+* ``tasks`` schedules device requests.
+* ``slots`` and ``reservation`` manage this node's records on the disk.
+* ``election`` and ``owner`` win and keep ownership.
+* ``reader`` and ``writer`` access the log on the disk.
+* ``followers`` and ``owner_tracker`` are the sending and receiving ends of replication.
 
 Invariants:
 
-* an entry is applied, answered and sent to others only after the device has said that it is durable, and only while the
-  owner's hold runs at that moment. What was written and is not answered so may or may not come to be: it is unknown;
-* a hold is counted from the moment at which the request to write the slot was given away, and it counts only when a
-  reading begun after that writing has shown no contest for a later epoch;
-* the log goes on only where it was read to its end: a damaged one is never taken over;
-* the log has a last entry when the cluster changes to another quorum: whoever has applied it *retires* (owns, grants,
-  appends, applies and contests no more); if it held the disk it gives it free (docs/decisions/change-of-quorum.md);
-* every node applies every entry, in order, without gaps, and only on top of the same history. A node whose history
+* An entry is applied, acknowledged and replicated only after the device has reported it durable, and only if the disk
+  lease is valid at that moment. The outcome of any other written entry is unknown.
+* A disk lease starts when the slot write is issued. It counts only after a later read has shown no election for a later
+  epoch.
+* A log is continued only after it has been read to its end. A damaged log is never taken over.
+* A switch to another quorum is the log's last entry. A node that has applied it *retires*: it no longer owns, grants,
+  appends, applies or stands for election, and it releases the disk (docs/decisions/change-of-quorum.md).
+* Every node applies every entry in order, without gaps, and only on top of the same history. A node whose history
   differs from the owner's, or that meets a second owner, raises Diverged (docs/decisions/quorum-disk.md).
 """
 
@@ -57,11 +60,11 @@ if TYPE_CHECKING:
     import random
 
 FORWARDED_MS = 10_000
-"""How long the command of another node may wait for the disk."""
+"""How long a command forwarded by another node may wait for the disk."""
 
 
 class QuorumDiskLog:
-    """See the module. Not thread-safe: one thread owns it. ``now_ms`` never goes back."""
+    """One node's quorum disk log. Not thread-safe. ``now_ms`` must never decrease."""
 
     def __init__(
         self,
@@ -80,10 +83,13 @@ class QuorumDiskLog:
         reset_log: bool = False,
         standby_reads: bool = True,
     ) -> None:
-        """``key``: of persistent reservations; 0 when the device has none. ``index``: what ``state`` holds already.
-        ``born_ms``: when the node was started, if that was before now: it changes to this disk while it runs.
-        ``reset_log``: if the log turns out to be damaged, go on with ``state``.
-        ``standby_reads``: whether a node can read the disk while another one owns it."""
+        """Create the log.
+
+        ``key`` is the persistent reservation key, or 0 if the device has no reservations. ``index`` is the last entry
+        in ``state``. ``born_ms`` is the start time of a service that switches to this disk while running. With
+        ``reset_log``, a damaged log is replaced by ``state``. ``standby_reads`` is whether a node can read the disk
+        while another node owns it.
+        """
         assert 1 <= node <= NODE_NUMBER_MAX
         self._node = node
         self._boot = boot
@@ -112,24 +118,23 @@ class QuorumDiskLog:
             rng=rng,
         )
 
-    # --- what goes in -----------------------------------------------------------------------------------------------
+    # --- inputs -------------------------------------------------------------------------------------------------------
 
     def answered(self, answer: bytes | DiskFailed, *, now_ms: int) -> None:
-        """What the device says to the request under way; empty for everything but a read."""
+        """Handle the device's reply to the outstanding request. The reply is empty except for a read."""
         self._advance_clock(now_ms)
         self._owner.answered(answer)
         self._pump()
 
     def tick(self, *, now_ms: int) -> None:
-        """Time has passed, and everything that has arrived was taken in."""
+        """Advance the time. Call this after all pending input has been delivered."""
         self._advance_clock(now_ms)
         if self._tracker.leader not in (None, self._node) and self._tracker.timed_out:
             self._tracker.forget_owner()
         self._pump()
 
     def contest(self, *, wanted: bool, client_networks: int, now_ms: int) -> None:
-        """Whether this node is to look after the disk, since it does not hear the owner, and to take it if it can;
-        and how many networks of clients work here."""
+        """Set whether to poll the disk and take it over if possible, and how many client networks work here."""
         self._advance_clock(now_ms)
         if wanted and not self._context.election_wanted:
             self._owner.poll_now()
@@ -137,25 +142,25 @@ class QuorumDiskLog:
         self._pump()
 
     def give_back(self, *, now_ms: int) -> None:
-        """This node holds nothing and grants nothing any more: let another one have the disk."""
+        """Release the disk. The caller must run no resources and grant no more leases."""
         self._advance_clock(now_ms)
         self._owner.give_back()
         self._pump()
 
     def set_log_bytes(self, log_bytes_max: int, *, now_ms: int) -> None:
-        """Let the log grow so far from now on before an image replaces it."""
+        """Set the size at which the log is compacted into a snapshot."""
         self._advance_clock(now_ms)
         self._owner.writer.limit(log_bytes_max)
         self._pump()
 
     def set_timing(self, timing: DiskTiming, *, now_ms: int) -> None:
-        """Use other timings from now on; a hold that runs keeps its end."""
+        """Switch to another timing. The current disk lease keeps its expiry time."""
         self._advance_clock(now_ms)
         self._context.timing = timing
         self._pump()
 
     def propose(self, command: bytes, *, timeout_ms: int, done: CommandCallback, now_ms: int) -> None:
-        """Have a command appended; ``done`` is told what became of it."""
+        """Propose a command. ``done`` is called with the result."""
         self._advance_clock(now_ms)
         leader = self._tracker.leader
         waiting = PendingCommand(command=command, done=done, deadline_ms=now_ms + timeout_ms)
@@ -175,7 +180,7 @@ class QuorumDiskLog:
         self._pump()
 
     def peer_connected(self, node: NodeId, *, now_ms: int) -> None:
-        """Another node can be reached."""
+        """Record that a connection to another node is open."""
         self._advance_clock(now_ms)
         if self._applied.retired:
             return
@@ -185,7 +190,7 @@ class QuorumDiskLog:
         self._pump()
 
     def peer_disconnected(self, node: NodeId, *, now_ms: int) -> None:
-        """Another node cannot be reached any more."""
+        """Record that the connection to another node has closed."""
         self._advance_clock(now_ms)
         self._followers.disconnect(node)
         if node == self._tracker.leader:
@@ -193,7 +198,7 @@ class QuorumDiskLog:
         self._pump()
 
     def received(self, sender: NodeId, message: LogMessage, *, now_ms: int) -> None:
-        """Another node says something; ``sender`` is authenticated."""
+        """Handle a message from another node. ``sender`` must be authenticated."""
         self._advance_clock(now_ms)
         if self._applied.retired and not isinstance(message, Forward):
             return
@@ -221,10 +226,10 @@ class QuorumDiskLog:
                 assert_never(message)
         self._pump()
 
-    # --- what comes out ---------------------------------------------------------------------------------------------
+    # --- outputs ------------------------------------------------------------------------------------------------------
 
     def take(self) -> list[DiskAction]:
-        """What is to be done, in order."""
+        """Return and clear the pending actions, in order."""
         return self._out.take()
 
     @property
@@ -235,12 +240,12 @@ class QuorumDiskLog:
 
     @property
     def role(self) -> DiskRole:
-        """What this node is to the disk now."""
+        """This node's current role on the disk."""
         return self._lease.role
 
     @property
     def epoch(self) -> int:
-        """The ownership under which this node acts, or did last."""
+        """The current or last epoch in which this node was the owner."""
         return self._lease.epoch
 
     @property
@@ -250,18 +255,18 @@ class QuorumDiskLog:
 
     @property
     def finished(self) -> bool:
-        """Whether the last entry is applied, and nothing is left to be done."""
+        """Whether the log has retired and no work remains."""
         return self._applied.retired and self._owner.idle
 
     @property
     def leader(self) -> NodeId | None:
-        """Who owns the disk, as far as is known."""
+        """The disk's owner, as far as this node knows."""
         return self._tracker.leader
 
     # --- time -------------------------------------------------------------------------------------------------------
 
     def _advance_clock(self, now_ms: int) -> None:
-        """Time passes before everything else: a hold that is over is over."""
+        """Advance the time and expire the disk lease. Every input does this first."""
         assert now_ms >= self._context.now_ms, (now_ms, self._context.now_ms)
         self._context.now_ms = now_ms
         if self._lease.role is not DiskRole.FOLLOWING and now_ms >= self._lease.until_ms:
@@ -270,16 +275,16 @@ class QuorumDiskLog:
         self._owner.writer.expire()
 
     def _pump(self) -> None:
-        """Begin what is due, and give the device its next request."""
+        """Start the tasks that are due, and issue the next device request."""
         self._owner.begin_due()
         if self._lease.role is DiskRole.OWNER:
             self._followers.serve()
         self._owner.issue_request()
 
-    # --- what other nodes say ---------------------------------------------------------------------------------------
+    # --- messages from other nodes ------------------------------------------------------------------------------------
 
     def _accept_owner(self, sender: NodeId, epoch: int) -> bool:
-        """The sender says that it is the owner; False if a later one is known."""
+        """Handle the sender's claim to be the owner. Return False if a later owner is known."""
         role = self._lease.role
         if self._check_rival(sender, epoch):
             return False
@@ -295,7 +300,9 @@ class QuorumDiskLog:
         return True
 
     def _check_rival(self, sender: NodeId, epoch: int) -> bool:
-        """Whether the sender is a second owner that takes precedence: the later epoch, then the lower node number."""
+        """Return whether the sender is a second owner that takes precedence: by later epoch, then by lower
+        node number.
+        """
         rival = self._owner.defends and (epoch, self._node) > (self._lease.epoch, sender)
         if rival:
             self._owner.check_rival(sender)

@@ -1,4 +1,4 @@
-"""What the quorum-disk log wants done, and what the nodes say to each other about it."""
+"""Device requests, node-to-node messages and actions of the quorum disk log."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ from typing import Protocol
 from clussvc.model.ids import NodeId
 
 FORCE_QUORUM_HINT = "go on with another quorum by force: 'clussvc run /forcequorum:NODE,...'"
-"""The last way out, for messages about a disk that nobody can use."""
+"""The remedy of last resort, for messages about a disk that no node can use."""
 
 # --- the device ------------------------------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Read:
-    """Answered with the sectors."""
+    """Read sectors. The reply is their content."""
 
     sector: int
     count: int
@@ -25,7 +25,7 @@ class Read:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Write:
-    """Answered when the sectors are durable."""
+    """Write sectors. The reply comes when they are durable."""
 
     sector: int
     data: bytes
@@ -33,14 +33,14 @@ class Write:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Register:
-    """Make this node a registrant with that key."""
+    """Register this node's key."""
 
     key: int
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Reserve:
-    """Take the reservation under the own key."""
+    """Take the reservation with this node's key."""
 
     key: int
 
@@ -55,7 +55,7 @@ class Preempt:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Release:
-    """Give the reservation back."""
+    """Release the reservation."""
 
     key: int
 
@@ -72,10 +72,10 @@ DiskRequest = Read | Write | Register | Reserve | Preempt | Release | Clear
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DiskFailed(Exception):
-    """The answer of a device that did not do what it was asked for."""
+    """The reply to a failed device request."""
 
     code: str
-    """As ClusterError has it: ``device-lost``, ``reservation-conflict`` or ``device-unsuitable``."""
+    """A ClusterError code: ``device-lost``, ``reservation-conflict`` or ``device-unsuitable``."""
     detail: str
     replaced: bool = False
     """The name of the disk no longer leads to the file or device that was open."""
@@ -90,7 +90,7 @@ class Diverged(Exception):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OwnerAnnouncement:
-    """The owner tells that it is, and how long its log is."""
+    """The owner announces its epoch and last log index."""
 
     epoch: int
     index: int
@@ -98,7 +98,7 @@ class OwnerAnnouncement:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ack:
-    """Answer to everything the owner says: what the follower has applied."""
+    """A follower's reply to every message from the owner, with its applied index."""
 
     epoch: int
     index: int
@@ -115,7 +115,7 @@ class Entries:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SnapshotChunk:
-    """A piece of the whole state at ``index``; ``total`` pieces make it whole."""
+    """One of ``total`` chunks of the snapshot at ``index``."""
 
     epoch: int
     index: int
@@ -126,7 +126,9 @@ class SnapshotChunk:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Forward:
-    """A command on its way to the owner; ``boot`` and ``request`` name it, so a late answer meets no other one."""
+    """A command forwarded to the owner. ``boot`` and ``request`` identify it, so a late reply matches no
+    other command.
+    """
 
     boot: int
     request: int
@@ -135,7 +137,7 @@ class Forward:
 
 @unique
 class CommandResult(Enum):
-    """What became of a command."""
+    """The result of a proposed command."""
 
     COMMITTED = "committed"
     NOT_APPLIED = "not applied"
@@ -144,7 +146,7 @@ class CommandResult(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ForwardReply:
-    """What became of a forwarded command."""
+    """The result of a forwarded command."""
 
     boot: int
     request: int
@@ -173,19 +175,19 @@ class SlotWritten:
 LogMessage = OwnerAnnouncement | Ack | Entries | SnapshotChunk | Forward | ForwardReply | LogMark | SlotWritten
 
 
-# --- what is to be done ----------------------------------------------------------------------------------------------
+# --- actions ----------------------------------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Perform:
-    """Have the device do this; answered by ``answered``. One request at a time is under way."""
+    """Send a request to the device and pass the reply to ``answered``. Only one request is outstanding at a time."""
 
     request: DiskRequest
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Send:
-    """To another node; it may be lost."""
+    """Send a message to another node. Delivery is not guaranteed."""
 
     node: NodeId
     message: LogMessage
@@ -193,40 +195,40 @@ class Send:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DiskLeaseRenewed:
-    """This node owns the disk under that epoch, and acts as the owner until then (its own clock)."""
+    """This node owns the disk in ``epoch``, and its disk lease is valid until ``until_ms`` on its own clock."""
 
     epoch: int
     until_ms: int
     previous_owner: NodeId | None
-    """Who owned it before; None: nobody ever did."""
+    """The previous owner; None if there was none."""
     previous_over_ms: int
-    """From then on the one before acted as the owner no more, and granted nothing."""
+    """When the previous owner's disk lease expired. It granted nothing after that."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DiskLost:
-    """This node owns the disk no more."""
+    """This node no longer owns the disk."""
 
     because: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class YieldDisk:
-    """This node reaches no clients and another one does: it should let go of everything, and then of the disk."""
+    """This node reaches no clients but another does, so it should stop its resources and then release the disk."""
 
     to: NodeId
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OwnerKnown:
-    """Who owns the disk, as far as this node has been told; None: it does not know."""
+    """The disk's owner as far as this node knows; None if it is unknown."""
 
     node: NodeId | None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeviceProblem:
-    """The device does not do what it should; said once until it changes. Empty: it is well again."""
+    """A device error, reported once per change. Empty fields mean that the device works again."""
 
     code: str
     detail: str
@@ -245,43 +247,47 @@ class DiskRewritten:
 
 
 DiskEvent = DiskLeaseRenewed | DiskLost | YieldDisk | DiskChecked | DiskRewritten
-"""What the core of the node is told."""
+"""The actions that are passed on to the node's core."""
 
 DiskAction = Perform | Send | OwnerKnown | DeviceProblem | DiskEvent
 
 CommandCallback = Callable[[CommandResult, str], None]
-"""Told once what became of a proposal, with a sentence."""
+"""Callback that is called once with a proposal's result and a description."""
 
 
 class DiskStateMachine(Protocol):
-    """What the log drives; equal on all nodes. See :class:`clussvc.consensus.raft.values.StateMachine`."""
+    """The deterministic state machine that the log drives. See
+    :class:`clussvc.global_update.raft.values.StateMachine`.
+    """
 
     @property
     def highest_node(self) -> int:
-        """The highest number that any node has or had; 0: nothing is known yet. The owner reads so many slots."""
+        """The highest node number ever used, or 0 if unknown. The owner reads that many slots."""
 
     @property
     def retired(self) -> bool:
-        """Whether it has applied the last command of this log: the cluster has another quorum since."""
+        """Whether the last command of this log, a switch to another quorum, has been applied."""
 
     @property
     def mark(self) -> str:
         """A short text that identifies the commands applied so far; never empty."""
 
     def has_applied(self, command: bytes) -> bool:
-        """Whether this is one of the commands applied most recently."""
+        """Return whether this is one of the most recently applied commands."""
 
     def precedes(self, image: bytes) -> bool:
-        """Whether the image includes the newest command applied here. Only asked of an image that is not far ahead."""
+        """Return whether a snapshot includes the newest command applied here. Only called for one that is not far
+        ahead.
+        """
 
     def apply(self, index: int, command: bytes) -> bytes:
         """Apply command number ``index``."""
 
     def snapshot(self) -> bytes:
-        """The whole state after the newest applied command."""
+        """Return the whole state after the newest applied command."""
 
     def snapshot_for_reset(self) -> bytes:
-        """Like ``snapshot``, for a log that is made anew from this state although later commands may be lost."""
+        """Return a snapshot from which the log is recreated, although later commands may be lost."""
 
     def restore(self, index: int, image: bytes) -> None:
-        """Become the state that ``snapshot`` returned after command number ``index``."""
+        """Replace the state with a snapshot taken after command number ``index``."""

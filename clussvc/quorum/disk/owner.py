@@ -1,11 +1,11 @@
-"""Owning the quorum disk: claiming it, taking the log over, renewing the hold, and losing or leaving it.
+"""Quorum disk owner: claims the disk, takes over the log, renews the disk lease, and loses or releases the disk.
 
-```
-               contest won                    log read, own image written
-  FOLLOWING ----------------> TAKING_OVER ---------------------------------> OWNER
-      ^                            |                                            |
-      +---- hold over, overtaken, refused by the device, given back ------------+
-```
+States::
+
+                 election won                log read, own snapshot written
+    FOLLOWING ----------------> TAKING_OVER --------------------------------> OWNER
+        ^                            |                                          |
+        +---- lease expired, overtaken, rejected by the device, released -------+
 """
 
 from __future__ import annotations
@@ -54,15 +54,15 @@ if TYPE_CHECKING:
     import random
 
 TAKEOVER_RETRY_MS = 10_000
-"""Pause after a log that could not be taken over."""
+"""Pause after a failure to take over the log."""
 UNSUITABLE_RETRY_MS = 1_000
-"""Pause after a disk was found that is not the cluster's, or cannot be used."""
+"""Pause after finding a disk that is unusable or belongs to another cluster."""
 RESET_INDEX_JUMP = 1_000_000
-"""By how much the index grows when a damaged log is given up: more than any node can have applied besides."""
+"""Increase of the index when a damaged log is reset. It exceeds anything that another node can have applied."""
 
 
 class DiskOwner:
-    """What this node does as the owner, and to become it."""
+    """Runs this node's disk tasks, both as a candidate and as the owner."""
 
     def __init__(
         self,
@@ -111,21 +111,21 @@ class DiskOwner:
         self.writer = LogWriter(context, lease, applied_log, self._slots, block, log_bytes_max=log_bytes_max)
         self._tasks = TaskScheduler(context, out, failed=self._failed)
         self._yielding = False
-        """Whether the disk is given back at the next renewal."""
+        """Whether to release the disk at the next renewal."""
         self._next_renew_ms = 0
         self._slots_before: arbitration.Slots = {}
         self._yielded_to: NodeId | None = None
         self._standby_reads = standby_reads
         self._next_check_ms = context.now_ms
         self._rival: NodeId | None = None
-        """A node that claims to be the owner while this node's hold runs."""
+        """A node that claims to be the owner while this node's disk lease is valid."""
         self._rewrite_due = False
-        """Whether the disk may lack entries that this node, its owner, has written."""
+        """Whether the disk may be missing entries that this node has written as its owner."""
 
-    # --- the turns of the log ---------------------------------------------------------------------------------------
+    # --- calls from QuorumDiskLog -------------------------------------------------------------------------------------
 
     def answered(self, answer: bytes | DiskFailed) -> None:
-        """What the device says to the request under way; empty for everything but a read."""
+        """Handle the device's reply to the outstanding request. The reply is empty except for a read."""
         self._slots.answered(answer)
         if isinstance(answer, DiskFailed):
             self._out.put_problem(answer.code, answer.detail)
@@ -138,7 +138,7 @@ class DiskOwner:
         self._tasks.answered(answer)
 
     def begin_due(self) -> None:
-        """Begin the tasks whose time has come."""
+        """Start the tasks that are due."""
         if self._applied.retired:
             return
         under_way, now_ms = self._tasks.running_priorities, self._context.now_ms
@@ -160,22 +160,25 @@ class DiskOwner:
             self._tasks.begin(WATCHING, self._check_as_owner())
 
     def issue_request(self) -> None:
-        """Give the device its next request."""
+        """Issue the next device request."""
         self._tasks.issue_request(self._slots.encode_write)
 
     def poll_now(self) -> None:
-        """Look after the disk without a pause."""
+        """Poll the disk immediately."""
         self._candidate.next_poll_ms = self._context.now_ms
 
     def give_back(self) -> None:
-        """Let another node have the disk."""
+        """Release the disk at the next opportunity."""
         if self._lease.role is not DiskRole.FOLLOWING:
             self._yielding = True
             self._next_renew_ms = self._context.now_ms
 
     def check_rival(self, node: NodeId) -> None:
-        """Renew at once. If the disk shows the other node as successor, only this node's clock has stood still. If it
-        does not, the two use different disks, and this node's history is void."""
+        """Renew immediately, because another node claims to be the owner.
+
+        If the disk shows that node as the successor, this node's clock was merely paused. Otherwise the two nodes use
+        different disks, and this node's history is invalid.
+        """
         self._rival, self._next_renew_ms = node, self._context.now_ms
 
     def _stop_for_rival(self) -> None:
@@ -187,17 +190,17 @@ class DiskOwner:
 
     @property
     def defends(self) -> bool:
-        """Whether this node owns the disk and is not about to give it back."""
+        """Whether this node owns the disk and is not about to release it."""
         return self._lease.role is DiskRole.OWNER and not self._yielding
 
     @property
     def idle(self) -> bool:
-        """Whether nothing is to be done with the disk."""
+        """Whether no disk task is running."""
         return not self._tasks.running_priorities
 
     @property
     def deadlines_ms(self) -> list[int]:
-        """When something is due; it may be past."""
+        """The times at which something is due. They may be in the past."""
         times = [*self._tasks.pauses_ms, *self.writer.deadlines_ms]
         if self._lease.role is not DiskRole.FOLLOWING:
             times += [self._lease.until_ms, self._next_renew_ms, self._followers.next_announce_ms]
@@ -206,7 +209,7 @@ class DiskOwner:
         return times
 
     def _failed(self, error: DiskFailed | ClusterError) -> None:
-        """A task has ended before its time."""
+        """Handle a task that has failed."""
         now_ms, follows = self._context.now_ms, self._lease.role is DiskRole.FOLLOWING
         if isinstance(error, DiskFailed):
             if error.code == CONFLICT:
@@ -215,15 +218,15 @@ class DiskOwner:
                 if not follows:
                     self.lose(f"the quorum disk refuses this node: {error.detail}")
             elif error.code != "device-lost":
-                # It is another disk, or a damaged one, and each look opens it anew.
+                # The disk is the wrong one or is damaged, and every poll reopens it.
                 self._candidate.next_poll_ms = now_ms + UNSUITABLE_RETRY_MS
             return
-        # The log cannot be taken over, or not be written any more: another node may fare better.
+        # This node cannot take over or write the log. Another node may do better.
         self._out.put_problem(error.code, error.message)
         self._health.failed(error.code, error.message)
         self._candidate.next_poll_ms = now_ms + (UNSUITABLE_RETRY_MS if error.code == STALE else TAKEOVER_RETRY_MS)
         if error.code == "device-unsuitable" and not follows:
-            # It is another one's disk by now; not even this node's slot may be written there.
+            # The disk now belongs to something else, so not even this node's slot may be written.
             self.lose(error.message)
         self._yielding = self._lease.role is not DiskRole.FOLLOWING
 
@@ -246,7 +249,7 @@ class DiskOwner:
             self._replaced()
 
     def _replaced(self) -> None:
-        """The disk is another file or device now, or has gone back to an earlier state."""
+        """Handle a disk that was replaced by another file or device, or rolled back."""
         self._candidate.disk_replaced()
         if self._lease.role is not DiskRole.FOLLOWING:
             self._rewrite_due = True
@@ -273,13 +276,13 @@ class DiskOwner:
     # --- claiming and taking over -----------------------------------------------------------------------------------
 
     def _poll(self) -> Task:
-        """Look after the disk once, and take it if this node is chosen."""
+        """Poll the disk once, and claim it if this node is elected."""
         elected = yield from self._candidate.poll()
         if elected is not None:
             yield from self._claim(elected)
 
     def _claim(self, elected: Elected) -> Task:
-        """This node is chosen: shut the owner before it out, say that the disk is taken, and read the log."""
+        """Fence off the previous owner, write the claim and take over the log."""
         lease, epoch = self._lease, elected.epoch
         yield from self._reservation.acquire(elected.former, elected.slots)
         began_ms, hold_ms, pair = (
@@ -303,7 +306,7 @@ class DiskOwner:
         try:
             yield from self._take_over(arbitration.log_of(slots))
         except (DiskFailed, Withdrawn):
-            # Give it back at the next renewal; somebody else may fare better with it.
+            # Release the disk at the next renewal. Another node may do better.
             if lease.role is DiskRole.TAKING_OVER:
                 self._yielding = True
             raise
@@ -322,7 +325,7 @@ class DiskOwner:
                 self._reset_log(location)
         self._slots.reset_wanted = False
         if self._applied.retired:
-            # The cluster has another quorum, of which this node has just read.
+            # The log has just revealed that the cluster switched to another quorum.
             self.retire()
             return
         yield from self.writer.write_snapshot(generation=0, area=2 * self._slots.mine.pair)
@@ -335,9 +338,10 @@ class DiskOwner:
         self._out.put(self._lease.event)
 
     def _reset_log(self, location: LogLocation) -> None:
-        """An administrator has said so: what this node has goes on, and what the damaged log had besides is given up.
+        """Reset the log to this node's state, as the administrator requested. Other entries of the damaged log are
+        lost.
 
-        The index leaps, so that every other node takes the image, whatever it has applied.
+        The index jumps ahead, so that every other node installs the snapshot regardless of what it has applied.
         """
         snapshot = self._applied.state.snapshot_for_reset()
         if not snapshot:
@@ -357,7 +361,7 @@ class DiskOwner:
             self.retire()
 
     def _renew(self) -> Task:
-        """Defend: write the slot, look at the others'."""
+        """Renew the disk lease: write this node's slot, then read the others."""
         began_ms, epoch, hold_ms = self._context.now_ms, self._lease.epoch, self._context.timing.hold_ms
         self._next_renew_ms = began_ms + self._context.timing.renew_ms
         had_rival = self._rival is not None
@@ -368,7 +372,7 @@ class DiskOwner:
             return
         try:
             yield from self._slots.write(self.writer.with_tail)
-            # How long the slot tells others to wait; the timings may have changed since this began.
+            # Use the time that the slot tells others to wait, since the timing may have changed during the write.
             written_ms = self._slots.mine.hold_ms
             slots = yield from self._slots.read(self._slots_in_use)
         except DiskFailed as failure:
@@ -396,10 +400,10 @@ class DiskOwner:
             self._out.put(YieldDisk(to=better))
         self._yielded_to = better
 
-    # --- the end ----------------------------------------------------------------------------------------------------
+    # --- losing and leaving the disk ----------------------------------------------------------------------------------
 
     def lose(self, because: str) -> None:
-        """This node owns the disk no more."""
+        """End this node's ownership of the disk."""
         self._stop_for_rival()
         lease, was_owner = self._lease, self._lease.role is DiskRole.OWNER
         lease.role = DiskRole.FOLLOWING
@@ -413,8 +417,11 @@ class DiskOwner:
             self._out.put(DiskLost(because=because))
 
     def retire(self) -> None:
-        """The last entry is applied. The others have it from here, from nodes that act by the new quorum already, or
-        from the disk itself, which stays as it is."""
+        """Stop after the log's last entry.
+
+        Other nodes get that entry from this node, from nodes that already use the new quorum, or from the disk, whose
+        log is left intact.
+        """
         held = self._lease.role is not DiskRole.FOLLOWING
         if self._lease.role is DiskRole.OWNER:
             self._followers.send_last_entries()
@@ -424,7 +431,7 @@ class DiskOwner:
         self._tracker.forget_owner()
 
     def _leave(self) -> Task:
-        """Say that the disk is free; if that fails, whoever wants it has to use force."""
+        """Mark the disk as free. If that fails, reusing the disk requires /force."""
         yield from self._slots.write(lambda mine: replace(mine, held=False, wants=False))
         data = yield Read(sector=0, count=1)
         block = layout.decode_superblock(data)

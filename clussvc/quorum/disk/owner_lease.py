@@ -1,4 +1,4 @@
-"""What a node is to the quorum disk, and how long the others have to reckon with that."""
+"""Disk lease: this node's role on the quorum disk, and when its ownership expires."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from clussvc.quorum.disk.tasks import DiskContext
 
 @unique
 class DiskRole(Enum):
-    """What this node is to the disk."""
+    """A node's role on the quorum disk."""
 
     FOLLOWING = "following"
     TAKING_OVER = "taking over"
@@ -21,16 +21,16 @@ class DiskRole(Enum):
 
 @dataclass(slots=True)
 class OwnerLease:
-    """This node's ownership of the disk, or its last one. Times are those of its own clock."""
+    """This node's current or last ownership of the disk. Times are on its own clock."""
 
     role: DiskRole = DiskRole.FOLLOWING
     epoch: int = 0
-    """The ownership under which this node acts, or did last."""
+    """The current or last epoch in which this node was the owner."""
     until_ms: int = -1
     bound_until_ms: int = -1
-    """When the last hold ended, or would have; until then this node may have granted leases."""
+    """When the last disk lease expired or would have expired. This node may have granted leases until then."""
     claimed_ms: int = -1
-    """When this node has claimed the disk last."""
+    """When this node last claimed the disk."""
     previous_owner: NodeId | None = None
     previous_over_ms: int = 0
     written: int = 0
@@ -38,7 +38,7 @@ class OwnerLease:
 
     @property
     def event(self) -> DiskLeaseRenewed:
-        """What the node is told of it."""
+        """The event that reports this lease to the core."""
         return DiskLeaseRenewed(
             epoch=self.epoch,
             until_ms=self.until_ms,
@@ -47,13 +47,13 @@ class OwnerLease:
         )
 
     def is_over(self, now_ms: int) -> bool:
-        """Whether others need not wait for this node any more."""
+        """Return whether other nodes no longer need to wait for this one."""
         return self.role is DiskRole.FOLLOWING and now_ms >= self.bound_until_ms
 
     def binding_ms(self, context: DiskContext) -> int:
-        """How long others have to wait when they see this node's slot stand still from now on."""
+        """Return how long other nodes must wait if this node's slot stops changing now."""
         now_ms, timing = context.now_ms, context.timing
-        # What monitors were told by a lease that was granted before the claim may run on beyond a hold.
+        # Monitor deadlines from a lease granted before the claim can outlast a disk lease.
         lasting_ms = timing.lease_ms - (now_ms - self.claimed_ms) if self.claimed_ms >= 0 else 0
-        # A hold that runs keeps its end when the timings become shorter, and others wait for what they read here.
+        # A disk lease keeps its expiry when the timing gets faster, and other nodes wait for the value written here.
         return max(timing.hold_ms, lasting_ms, self.until_ms - now_ms, self.bound_until_ms - now_ms)

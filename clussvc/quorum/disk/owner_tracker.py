@@ -1,4 +1,4 @@
-"""What a node knows of the owner of the quorum disk while another one is it, and the image that it may be sent."""
+"""Tracks the quorum disk's owner on a standby node, and receives snapshots from it."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from clussvc.quorum.disk.proposals import ForwardedCommands
 from clussvc.quorum.disk.tasks import DiskContext, DiskOutbox
 
 OWNER_TIMEOUT_MS = 4 * ANNOUNCE_MS
-"""Who has heard nothing of the owner for so long does not follow it, though it may still reach it."""
+"""Time without a message after which the owner is forgotten, even if the connection is still open."""
 
 
 @dataclass(slots=True)
 class _IncomingSnapshot:
-    """An image on its way to this node."""
+    """A partly received snapshot."""
 
     epoch: int
     index: int
@@ -26,7 +26,7 @@ class _IncomingSnapshot:
 
 
 class OwnerTracker:
-    """Of one node. An owner is one in an epoch, and who speaks of an earlier one than is known is not listened to."""
+    """The owner and epoch known to one node. The caller ignores messages from earlier epochs."""
 
     def __init__(
         self, context: DiskContext, applied_log: AppliedLog, forwarded: ForwardedCommands, out: DiskOutbox
@@ -36,13 +36,13 @@ class OwnerTracker:
         self._forwarded = forwarded
         self._out = out
         self.leader: NodeId | None = None
-        """Who owns the disk, as far as is known."""
+        """The disk's owner, as far as this node knows."""
         self.epoch = 0
         self._contact_ms = context.now_ms
         self._receiving: _IncomingSnapshot | None = None
 
     def follow(self, leader: NodeId | None, epoch: int) -> None:
-        """Another node is the owner; None: no owner is known."""
+        """Record that another node is the owner. None means that no owner is known."""
         if (leader, epoch) == (self.leader, self.epoch):
             return
         self._forwarded.fail("the owner of the quorum disk has changed, or cannot be reached")
@@ -51,18 +51,18 @@ class OwnerTracker:
         self._out.put(OwnerKnown(node=leader))
 
     def forget_owner(self) -> None:
-        """The owner that was known is it no more, or is not heard."""
+        """Forget the owner, because it has lost the disk or is unreachable."""
         self.follow(None, self.epoch)
 
     def lead(self, node: NodeId, epoch: int) -> None:
-        """This node itself is the owner."""
+        """Record that this node is the owner."""
         self.leader, self.epoch = node, epoch
         self._context.owner_wrote = None
         self._receiving = None
         self._forwarded.fail("the owner of the quorum disk has changed")
 
     def record_contact(self) -> None:
-        """The owner has spoken."""
+        """Record that a message from the owner has arrived."""
         self._contact_ms = self._context.now_ms
 
     @property
@@ -71,7 +71,7 @@ class OwnerTracker:
         return self._context.now_ms - self._contact_ms >= OWNER_TIMEOUT_MS
 
     def add_chunk(self, chunk: SnapshotChunk) -> bool:
-        """A piece of an image; whether the image is whole now, and was taken if it says anything new."""
+        """Add a snapshot chunk and return whether the snapshot is complete. A complete, newer snapshot is installed."""
         if chunk.number == 0:
             self._receiving = _IncomingSnapshot(epoch=chunk.epoch, index=chunk.index, total=chunk.total)
         receiving = self._receiving

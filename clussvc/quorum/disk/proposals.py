@@ -1,4 +1,4 @@
-"""Commands that wait: for the disk of the owner, or for the owner's word what became of them."""
+"""Pending commands of the quorum disk log, which wait for the disk or for the owner's reply."""
 
 from __future__ import annotations
 
@@ -8,22 +8,22 @@ from clussvc.quorum.disk.messages import CommandCallback, CommandResult, Forward
 from clussvc.quorum.disk.tasks import DiskContext
 
 QUEUE_MAX = 4_096
-"""Commands that may wait to be written, and proposals of this node that may wait for the owner."""
+"""Limit on the commands waiting to be written, and on this node's commands waiting for the owner."""
 
 
 @dataclass(slots=True)
 class PendingCommand:
-    """A command that waits to be written, or for the owner's answer."""
+    """A command that is waiting to be written, or for the owner's reply."""
 
     command: bytes
     done: CommandCallback
     deadline_ms: int
     index: int = 0
-    """Committed at this index, which this node has not applied yet; 0: nothing is known."""
+    """The index at which it was committed, while this node has yet to apply it; 0 if unknown."""
 
 
 class ForwardedCommands:
-    """The proposals that this node has handed to the owner. Each is told once what became of it."""
+    """The commands that this node has forwarded to the owner. Each callback is called exactly once."""
 
     def __init__(self, context: DiskContext, boot: int) -> None:
         self._context = context
@@ -33,22 +33,22 @@ class ForwardedCommands:
 
     @property
     def full(self) -> bool:
-        """Whether another one must be refused."""
+        """Whether further commands must be refused."""
         return len(self._waiting) >= QUEUE_MAX
 
     @property
     def deadlines_ms(self) -> list[int]:
-        """When each is given up."""
+        """The deadline of each command."""
         return [waiting.deadline_ms for waiting in self._waiting.values()]
 
     def add(self, waiting: PendingCommand) -> int:
-        """The number under which the owner is asked."""
+        """Add a command and return its request number."""
         self._requests += 1
         self._waiting[self._requests] = waiting
         return self._requests
 
     def answered(self, answer: ForwardReply, *, applied_index: int) -> None:
-        """What the owner says. Success is told when this node has applied the command, too."""
+        """Handle the owner's reply. Success is reported only after this node has applied the command too."""
         waiting = self._waiting.get(answer.request)
         if answer.boot != self._boot or waiting is None:
             return
@@ -59,18 +59,18 @@ class ForwardedCommands:
         waiting.done(answer.fate, answer.detail)
 
     def applied(self, index: int) -> None:
-        """This node has applied all entries so far."""
+        """Complete the commands committed up to ``index``, which this node has now applied."""
         for request in [request for request, each in self._waiting.items() if 0 < each.index <= index]:
             self._waiting.pop(request).done(CommandResult.COMMITTED, "")
 
     def expire(self) -> None:
-        """Give up what has waited for too long."""
+        """Fail the commands whose deadline has passed."""
         now_ms = self._context.now_ms
         for request in [request for request, each in self._waiting.items() if now_ms >= each.deadline_ms]:
             _abandon(self._waiting.pop(request), "the owner of the quorum disk has not answered in time")
 
     def fail(self, why: str) -> None:
-        """The owner that was asked will not answer any more."""
+        """Fail all commands, because the owner will not reply."""
         waiting, self._waiting = self._waiting, {}
         for each in waiting.values():
             _abandon(each, why)

@@ -1,4 +1,4 @@
-"""Reading what the owner before has left: its image of the configuration, and the log behind it, to the end."""
+"""Quorum disk log recovery: reads the previous owner's snapshot and replays the log to its end."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ from clussvc.quorum.disk.tasks import Task
 
 
 class LogReader:
-    """Brings the history of this node up to the end of the log.
+    """Brings this node's applied state up to the end of the log on the disk.
 
-    Raises ClusterError(``quorum-damaged``) if that cannot be: a damaged log is never taken over. Raises Diverged
-    if this node has applied other entries than the log has.
+    Raises ClusterError(``quorum-damaged``) if the log is damaged, since such a log is never taken over. Raises Diverged
+    if this node has applied entries that differ from the log's.
     """
 
     def __init__(self, block: Superblock, applied_log: AppliedLog) -> None:
@@ -31,7 +31,7 @@ class LogReader:
         self._applied = applied_log
 
     def read(self, location: LogLocation) -> Task:
-        """Both, as far as this node lacks them."""
+        """Read the snapshot and the log, and apply what this node is missing."""
         yield from self._read_snapshot(location)
         yield from self._replay(location)
 
@@ -80,7 +80,7 @@ class LogReader:
             position += found.sectors
             data = data[found.sectors * SECTOR_BYTES :]
         yield from self._check_end(location, position, index)
-        # What can be read need not be durable. Before anybody acts on the last entries they are written once more.
+        # Readable does not imply durable, so rewrite the last entries before any node acts on them.
         first = position - len(maybe_volatile) // SECTOR_BYTES
         for at in range(0, len(maybe_volatile), CHUNK_SECTORS * SECTOR_BYTES):
             piece = maybe_volatile[at : at + CHUNK_SECTORS * SECTOR_BYTES]
@@ -91,7 +91,7 @@ class LogReader:
                 applied_log.apply(number, command)
 
     def _check_end(self, location: LogLocation, position: int, index: int) -> Task:
-        """Whether the log ends where no more of it can be read, which is behind the entry ``index``."""
+        """Verify that the log really ends after entry ``index``, where it stops being readable."""
         start = layout.area_start(self._block, location.area) + location.log_start
         count = min(BATCH_SECTORS_MAX + 1, self._block.area_sectors - location.log_start - position)
         data = (yield Read(sector=start + position, count=count)) if count else b""

@@ -1,4 +1,4 @@
-"""The persistent reservation of the quorum disk, where the device has such a thing: who was shut out writes no more."""
+"""SCSI-3 persistent reservation of the quorum disk, which makes the device reject a former owner's writes."""
 
 from __future__ import annotations
 
@@ -8,40 +8,40 @@ from clussvc.quorum.disk.messages import Clear, DiskFailed, Preempt, Register, R
 from clussvc.quorum.disk.tasks import Task
 
 CONFLICT = "reservation-conflict"
-"""The code of a device that refuses this node."""
+"""Error code of a device that rejects this node."""
 
 
 class DiskReservation:
-    """This node's part in it. With the key 0, for a device without reservations, nothing is ever asked."""
+    """This node's registration and reservation. With key 0, for a device without reservations, it sends no requests."""
 
     def __init__(self, key: int) -> None:
         self._key = key
         self._registered = False
 
     def lost(self) -> None:
-        """The device refuses this node, so it is no registrant any more."""
+        """Record that the device has rejected this node, which is therefore no longer registered."""
         self._registered = False
 
     def register(self) -> Task:
-        """Who was preempted is no registrant any more and could write nothing."""
+        """Register if necessary. A preempted node cannot write until it registers again."""
         if self._key and not self._registered:
             yield Register(key=self._key)
             self._registered = True
 
     def acquire(self, former: NodeSlot | None, slots: arbitration.Slots) -> Task:
-        """Have the device refuse every write of the owner before."""
+        """Take the reservation, so that the device rejects all writes from the previous owner."""
         if not self._key:
             return
         if former is not None and former.key not in (0, self._key):
             yield from self._preempt(former.key)
         try:
-            # Harmless when preempting has brought the reservation already.
+            # This does nothing if preempting has already transferred the reservation.
             yield Reserve(key=self._key)
             return
         except DiskFailed as failure:
             if failure.code != CONFLICT:
                 raise
-        # Held by a node that was chosen and has never said so; who is preempted needlessly registers again.
+        # The holder was elected but never wrote its claim. A node that is preempted needlessly registers again.
         for slot in slots.values():
             if slot.key not in (0, self._key):
                 yield from self._preempt(slot.key)
@@ -50,19 +50,19 @@ class DiskReservation:
         except DiskFailed as failure:
             if failure.code != CONFLICT:
                 raise
-            # By a key that no slot names, or by an earlier session of this very node, whose registration the device
-            # keeps apart. Only the node that was chosen comes here, and the hold of the one before is over.
+            # The holder is a key that no slot names, or an earlier session of this node that the device treats as
+            # separate. Clearing is safe: only the elected node gets here, and the previous disk lease has expired.
             yield Clear(key=self._key)
             yield Register(key=self._key)
             yield Reserve(key=self._key)
 
     def release(self) -> Task:
-        """The next owner needs no force then."""
+        """Release the reservation, so that the next owner need not preempt it."""
         if self._key:
             yield Release(key=self._key)
 
     def clear(self) -> Task:
-        """Nobody in this cluster needs the disk any more."""
+        """Remove all registrations, because the cluster no longer uses the disk."""
         if self._key:
             yield Clear(key=self._key)
 
@@ -70,6 +70,6 @@ class DiskReservation:
         try:
             yield Preempt(key=self._key, victim=victim)
         except DiskFailed as failure:
-            # The victim is not registered any more, such as after a loss of power of the device.
+            # The victim is no longer registered, for example after the device lost power.
             if failure.code != CONFLICT:
                 raise

@@ -1,6 +1,6 @@
-"""The slots on the quorum disk: what all nodes have said there, and what this one says.
+"""Slot access: reads all nodes' slots on the quorum disk and writes this node's.
 
-A node's slot has several copies, and none is written over the newest words; see :mod:`clussvc.quorum.disk.layout`.
+A slot has several copies, and the newest is never overwritten; see :mod:`clussvc.quorum.disk.layout`.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from clussvc.quorum.disk.tasks import DiskContext, Request, Task, WriteSlot
 
 
 class SlotAccess:
-    """As this node reads and writes them."""
+    """Reads and writes slots for one node."""
 
     def __init__(
         self,
@@ -43,9 +43,11 @@ class SlotAccess:
         reset: bool,
         rolled_back: Callable[[], None],
     ) -> None:
-        """``born_ms``: when this life of the node began, which nothing of the one before has outlived.
-        ``reset``: an administrator has said that a damaged disk is to be written anew.
-        ``rolled_back`` is called when the disk no longer has a write that it acknowledged."""
+        """``born_ms`` is when this service process started, by which time the previous one had exited.
+
+        ``reset`` is true if the administrator has asked to rewrite a damaged disk. ``rolled_back`` is called when the
+        disk no longer has a write that it acknowledged.
+        """
         self._node = node
         self._context = context
         self._lease = lease
@@ -54,12 +56,14 @@ class SlotAccess:
         self._key = key
         self.reset_wanted = reset
         self._mine: NodeSlot | None = None
-        """This node's slot as the disk has it, or will have it when the write under way is done; None: not read yet."""
+        """This node's slot as it is on the disk, or will be after the outstanding write; None until it has
+        been read.
+        """
         self._first_write_ms = born_ms + PREVIOUS_BOOT_WRITE_MS if boot > 1 else context.now_ms
-        """Until then a write of an earlier life of this node may take effect."""
+        """Until this time, a write from this node's previous process may still take effect."""
         self._newest_copy = 0
         self._blocked_until_ms: dict[int, int] = {}
-        """Copies into which a write that was not answered may yet go, until then."""
+        """For each copy with an unanswered write, until when that write may still take effect."""
         self._copy_under_way: int | None = None
         self._durable: dict[int, int] = {}
         """The counter in each copy whose last write the device acknowledged."""
@@ -67,24 +71,24 @@ class SlotAccess:
 
     @property
     def mine(self) -> NodeSlot:
-        """This node's own, which must have been read."""
+        """This node's slot, which must have been read."""
         assert self._mine is not None
         return self._mine
 
     def read(self, nodes: int = NODE_NUMBER_MAX) -> Generator[Request, bytes, arbitration.Slots]:
-        """The slots of that many nodes. Whoever contests reads all there can be."""
+        """Read the slots of the first ``nodes`` nodes. A candidate must read all of them."""
         data, durable = b"", dict(self._durable)
         wanted = FIRST_SLOT_SECTOR + nodes * SLOT_COPIES
         while len(data) < wanted * SECTOR_BYTES:
             done = len(data) // SECTOR_BYTES
             data += yield Read(sector=done, count=min(CHUNK_SECTORS, wanted - done))
         if not self._is_ours(data[:SECTOR_BYTES]):
-            # A disk that was left, or given up, may be prepared for something else while this node does not know.
+            # A disk that the cluster has left may have been reinitialized without this node's knowledge.
             raise ClusterError(
                 "device-unsuitable",
                 "the quorum disk was prepared anew, for another cluster or another quorum. Start any other node, from"
-                f" which this one learns where the quorum is now; if there is none, {FORCE_QUORUM_HINT}; if this node is to"
-                " leave its cluster, 'cluster node /forcecleanup'",
+                f" which this one learns where the quorum is now; if there is none, {FORCE_QUORUM_HINT}; if this node"
+                " is to leave its cluster, 'cluster node /forcecleanup'",
             )
         data = data[FIRST_SLOT_SECTOR * SECTOR_BYTES :]
         copies = layout.decode_copies(data, self._node, self._block.disk)
@@ -96,13 +100,13 @@ class SlotAccess:
         return layout.decode_slots(data, self._block.disk)
 
     def write(self, change: Callable[[NodeSlot], NodeSlot]) -> Task:
-        """Have this node's slot written with that change."""
+        """Write this node's slot with ``change`` applied."""
         yield WriteSlot(change)
 
     def encode_write(self, request: WriteSlot) -> Write | int:
-        """The slot as it is to be written now, or when that can be done.
+        """Return the write request for the changed slot, or the time at which it can be written.
 
-        It counts as said from now on, whatever the device answers.
+        From now on the change counts as written, whatever the device replies.
         """
         copy = self._usable_copy()
         self._copy_under_way = copy
@@ -112,7 +116,7 @@ class SlotAccess:
         mine = self.mine
         changed = request.change(mine)
         if self._lease.is_over(self._context.now_ms) and changed.epoch == mine.epoch:
-            # Others need not wait for the end of a hold that is over; they would, as long as this slot moves.
+            # Clear the flag, or other nodes would keep waiting for an expired disk lease as long as this slot changes.
             changed = replace(changed, held=False)
         self._mine = replace(
             changed,
@@ -125,7 +129,7 @@ class SlotAccess:
         return Write(sector=layout.slot_sector(self._node, copy), data=data)
 
     def answered(self, answer: bytes | DiskFailed) -> None:
-        """What the device has said to the request under way, which may have been a writing of this node's slot."""
+        """Record the device's reply if the outstanding request was a write of this node's slot."""
         copy, self._copy_under_way = self._copy_under_way, None
         if copy is None:
             return
@@ -136,7 +140,7 @@ class SlotAccess:
             self._blocked_until_ms[copy] = self._context.now_ms + LATE_WRITE_MS
 
     def reset_ballot(self, epoch: int) -> None:
-        """What was accepted in another contest says nothing in the one for that epoch."""
+        """Discard a ballot accepted in the election for another epoch."""
         if self.mine.contested != epoch:
             self._mine = replace(self.mine, accepted=0, choice=None)
 
@@ -145,22 +149,22 @@ class SlotAccess:
             block = layout.decode_superblock(first)
         except ClusterError:
             if self.reset_wanted:
-                # It is written anew with the first writing; see DeviceWorker.
+                # The first write repairs the superblock; see DeviceWorker.
                 return True
             raise
         return block is not None and block.disk == self._block.disk
 
     def _begin(self, copies: Sequence[NodeSlot | None]) -> None:
-        """What an earlier life of this node has said still binds it."""
+        """Load this node's slot. What a previous process wrote there is still binding."""
         newest = layout.newest_copy(copies)
         stored = copies[newest] if newest is not None else None
         self._mine = replace(stored or NodeSlot(node=self._node), boot=self._boot, wants=False, held=False)
         self._newest_copy = newest if newest is not None else SLOT_COPIES - 1
 
     def _usable_copy(self) -> int | None:
-        """Where this node's slot can be written now: not over its newest words, if there is another place.
+        """Return the copy to write next, avoiding the newest one if possible.
 
-        Nowhere, while the last words of an earlier life may be on their way.
+        Return None while a write from the previous process may be in flight, or every copy is blocked.
         """
         now_ms = self._context.now_ms
         if now_ms < self._first_write_ms:

@@ -1,8 +1,8 @@
-"""What a node has to do with the quorum disk: tasks, of which the most urgent one asks the device next.
+"""Task scheduler for quorum disk I/O: the task with the highest priority issues the next device request.
 
-A longer course of action (watching, contesting, taking over, appending, replacing the log by an image) is a *task*,
-written as a generator that yields requests and is sent the answers. At most one request is under way, and the answer is
-waited for before the next one is chosen, so the owner's renewal overtakes everything else.
+A *task* is a longer operation, such as polling, an election, a takeover, an append or a compaction. It is a generator
+that yields requests and receives the replies. Only one request is outstanding, and the next is chosen after its reply,
+so lease renewal overtakes all other work.
 """
 
 from __future__ import annotations
@@ -17,15 +17,17 @@ from clussvc.quorum.disk.layout import NodeSlot
 from clussvc.quorum.disk.messages import DeviceProblem, DiskAction, DiskFailed, DiskRequest, Perform, Write
 
 RETRY_MS = 50
-"""Pause after the device has failed."""
+"""Pause after a device error."""
 
 RENEWING, WRITING, WATCHING = 0, 1, 2
-"""How urgent a task is; the lowest number goes first. There is one task of each kind at most."""
+"""Task priorities; the lowest number runs first. There is at most one task of each kind."""
 
 
 @dataclass(frozen=True, slots=True)
 class WriteSlot:
-    """Write this node's slot. The changes are made when the device is asked, since tasks overtake each other."""
+    """Request to write this node's slot. The change is applied when the write is issued, since tasks overtake each
+    other.
+    """
 
     change: Callable[[NodeSlot], NodeSlot]
 
@@ -35,50 +37,50 @@ Task = Generator[Request, bytes, None]
 
 
 class Withdrawn(Exception):
-    """The contest ends here; whoever is chosen, this node goes on watching."""
+    """This node abandons the election and goes back to polling."""
 
 
 @dataclass(slots=True)
 class DiskContext:
-    """What everything goes by in this moment. Only the log itself changes it, when it is told something."""
+    """Current inputs shared by all parts of the log. They change only when the log receives input."""
 
     now_ms: int
-    """The node's own clock, as the log was told it last."""
+    """The latest time passed to the log, on the node's own clock."""
     timing: DiskTiming
     election_wanted: bool = False
-    """Whether this node is to look after the disk, since it does not hear the owner."""
+    """Whether this node should poll the disk, because it receives no grants from an owner."""
     client_networks: int = 1
-    """How many networks of clients work here."""
+    """Number of client networks that work on this node."""
     owner_wrote: tuple[NodeId, int] | None = None
     """The owner that this node followed last, and the newest slot counter that it reported."""
 
 
 class DiskOutbox:
-    """What is to be done, in order."""
+    """Queue of pending actions."""
 
     def __init__(self) -> None:
         self._actions: list[DiskAction] = []
         self._problem = ("", "")
 
     def put(self, action: DiskAction) -> None:
-        """To be done after everything else."""
+        """Append an action."""
         self._actions.append(action)
 
     def put_problem(self, code: str, detail: str) -> None:
-        """Tell of a trouble with the device once; empty when it is over."""
+        """Report a device problem unless it is unchanged. Empty strings mean that it is over."""
         if (code, detail) != self._problem:
             self._problem = code, detail
             self.put(DeviceProblem(code=code, detail=detail))
 
     def take(self) -> list[DiskAction]:
-        """Everything, and forget it."""
+        """Return and clear the pending actions, in order."""
         actions, self._actions = self._actions, []
         return actions
 
 
 @dataclass(slots=True)
 class _Running:
-    """A task and the request that it waits for."""
+    """A task and its next request."""
 
     priority: int
     task: Task
@@ -87,12 +89,12 @@ class _Running:
 
 
 class TaskScheduler:
-    """All tasks of a node."""
+    """Runs the disk tasks of one node."""
 
     def __init__(
         self, context: DiskContext, out: DiskOutbox, *, failed: Callable[[DiskFailed | ClusterError], None]
     ) -> None:
-        """``failed`` is told why a task has ended before its time."""
+        """``failed`` is called with the error that ends a task."""
         self._context = context
         self._out = out
         self._failed = failed
@@ -101,21 +103,21 @@ class TaskScheduler:
         self._issued_ms = 0
 
     def begin(self, priority: int, task: Task) -> None:
-        """Let a task come to its first request."""
+        """Start a task and run it up to its first request."""
         running = _Running(priority=priority, task=task)
         self._running.append(running)
         self._advance(running, None)
 
     def answered(self, answer: bytes | DiskFailed) -> None:
-        """What the device says to the request under way."""
+        """Pass the device's reply to the task that issued the request."""
         running, self._busy = self._busy, None
         assert running is not None, "nothing was asked"
         self._advance(running, answer)
 
     def issue_request(self, encode_write: Callable[[WriteSlot], Write | int]) -> None:
-        """Give the device its next request, if it has none.
+        """Issue the next device request unless one is outstanding.
 
-        ``spell`` makes a writing of what is to be said, or answers with the time at which it can be said.
+        ``encode_write`` converts a slot change to a write request, or returns the time at which it can be written.
         """
         while self._busy is None:
             now_ms = self._context.now_ms
@@ -136,28 +138,28 @@ class TaskScheduler:
             self._out.put(Perform(request=request))
 
     def cancel_all(self) -> None:
-        """End them all. The answer to the request under way, if there is one, reaches nobody any more."""
+        """Cancel all tasks. The reply to an outstanding request is discarded."""
         self._running.clear()
 
     @property
     def running_priorities(self) -> frozenset[int]:
-        """How urgent those are that have not ended."""
+        """The priorities of the running tasks."""
         return frozenset(running.priority for running in self._running)
 
     @property
     def unanswered_ms(self) -> int:
-        """How long the request under way has waited for the device; 0 if there is none."""
+        """How long the outstanding request has waited for the device; 0 if there is none."""
         return self._context.now_ms - self._issued_ms if self._busy is not None else 0
 
     @property
     def pauses_ms(self) -> list[int]:
-        """When tasks that wait for a time will go on."""
+        """The times at which paused tasks resume."""
         return [each.not_before_ms for each in self._running if each.not_before_ms > self._context.now_ms]
 
     def _advance(self, running: _Running, answer: bytes | DiskFailed | None) -> None:
-        """Let a task go on to its next request, or to its end."""
+        """Run a task up to its next request or its end."""
         if running not in self._running and answer is not None:
-            # It was given up while its request was under way.
+            # The task was canceled while its request was outstanding.
             return
         try:
             if isinstance(answer, DiskFailed):

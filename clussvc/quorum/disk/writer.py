@@ -1,4 +1,4 @@
-"""The owner's log on the quorum disk: entries behind an image, and a new image when there is no more room."""
+"""Quorum disk log writer: appends entries after a snapshot, and compacts the log when it is full."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ QUORUM_CHANGED = "the cluster has another quorum now"
 
 
 class LogWriter:
-    """Appends what waits, in batches. An entry is applied and answered only when the device has said it is durable."""
+    """Appends queued commands in batches. An entry is applied and acknowledged only once it is durable."""
 
     def __init__(
         self,
@@ -51,40 +51,40 @@ class LogWriter:
         self._queue: deque[PendingCommand] = deque()
         self._writing: list[PendingCommand] = []
         self._unchecked: list[int] = []
-        """The checksums of the sectors of image and log that were not read back yet, from ``_unchecked_from`` on."""
+        """Checksums of the snapshot and log sectors that have not been read back yet, from ``_unchecked_from`` on."""
         self._unchecked_from = 0
 
     def limit(self, log_bytes_max: int) -> None:
-        """Let the log grow so far before an image replaces it."""
-        # Room for two of the longest batches at least.
+        """Set the size at which the log is compacted into a snapshot."""
+        # Leave room for at least two batches of maximum size.
         self._log_sectors = max(2 * BATCH_SECTORS_MAX, log_bytes_max // SECTOR_BYTES)
 
-    # --- what waits -------------------------------------------------------------------------------------------------
+    # --- the queue ----------------------------------------------------------------------------------------------------
 
     @property
     def wanted(self) -> bool:
-        """Whether something waits to be written."""
+        """Whether commands are waiting to be written."""
         return bool(self._queue)
 
     @property
     def deadlines_ms(self) -> list[int]:
-        """When what waits is given up."""
+        """The deadlines of the queued commands."""
         return [waiting.deadline_ms for waiting in self._queue]
 
     def enqueue(self, waiting: PendingCommand) -> None:
-        """To be appended soon, if there is room to wait."""
+        """Queue a command, or fail it if the queue is full."""
         if len(self._queue) >= QUEUE_MAX:
             waiting.done(CommandResult.NOT_APPLIED, "too many commands wait for the quorum disk already")
         else:
             self._queue.append(waiting)
 
     def expire(self) -> None:
-        """Give up what has waited for too long."""
+        """Fail the commands whose deadline has passed."""
         while self._queue and self._context.now_ms >= self._queue[0].deadline_ms:
             self._queue.popleft().done(CommandResult.NOT_APPLIED, "the quorum disk has not answered in time")
 
     def fail(self, because: str) -> None:
-        """This node writes no more. What was being written may come to be all the same."""
+        """Fail all commands because this node has stopped writing. Those being written may still be committed."""
         writing, self._writing = self._writing, []
         queue, self._queue = self._queue, deque()
         for waiting in writing:
@@ -95,13 +95,13 @@ class LogWriter:
     # --- on the disk ------------------------------------------------------------------------------------------------
 
     def with_tail(self, mine: NodeSlot) -> NodeSlot:
-        """The slot, saying how much of the log is durable for certain."""
+        """Return the slot updated with the length of the log that is known to be durable."""
         if self._lease.role is not DiskRole.OWNER or self._location is None:
             return mine
         return replace(mine, log=replace(self._location, tail=self._position, tail_index=self._applied.index))
 
     def append(self) -> Task:
-        """Append what waits, in one batch; before that, replace the log by an image if it is full."""
+        """Append the queued commands as one batch. If the log is full, compact it instead."""
         assert self._location is not None
         commands: list[bytes] = []
         for waiting in self._queue:
@@ -117,7 +117,7 @@ class LogWriter:
         data = layout.encode_batch(self._location, self._position, first, commands)
         start = layout.area_start(self._block, self._location.area) + self._location.log_start + self._position
         yield from self._retry(Write(sector=start, data=data))
-        # The hold was checked when the answer came in; if it had ended this task would have been given up.
+        # The disk lease was checked when the reply arrived. Had it expired, this task would have been canceled.
         assert self._lease.role is DiskRole.OWNER
         self._unchecked += _checksums(data)
         self._position += len(data) // SECTOR_BYTES
@@ -131,7 +131,7 @@ class LogWriter:
             waiting.done(CommandResult.COMMITTED, "")
 
     def replace_log(self) -> Task:
-        """Write an image into the other area of the pair, and continue the log behind it."""
+        """Write a snapshot to the other area of the pair, and continue the log after it."""
         assert self._location is not None
         yield from self.write_snapshot(generation=self._location.generation + 1, area=self._location.area ^ 1)
 
@@ -153,7 +153,7 @@ class LogWriter:
         return True
 
     def write_snapshot(self, *, generation: int, area: int) -> Task:
-        """Write the whole state into an area, and say in the slot that the log goes on behind it."""
+        """Write a snapshot to an area, and record in the slot that the log continues after it."""
         snapshot, index = self._applied.state.snapshot(), self._applied.index
         location = LogLocation(
             disk=self._block.disk,
@@ -187,7 +187,7 @@ class LogWriter:
         self._unchecked, self._unchecked_from = _checksums(padded), start
 
     def _retry(self, request: DiskRequest) -> Task:
-        """Ask until the device does it, or the hold ends."""
+        """Repeat a request until it succeeds or the disk lease expires."""
         while True:
             try:
                 yield request

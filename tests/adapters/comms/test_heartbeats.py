@@ -1,4 +1,4 @@
-"""Heartbeats through real sockets on this machine, by the native thread."""
+"""Tests of heartbeats over real local sockets, with the native thread."""
 
 from __future__ import annotations
 
@@ -111,8 +111,8 @@ def ends() -> Iterator[tuple[HeartbeatNode, HeartbeatNode]]:
         end.network.stop()
 
 
-def test_heartbeats_come_and_go_by_themselves(ends: tuple[HeartbeatNode, HeartbeatNode]) -> None:
-    """After one word of the core; each is acknowledged with the time of its sending."""
+def test_the_thread_exchanges_heartbeats_on_its_own(ends: tuple[HeartbeatNode, HeartbeatNode]) -> None:
+    """One payload from the core suffices, and each heartbeat is acknowledged with its send time."""
     one, two = ends
     one.vouch()
     two.vouch()
@@ -125,8 +125,8 @@ def test_heartbeats_come_and_go_by_themselves(ends: tuple[HeartbeatNode, Heartbe
     assert one.news >= 1
 
 
-def test_a_core_that_is_silent_is_vouched_for_no_longer(ends: tuple[HeartbeatNode, HeartbeatNode]) -> None:
-    """The thread goes on until then, and says nothing afterwards, though it runs."""
+def test_heartbeats_stop_when_the_payload_expires(ends: tuple[HeartbeatNode, HeartbeatNode]) -> None:
+    """The thread keeps running, but sends nothing."""
     one, two = ends
     one.vouch(300)
     end_ms = now_ms() + 300
@@ -139,7 +139,7 @@ def test_a_core_that_is_silent_is_vouched_for_no_longer(ends: tuple[HeartbeatNod
 
 
 def test_a_probe_is_answered_though_no_heartbeat_is_due(ends: tuple[HeartbeatNode, HeartbeatNode]) -> None:
-    """At once, by the thread."""
+    """The thread replies immediately."""
     one, two = ends
     two.vouch(interval_ms=10_000)
     wait_until(lambda: one.hears(1), "the first heartbeat, which is sent at once")
@@ -148,8 +148,8 @@ def test_a_probe_is_answered_though_no_heartbeat_is_due(ends: tuple[HeartbeatNod
     wait_until(lambda: one.hears(2), "the answer")
 
 
-def test_a_heartbeat_that_was_asked_for_is_late_from_then_on(ends: tuple[HeartbeatNode, HeartbeatNode]) -> None:
-    """And not since the machine was started: a change of the voters, or of the timing, asks for one."""
+def test_the_delay_of_a_requested_heartbeat_counts_from_the_request(ends: tuple[HeartbeatNode, HeartbeatNode]) -> None:
+    """It must not count from the machine's boot. A change of voters or timing requests such a heartbeat."""
     one, two = ends
     begun_ms = now_ms()
     one.vouch()
@@ -163,8 +163,7 @@ def test_a_heartbeat_that_was_asked_for_is_late_from_then_on(ends: tuple[Heartbe
     assert late_ms <= now_ms() - begun_ms
 
 
-def test_what_is_not_authentic_is_dropped_and_counted(ends: tuple[HeartbeatNode, HeartbeatNode]) -> None:
-    """At the socket, by reason."""
+def test_invalid_datagrams_are_dropped_and_counted(ends: tuple[HeartbeatNode, HeartbeatNode]) -> None:
     one, _ = ends
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
         for data in (b"rubbish", bytes(100), bytes(5_000)):
@@ -176,7 +175,7 @@ def test_what_is_not_authentic_is_dropped_and_counted(ends: tuple[HeartbeatNode,
 
 
 def test_a_target_that_cannot_be_reached_does_not_stop_the_others(ends: tuple[HeartbeatNode, HeartbeatNode]) -> None:
-    """One address is of a family that this node has no socket for, one is refused by the kernel."""
+    """This node has no socket for one address's family, and the kernel refuses another address."""
     one, two = ends
     addresses = {NodeId(3): (("fd00::1", 1),), NodeId(4): (("255.255.255.255", 9),), N2: two.listen}
     one.network.set_peers(addresses, now_ms())
@@ -187,7 +186,7 @@ def test_a_target_that_cannot_be_reached_does_not_stop_the_others(ends: tuple[He
 
 
 def test_each_network_is_served_from_its_own_address() -> None:
-    """A target gets the heartbeat from the address that shares its network, whatever the order of the addresses."""
+    """The source address is the one on the target's network, whatever the order of the addresses."""
     node = HeartbeatNode(1, "127.0.0.1", "127.1.0.1", "127.2.0.1")
     node.network.start()
     try:
@@ -204,7 +203,6 @@ def test_each_network_is_served_from_its_own_address() -> None:
 
 
 def test_an_address_in_use_is_named() -> None:
-    """The way out is in the message."""
     end = HeartbeatNode(1)
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as taken:
         taken.bind(end.listen[0])
@@ -214,7 +212,7 @@ def test_an_address_in_use_is_named() -> None:
 
 
 def test_clusters_have_multicast_addresses_of_their_own() -> None:
-    """In the organization's and the site's scope."""
+    """They have organization scope (IPv4) or site scope (IPv6)."""
     assert multicast_group("a", "10.0.0.1") != multicast_group("b", "10.0.0.1")
     assert multicast_group("a", "10.0.0.1").startswith("239.19")
     assert multicast_group("a", "fe80::1%eth0").startswith("ff15::")
@@ -223,7 +221,7 @@ def test_clusters_have_multicast_addresses_of_their_own() -> None:
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="making interfaces needs root")
 def test_multicast_of_ipv6_keeps_to_the_interface_of_its_address() -> None:
-    """Else what comes on one network would be heard on all, and a network that is lost would go unnoticed."""
+    """Otherwise a datagram from one network would be received for all, and the loss of a network would go unnoticed."""
     near, far = f"m{os.getpid() % 100_000}", f"m{os.getpid() % 100_000}p"
     end = HeartbeatNode(1)
     run_ip("link", "add", near, "type", "veth", "peer", "name", far)
@@ -275,7 +273,7 @@ def child_of(listener: HeartbeatNode, vouched_ms: int) -> subprocess.Popen[str]:
 
 
 def test_a_busy_interpreter_does_not_delay_heartbeats(listener: HeartbeatNode) -> None:
-    """For more than a second its lock is held without a break; heartbeats go on all the time."""
+    """The GIL is held for more than a second without a break, and heartbeats continue."""
     child = child_of(listener, 300_000)
     assert child.stdin is not None
     assert child.stdout is not None
@@ -293,12 +291,12 @@ def test_a_busy_interpreter_does_not_delay_heartbeats(listener: HeartbeatNode) -
     arrived = [heard.received_ms for heard in listener.heard if begin_ms < heard.received_ms <= end_ms]
 
     assert end_ms - begin_ms >= 1_000
-    # Fifty a second are sent; one that waited for the interpreter would bring none or one.
+    # Fifty are sent per second. A sender that waited for the GIL would deliver at most one.
     assert len(arrived) >= (end_ms - begin_ms) // 100
 
 
 def test_a_stopped_process_is_silent(listener: HeartbeatNode) -> None:
-    """The thread stands still with its process."""
+    """SIGSTOP stops the native thread too."""
     child = child_of(listener, 300_000)
     try:
         wait_until(lambda: listener.hears(2), "the first heartbeats")
@@ -318,8 +316,8 @@ def test_a_stopped_process_is_silent(listener: HeartbeatNode) -> None:
             cast(socket.SocketIO, pipe).close()
 
 
-def test_heartbeats_go_to_internal_networks_alone() -> None:
-    """By the places of the peer's addresses; and to all of them as long as nobody has said which are internal."""
+def test_heartbeats_use_only_internal_networks() -> None:
+    """They go to all of a peer's addresses until the internal ones are known."""
     node = HeartbeatNode(1, "127.0.0.1", "127.1.0.1")
     node.network.start()
     targets = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(2)]
@@ -337,7 +335,7 @@ def test_heartbeats_go_to_internal_networks_alone() -> None:
         wait_until(lambda: node.native.statistics()["composed"] >= sent + 3, "some more are sent")
         targets[0].setblocking(False)
         with contextlib.suppress(BlockingIOError):
-            # What was under way when the targets changed.
+            # Drain what was in flight when the targets changed.
             while targets[0].recv(2_000):
                 continue
         sent = node.native.statistics()["composed"]

@@ -1,4 +1,4 @@
-"""The watcher of interfaces, and the one who asks ping targets, on networks made for the test."""
+"""Tests of the interface watcher and the pinger, on networks created for the test."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def ip(*words: str, check: bool = True) -> None:
 
 
 class Watched:
-    """A watcher, and what it has told."""
+    """A watcher and the events that it has reported."""
 
     def __init__(self, *addresses: str) -> None:
         self.told: list[InterfacesChanged] = []
@@ -48,7 +48,7 @@ class Watched:
 
 @pytest.fixture
 def interface() -> Iterator[str]:
-    """One end of a cable, with an address of each family; the other end is up as well."""
+    """One end of a veth pair, with an address of each family. Both ends are up."""
     ip("link", "add", NAME, "type", "veth", "peer", "name", f"{NAME}p")
     try:
         ip("address", "add", f"{ADDRESS}/25", "dev", NAME)
@@ -62,7 +62,7 @@ def interface() -> Iterator[str]:
 
 @needs_root
 @pytest.mark.parametrize(("address", "prefix"), [(ADDRESS, 25), (ADDRESS6, 71)], ids=["IPv4", "IPv6"])
-def test_links_and_addresses_are_told_when_they_change(interface: str, address: str, prefix: int) -> None:
+def test_link_and_address_changes_are_reported(interface: str, address: str, prefix: int) -> None:
     watched = Watched(address)
     watched.watcher.start()
     try:
@@ -84,7 +84,7 @@ def test_links_and_addresses_are_told_when_they_change(interface: str, address: 
 
 @needs_root
 def test_an_address_that_is_removed_for_a_moment_is_not_reported(interface: str) -> None:
-    """Neither is the silence of the peers on that network."""
+    """The resulting silence of the peers on that network is not reported either."""
     watched = Watched(ADDRESS, "127.0.0.1")
     watched.ages = {2: [0, -1]}
     watched.watcher.start()
@@ -104,7 +104,7 @@ def test_an_address_that_is_removed_for_a_moment_is_not_reported(interface: str)
 
 @needs_root
 def test_an_address_that_comes_later_is_waited_for(interface: str) -> None:
-    """It is a trouble until then; whoever needs it is told that it has come, and when it comes back on another card."""
+    """It is a fault until it appears. The callback runs then, and again when the address moves to another NIC."""
     came: list[int] = []
     watched = Watched(ADDRESS, "192.0.2.78")
     watched.watcher = InterfaceWatcher(
@@ -130,8 +130,8 @@ def test_an_address_that_comes_later_is_waited_for(interface: str) -> None:
 
 
 @needs_root
-def test_a_link_that_is_switched_off_takes_its_ipv6_addresses_along(interface: str) -> None:
-    """The kernel does not give them back; that is told as long as it is so."""
+def test_a_link_that_is_set_down_loses_its_ipv6_addresses(interface: str) -> None:
+    """The kernel does not restore them, and they are reported as removed until they are added again."""
     watched = Watched(ADDRESS6)
     watched.watcher.start()
     try:
@@ -147,11 +147,11 @@ def test_a_link_that_is_switched_off_takes_its_ipv6_addresses_along(interface: s
 
 
 @needs_root
-def test_an_address_that_another_host_has_is_a_trouble(interface: str) -> None:
-    """The kernel asks the network first, and does not let such an IPv6 address be used."""
+def test_a_duplicate_address_is_a_fault(interface: str) -> None:
+    """The kernel's duplicate address detection blocks such an IPv6 address."""
     ip("address", "add", "2001:db8:77::8/71", "dev", f"{interface}p", "nodad")
     ip("address", "add", "2001:db8:77::8/71", "dev", interface)
-    # Both hosts are this one here, so the interface is named.
+    # Both ends are on this machine, so the interface must be named.
     watched = Watched(f"2001:db8:77::8%{interface}")
     watched.watcher.start()
     try:
@@ -162,8 +162,7 @@ def test_an_address_that_another_host_has_is_a_trouble(interface: str) -> None:
 
 
 @needs_root
-def test_a_link_local_address_is_that_of_its_interface(interface: str) -> None:
-    """It may be the same everywhere."""
+def test_link_local_addresses_are_distinguished_by_interface(interface: str) -> None:
     for end in (interface, f"{interface}p"):
         ip("address", "add", "fe80::77/64", "dev", end, "nodad")
     watched = Watched(f"fe80::77%{interface}", f"fe80::77%{interface}p", "fe80::77%lo")
@@ -179,8 +178,8 @@ def test_a_link_local_address_is_that_of_its_interface(interface: str) -> None:
         watched.watcher.stop()
 
 
-def test_who_is_heard_where_is_told_when_it_changes() -> None:
-    """Addresses of the loopback are taken to work."""
+def test_changes_in_peer_reachability_are_reported() -> None:
+    """Loopback addresses are assumed to work."""
     watched = Watched("127.0.0.1", "127.0.0.2", "::1")
     watched.ages = {2: [10, 499, -1, -1], 3: [501, 0, 0, 0]}
     watched.watcher.start()
@@ -203,8 +202,8 @@ def test_a_watcher_that_was_never_started_can_be_stopped() -> None:
 
 
 @needs_root
-def test_a_target_that_answers_keeps_its_network() -> None:
-    """On a clock that the test moves: questions go out once in a second, answers come at once on this machine."""
+def test_a_network_with_a_replying_target_is_not_silent() -> None:
+    """The test advances the clock. Requests go out once a second, and local replies arrive immediately."""
     pinger = Pinger()
     wanted = {
         0: ("127.0.0.1", "lo", ("127.0.0.2",)),
@@ -244,7 +243,7 @@ def test_targets_that_do_not_answer_are_named(interface: str, address: str, targ
 
 
 @needs_root
-def test_the_watcher_says_that_no_target_answers(interface: str) -> None:
+def test_the_watcher_reports_silent_ping_targets(interface: str) -> None:
     watched = Watched(ADDRESS)
     watched.watcher.ping({0: ("192.0.2.100",)})
     watched.watcher.start()
@@ -259,8 +258,8 @@ def test_the_watcher_says_that_no_target_answers(interface: str) -> None:
         watched.watcher.stop()
 
 
-def test_nothing_is_said_where_nobody_can_ask() -> None:
-    """An address that this machine does not have."""
+def test_nothing_is_reported_if_the_socket_cannot_be_bound() -> None:
+    """The source address does not exist on this machine."""
     pinger = Pinger()
     for second in range(10):
         pinger.step({0: ("203.0.113.9", "", ("203.0.113.1",))}, float(second))
@@ -269,15 +268,15 @@ def test_nothing_is_said_where_nobody_can_ask() -> None:
 
 
 @needs_root
-def test_a_target_beyond_a_cable_answers_by_ipv6(interface: str) -> None:
-    """A link-local one too, which needs to be told the interface; and only to who asks through that interface."""
+def test_an_ipv6_target_replies_across_a_link(interface: str) -> None:
+    """A link-local target needs the interface, and replies only to requests through that interface."""
     ip("address", "add", "fe80::77/64", "dev", f"{interface}p", "nodad")
     pinger = Pinger()
     wanted = {0: (ADDRESS6, interface, ("fe80::77",)), 1: (ADDRESS6, f"{interface}p", ("2001:db8:77::100",))}
     tenths = itertools.count()
 
     def only_the_second_is_silent() -> bool:
-        """Its time runs ahead of the kernel's, which may need a second to find a neighbour."""
+        """Advance a clock that runs ahead of the kernel's, which may need a second for neighbor discovery."""
         pinger.step(wanted, now_s := next(tenths) / 10)
         return now_s > SILENCE_S + 2 and pinger.silent(now_s) == {1: ("2001:db8:77::100",)}
 
@@ -288,8 +287,8 @@ def test_a_target_beyond_a_cable_answers_by_ipv6(interface: str) -> None:
 
 
 @needs_root
-def test_targets_of_the_other_family_are_not_asked(interface: str) -> None:
-    """Nothing is known of them from this address, and so nothing is said."""
+def test_targets_of_the_other_family_are_skipped(interface: str) -> None:
+    """They cannot be pinged from this address, so nothing is reported."""
     pinger = Pinger()
     for second in range(10):
         pinger.step({0: (ADDRESS6, interface, ("192.0.2.100",)), 1: (ADDRESS, interface, ("::1",))}, float(second))
@@ -299,8 +298,8 @@ def test_targets_of_the_other_family_are_not_asked(interface: str) -> None:
 
 
 @needs_root
-def test_asking_begins_when_the_address_can_be_used(interface: str) -> None:
-    """An IPv6 address cannot be, for a moment after its link has come up."""
+def test_pinging_starts_when_the_address_becomes_usable(interface: str) -> None:
+    """An IPv6 address is unusable just after its link comes up."""
     pinger = Pinger()
     late = "2001:db8:77::9"
     wanted = {0: (late, interface, ("2001:db8:77::100",))}

@@ -1,4 +1,4 @@
-"""What attackers, evicted nodes and slow peers can do to the streams: nothing that reaches anybody else."""
+"""Tests that attackers, evicted nodes and slow peers cannot disturb the transport for other nodes."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def authority() -> Authority:
 
 @pytest.fixture
 def make(tmp_path: Path, authority: Authority) -> Iterator[Callable[[int], Member]]:
-    """Starts members; all are stopped at the end."""
+    """Function that starts members, which are all stopped after the test."""
     members: list[Member] = []
 
     def start(node_id: int) -> Member:
@@ -59,10 +59,10 @@ def count(member: Member, what: str) -> int:
     return member.transport.statistics().counts.get(what, 0)
 
 
-def test_a_crowd_of_silent_clients_holds_up_nobody(
+def test_many_idle_clients_do_not_lock_out_a_member(
     make: Callable[[int], Member], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """More than there are places, and they would stay for ever: the oldest go and a member gets in."""
+    """They exceed the limit and would never time out, so the oldest are closed."""
     monkeypatch.setattr(stream_tcp, "HANDSHAKE_TIMEOUT_S", 10_000.0)
     one, two = make(1), make(2)
     crowd = [
@@ -78,10 +78,10 @@ def test_a_crowd_of_silent_clients_holds_up_nobody(
             connection.close()
 
 
-def test_anonymous_clients_that_finish_the_handshake_hold_up_nobody(
+def test_idle_anonymous_clients_do_not_lock_out_a_member(
     make: Callable[[int], Member], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Like the crowd above, but each has spoken TLS and then says nothing."""
+    """Each completes the TLS handshake and then sends nothing."""
     monkeypatch.setattr(stream_tcp, "UNAUTHENTICATED_MAX", 4)
     monkeypatch.setattr(stream_tcp, "ANONYMOUS_TIMEOUT_S", 10_000.0)
     one, two = make(1), make(2)
@@ -95,10 +95,10 @@ def test_anonymous_clients_that_finish_the_handshake_hold_up_nobody(
             connection.close()
 
 
-def test_an_evicted_node_is_not_heard_and_does_not_hammer(
+def test_an_evicted_node_is_refused_and_backs_off(
     make: Callable[[int], Member], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Its open connection is good for nothing from then on, and it pauses before it dials again."""
+    """Its open connection becomes useless, and it pauses before reconnecting."""
     one, two, three = make(1), make(2), make(3)
     introduce(one, two)
     monkeypatch.setattr(stream_tcp, "DIAL_PAUSE_S", (10_000.0, 10_000.0))
@@ -116,10 +116,10 @@ def test_an_evicted_node_is_not_heard_and_does_not_hammer(
     assert "closed" in two.transport.statistics().troubles[1] or "lost" in two.transport.statistics().troubles[1]
 
 
-def test_an_administrators_certificate_is_no_nodes(
+def test_an_administrator_certificate_is_not_accepted_as_a_node(
     make: Callable[[int], Member], tmp_path: Path, authority: Authority
 ) -> None:
-    """It is good for the administration, not for the log."""
+    """It is valid for the admin API but not for the replicated log."""
     one = make(1)
     admin = authority.issue_administrator(name="ann", role="administrator")
     paths = {}
@@ -135,7 +135,7 @@ def test_an_administrators_certificate_is_no_nodes(
 def test_a_node_of_another_cluster_with_the_same_authority_is_refused(
     make: Callable[[int], Member], tmp_path: Path, authority: Authority
 ) -> None:
-    """The cluster's identifier counts, whoever signed."""
+    """The cluster id decides, regardless of who signed the certificate."""
     one = make(1)
     twin = Member(tmp_path / "twin", Authority(cluster_id="other", pair=authority.pair), 2)
     context = client_context(**twin.tls)
@@ -147,7 +147,7 @@ def test_a_node_of_another_cluster_with_the_same_authority_is_refused(
 
 
 def test_a_member_may_not_send_more_than_a_frame_allows(make: Callable[[int], Member]) -> None:
-    """The length alone ends the connection, before anything of that size is kept."""
+    """The length field alone closes the connection, before any such amount is buffered."""
     one, two = make(1), make(2)
     introduce(one, two)
     with raw_client(one, client_context(**two.tls)) as stream:
@@ -155,10 +155,10 @@ def test_a_member_may_not_send_more_than_a_frame_allows(make: Callable[[int], Me
     assert count(one, "refused.malformed-frame") == 1
 
 
-def test_a_peer_that_takes_nothing_fills_its_queue_and_no_more(
+def test_a_stalled_peer_only_fills_its_own_queue(
     make: Callable[[int], Member], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """What was accepted arrives, in order; the rest was refused and counted."""
+    """Accepted messages arrive in order, and the rest are refused and counted."""
     monkeypatch.setattr(stream_tcp, "QUEUE_MESSAGES_MAX", 8)
     monkeypatch.setattr(stream_tcp, "STALL_TIMEOUT_S", 10_000.0)
     one, two = make(1), make(2)
@@ -178,8 +178,7 @@ def test_a_peer_that_takes_nothing_fills_its_queue_and_no_more(
     assert [two.heard.get(timeout=TIMEOUT_S)[2][:8] for _ in accepted] == accepted
 
 
-def test_why_a_peer_cannot_be_reached_is_said(make: Callable[[int], Member]) -> None:
-    """With its address."""
+def test_the_error_for_an_unreachable_peer_names_its_port(make: Callable[[int], Member]) -> None:
     one = make(1)
     port = free_port()
     one.transport.set_peers({2: (("127.0.0.1", port),)})
@@ -189,7 +188,7 @@ def test_why_a_peer_cannot_be_reached_is_said(make: Callable[[int], Member]) -> 
 
 
 def test_a_broken_invariant_ends_the_thread(make: Callable[[int], Member], monkeypatch: pytest.MonkeyPatch) -> None:
-    """It is not swallowed: the hook of the process decides what follows."""
+    """The exception is not swallowed, and reaches the process's excepthook."""
     ended: queue.Queue[type[BaseException]] = queue.Queue()
     monkeypatch.setattr(threading, "excepthook", lambda args: ended.put(args.exc_type))
     one, two = make(1), make(2)
@@ -204,10 +203,10 @@ def test_a_broken_invariant_ends_the_thread(make: Callable[[int], Member], monke
     assert ended.get(timeout=TIMEOUT_S) is AssertionError
 
 
-def test_an_unexpected_exception_costs_a_connection_only(
+def test_an_unexpected_exception_only_closes_one_connection(
     make: Callable[[int], Member], caplog: pytest.LogCaptureFixture
 ) -> None:
-    """On both sides of a connection; it is found again and the next message arrives."""
+    """The connection is re-established, and the next message arrives."""
     one, two = make(1), make(2)
     introduce(one, two)
 
@@ -225,7 +224,7 @@ def test_an_unexpected_exception_costs_a_connection_only(
 
 
 def test_an_unexpected_exception_while_connecting_is_survived(make: Callable[[int], Member]) -> None:
-    """The one who dials tries again."""
+    """The connecting node tries again."""
     one, two = make(1), make(2)
     calls: list[int] = []
 
@@ -242,8 +241,10 @@ def test_an_unexpected_exception_while_connecting_is_survived(make: Callable[[in
 
 
 class Impostor:
-    """In the middle between a new machine and the cluster: shows a certificate of its own authority, answers the
-    question for the authority as it likes, and keeps what it is sent."""
+    """A man in the middle between a new machine and the cluster.
+
+    It presents a certificate from its own authority, sends a chosen authority reply, and records what it receives.
+    """
 
     def __init__(self, folder: Path, authority_reply: bytes, own: Authority) -> None:
         folder.mkdir()
@@ -282,7 +283,7 @@ class Impostor:
 
 @pytest.mark.parametrize("order", ["expected first", "expected last", "expected alone"])
 def test_an_impostor_never_sees_the_secret(tmp_path: Path, authority: Authority, order: str) -> None:
-    """The authority's certificate is public, so an impostor can show it, also with its own one beside it."""
+    """The authority's certificate is public, so an impostor can present it, even together with its own."""
     own = Authority.create(cluster_id="cid", cluster_name="TEST")
     good, evil = authority.pair.certificate, own.pair.certificate
     reply = {"expected first": good + evil, "expected last": evil + good, "expected alone": good}[order]
@@ -301,8 +302,8 @@ def test_an_impostor_never_sees_the_secret(tmp_path: Path, authority: Authority,
     assert impostor.caught == [FrameKind.AUTHORITY_REQUEST]
 
 
-def test_only_one_certificate_is_ever_taken(authority: Authority) -> None:
-    """Alone and as it was; comments around it are not kept, a second one is refused."""
+def test_exactly_one_certificate_is_accepted(authority: Authority) -> None:
+    """Surrounding comments are dropped, and a second certificate is refused."""
     certificate = authority.pair.certificate
 
     assert only_certificate(b"a comment\n" + certificate) == certificate

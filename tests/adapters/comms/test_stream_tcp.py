@@ -1,4 +1,4 @@
-"""Streams over real TLS sockets on this machine: members talk, everybody else is refused and holds up nobody."""
+"""Tests of the transport over real local TLS sockets: members communicate, and all others are refused."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def free_port() -> int:
 
 
 class Member:
-    """One end, with what it heard."""
+    """One end of the transport, with the messages that it has received."""
 
     def __init__(self, folder: Path, authority: Authority, node_id: int, *, port: int | None = None) -> None:
         self.node_id = node_id
@@ -112,7 +112,7 @@ def pair(tmp_path: Path, authority: Authority) -> Iterator[tuple[Member, Member]
 
 
 def test_members_exchange_messages_in_order(pair: tuple[Member, Member]) -> None:
-    """Both directions, empty and large."""
+    """This covers both directions, and empty and large messages."""
     one, two = pair
     for payload in (b"", b"x" * 1_000_000, b"last"):
         assert one.transport.send(2, FrameKind.RAFT, payload)
@@ -122,8 +122,7 @@ def test_members_exchange_messages_in_order(pair: tuple[Member, Member]) -> None
     assert one.heard.get(timeout=TIMEOUT_S) == (2, FrameKind.RAFT, b"back")
 
 
-def test_what_cannot_be_sent_is_said(pair: tuple[Member, Member]) -> None:
-    """An unknown peer, and one that is gone."""
+def test_send_returns_false_for_an_unknown_or_disconnected_peer(pair: tuple[Member, Member]) -> None:
     one, two = pair
     assert not one.transport.send(9, FrameKind.RAFT, b"nobody")
     two.transport.stop()
@@ -132,8 +131,7 @@ def test_what_cannot_be_sent_is_said(pair: tuple[Member, Member]) -> None:
     assert not one.transport.send(2, FrameKind.RAFT, b"gone")
 
 
-def test_a_peer_that_comes_back_is_found(pair: tuple[Member, Member], tmp_path: Path, authority: Authority) -> None:
-    """The same node on the same port after a restart."""
+def test_a_restarted_peer_is_reconnected(pair: tuple[Member, Member], tmp_path: Path, authority: Authority) -> None:
     one, two = pair
     two.transport.stop()
     wait_until(lambda: not one.connected)
@@ -148,8 +146,8 @@ def test_a_peer_that_comes_back_is_found(pair: tuple[Member, Member], tmp_path: 
         again.transport.stop()
 
 
-def test_silent_clients_hold_up_nobody(pair: tuple[Member, Member], tmp_path: Path, authority: Authority) -> None:
-    """Connections that never speak TLS, while a new member dials."""
+def test_idle_clients_do_not_delay_a_member(pair: tuple[Member, Member], tmp_path: Path, authority: Authority) -> None:
+    """The clients never start TLS, while a new member connects."""
     one, _ = pair
     silent = [socket.create_connection(("127.0.0.1", one.port)) for _ in range(20)]
     three = Member(tmp_path / "3", authority, 3)
@@ -176,7 +174,7 @@ def stranger_context() -> ssl.SSLContext:
 
 
 def is_closed(stream: ssl.SSLSocket, after: bytes = b"") -> bool:
-    """Whether the other side closes after it has been sent this; it may be faster than the sending."""
+    """Send ``after`` and wait for the other side to close, which it may do before the send completes."""
     try:
         stream.sendall(after)
         while stream.recv(1_000):
@@ -195,8 +193,8 @@ def is_closed(stream: ssl.SSLSocket, after: bytes = b"") -> bool:
         b"GET / HTTP/1.1\r\n\r\n",
     ],
 )
-def test_a_stranger_may_not_talk_like_a_member(pair: tuple[Member, Member], data: bytes) -> None:
-    """Without a certificate: members' messages, oversized and foreign ones end the connection."""
+def test_an_anonymous_client_may_not_send_member_messages(pair: tuple[Member, Member], data: bytes) -> None:
+    """Member messages, oversized frames and other protocols close the connection."""
     one, _ = pair
     with raw_client(one, stranger_context()) as stream:
         assert is_closed(stream, data)
@@ -216,10 +214,10 @@ def test_another_clusters_node_is_refused(pair: tuple[Member, Member], tmp_path:
     assert one.heard.empty()
 
 
-def test_a_node_that_answers_for_another_one_is_not_used(
+def test_a_peer_with_the_wrong_identity_is_not_used(
     pair: tuple[Member, Member], tmp_path: Path, authority: Authority
 ) -> None:
-    """At the address of node 2 somebody shows the certificate of node 3."""
+    """The node at the address given for node 3 presents the certificate of node 2."""
     one, two = pair
     one.transport.set_peers({3: (("127.0.0.1", two.port),)})
     wait_until(lambda: one.transport.statistics().counts.get("dial.wrong-identity", 0) > 0)
@@ -230,7 +228,7 @@ def test_a_node_that_answers_for_another_one_is_not_used(
 def test_joining_checks_the_fingerprint_before_the_secret_is_sent(
     pair: tuple[Member, Member], authority: Authority
 ) -> None:
-    """The right authority answers; with another fingerprint nothing is asked."""
+    """With a different fingerprint, no join request is sent."""
     one, _ = pair
     contacts = (("127.0.0.1", free_port()), ("127.0.0.1", one.port))
     seen: list[NodeIdentity] = []
@@ -251,7 +249,6 @@ def test_joining_checks_the_fingerprint_before_the_secret_is_sent(
 
 
 def test_joining_names_the_contacts_that_did_not_answer() -> None:
-    """Nobody there."""
     port = free_port()
     with pytest.raises(ClusterError, match=str(port)) as caught:
         request_join((("127.0.0.1", port),), authority_sha256="", check_member=lambda _: None, request=b"")
@@ -260,7 +257,6 @@ def test_joining_names_the_contacts_that_did_not_answer() -> None:
 
 
 def test_an_address_in_use_is_named(tmp_path: Path, authority: Authority) -> None:
-    """The way out is in the message."""
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
         taken.listen()
@@ -272,8 +268,8 @@ def test_an_address_in_use_is_named(tmp_path: Path, authority: Authority) -> Non
     assert caught.value.code == "address-unavailable"
 
 
-def test_certificates_say_who_somebody_is(authority: Authority) -> None:
-    """Nodes by number, administrators by role; roles that do not exist are refused."""
+def test_certificates_carry_identities(authority: Authority) -> None:
+    """Administrators are identified by role and name, and unknown roles are refused."""
     admin = authority.issue_administrator(name="Ann O'Neill/ops", role="operator")
     der = ssl.PEM_cert_to_DER_cert(admin.certificate.decode())
 
@@ -289,7 +285,6 @@ def test_certificates_say_who_somebody_is(authority: Authority) -> None:
 
 
 def test_threads_end_with_the_transport(tmp_path: Path, authority: Authority) -> None:
-    """Nothing is left behind."""
     before = threading.active_count()
     member = Member(tmp_path / "m", authority, 1)
     member.transport.start()
@@ -298,8 +293,8 @@ def test_threads_end_with_the_transport(tmp_path: Path, authority: Authority) ->
     assert threading.active_count() == before
 
 
-def test_a_network_on_which_the_peer_is_not_heard_is_left(pair: tuple[Member, Member]) -> None:
-    """At once, and for as long as there is another one."""
+def test_a_network_without_the_peers_heartbeats_is_avoided(pair: tuple[Member, Member]) -> None:
+    """The connection moves immediately, provided that another network remains."""
     one, two = pair
     first, second = ("127.0.0.1", two.port), ("127.0.0.2", two.port)
 
@@ -318,11 +313,11 @@ def test_a_network_on_which_the_peer_is_not_heard_is_left(pair: tuple[Member, Me
     assert counts("left.network") == 1, "there is no better one"
 
 
-def test_who_was_evicted_is_told(pair: tuple[Member, Member]) -> None:
-    """Whoever is only unknown may be so for a moment, and is told nothing."""
+def test_an_evicted_node_is_notified(pair: tuple[Member, Member]) -> None:
+    """A node that is merely unknown, which may be temporary, is not notified."""
     one, two = pair
     one.transport.set_peers({})
-    # A connection that is there already is looked at again when something arrives on it.
+    # An existing connection is rechecked when data arrives on it.
     two.transport.send(1, FrameKind.RAFT, b"who am I?")
     wait_until(lambda: one.transport.statistics().counts.get("refused.unknown-member", 0) >= 2)
     assert two.evicted_by == []
@@ -334,8 +329,8 @@ def test_who_was_evicted_is_told(pair: tuple[Member, Member]) -> None:
 
 
 @pytest.mark.parametrize("begins", ["1970-01-02", "2099-01-01"])
-def test_members_meet_at_any_date(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, begins: str) -> None:
-    """To one whose clock is wrong, the certificates of all others have ended, or are not valid yet."""
+def test_members_connect_at_any_date(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, begins: str) -> None:
+    """To a node with a wrong clock, all other certificates look expired or not yet valid."""
     wrong = datetime.fromisoformat(f"{begins}T00:00:00+00:00")
     monkeypatch.setattr("clussvc.comms.authority.VALID_FROM", wrong)
     monkeypatch.setattr("clussvc.comms.authority.today", lambda: wrong)
@@ -359,8 +354,8 @@ def test_members_meet_at_any_date(monkeypatch: pytest.MonkeyPatch, tmp_path: Pat
         two.transport.stop()
 
 
-def test_names_of_many_bytes_are_cut() -> None:
-    """X.509 has room for 64 bytes in a common name, which are 32 Cyrillic letters."""
+def test_long_names_are_truncated() -> None:
+    """X.509 allows 64 bytes in a common name, which is 32 Cyrillic letters."""
     authority = Authority.create(cluster_id="cid", cluster_name="Ж" * 39)
     key, request = new_signing_request("Ж" * 60)
     certificate = authority.sign_node_request(request, node_id=1, node_name="Ж" * 60)
@@ -369,8 +364,8 @@ def test_names_of_many_bytes_are_cut() -> None:
     assert signed_by(certificate, authority.pair.certificate)
 
 
-def test_a_peer_that_takes_connections_and_closes_them_is_not_reached(pair: tuple[Member, Member]) -> None:
-    """Each of them is there for a moment, as with a certificate that the other side refuses."""
+def test_a_peer_that_accepts_and_closes_connections_is_unreachable(pair: tuple[Member, Member]) -> None:
+    """Each connection lasts only a moment, as when the other side rejects the certificate."""
     one, two = pair
     wait_until(lambda: not one.transport.unreachable() and not two.transport.unreachable())
     one.transport.set_peers({})
@@ -382,7 +377,7 @@ def test_a_peer_that_takes_connections_and_closes_them_is_not_reached(pair: tupl
         time.sleep(0.002)
 
 
-def test_the_way_to_a_peer_that_is_not_reached_is_named(pair: tuple[Member, Member]) -> None:
+def test_the_reason_for_an_unreachable_peer_names_its_address(pair: tuple[Member, Member]) -> None:
     one, two = pair
     two.transport.stop()
     wait_until(
@@ -393,7 +388,7 @@ def test_the_way_to_a_peer_that_is_not_reached_is_named(pair: tuple[Member, Memb
 def test_new_certificates_are_used_without_a_restart(
     pair: tuple[Member, Member], tmp_path: Path, authority: Authority
 ) -> None:
-    """By the next connection; those that stand stay, and the peer, which has the old one, trusts it."""
+    """New connections use them and existing ones stay open. The peer trusts them with its old authority certificate."""
     one, two = pair
     renewed = authority.renewed()
     Path(one.tls["authority"]).write_bytes(renewed.pair.certificate)
@@ -412,7 +407,7 @@ def test_new_certificates_are_used_without_a_restart(
     assert list(fetch_authorities([("127.0.0.1", one.port), ("127.0.0.1", free_port())])) == [renewed.pair.certificate]
 
 
-def test_connections_that_stand_end_with_the_trust_in_their_authority(pair, tmp_path):
+def test_open_connections_close_when_their_authority_is_no_longer_trusted(pair, tmp_path):
     one, two = pair
     new = Member(tmp_path / "new", Authority.create(cluster_id="cid", cluster_name="NEW"), 1)
     new.transport.stop()
@@ -422,8 +417,8 @@ def test_connections_that_stand_end_with_the_trust_in_their_authority(pair, tmp_
     wait_until(lambda: not one.connected and not two.connected)
 
 
-def test_a_certificate_of_another_cluster_is_said_to_be_the_reason(tmp_path: Path, authority: Authority) -> None:
-    """On both sides, though only one of them looks at it first."""
+def test_a_certificate_of_another_cluster_is_reported_as_the_reason(tmp_path: Path, authority: Authority) -> None:
+    """Both sides report it, although only one verifies first."""
     one = Member(tmp_path / "1", authority, 1)
     two = Member(tmp_path / "2", Authority.create(cluster_id="other", cluster_name="OTHER"), 2)
     try:

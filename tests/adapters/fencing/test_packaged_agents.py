@@ -1,6 +1,6 @@
-"""The fence agents of the distribution's package: each can be configured, and each is refused what it could not use.
+"""Tests that every agent in the distribution's fence-agents package can be configured, and bad parameters are refused.
 
-Every agent is run for its metadata and to look at parameters, which asks no device.
+Agents run only for metadata and parameter validation, which contact no device.
 """
 
 from __future__ import annotations
@@ -26,16 +26,16 @@ from cluster_cli.main import main
 from tests.cli.fake_access import FakeAccess
 
 TIMEOUT_MS = 120_000
-"""Agents are many, and other programs may keep the machine busy."""
+"""There are many agents, and the machine may be busy."""
 
 
 def shipped() -> list[str]:
-    """The agents of the package, which some distributions divide; none if it is not installed."""
+    """Return the agents of the package, which some distributions split up. The list is empty if it is not installed."""
     if shutil.which("dpkg-query") is None:
         return []
     owned = subprocess.run(["dpkg-query", "-S", "/usr/sbin/fence_*"], capture_output=True, text=True, check=False)
     lines = (line.split(": ") for line in owned.stdout.splitlines() if line.startswith("fence-agents"))
-    # The one that is left out is for a person to type; it tells no metadata.
+    # fence_ack_manual is interactive and has no metadata.
     return sorted(name for _, path in lines if (name := Path(path).name) != "fence_ack_manual")
 
 
@@ -43,11 +43,11 @@ AGENTS = shipped()
 pytestmark = pytest.mark.skipif(not AGENTS, reason="the package fence-agents is not installed")
 
 BELIEVED = {"fence_kdump", "fence_ovh", "fence_rcd_serial"}
-"""They cannot tell afterwards whether a machine is off."""
+"""Agents that cannot verify that a machine is off."""
 
 
 class WithAgents(FakeAccess):
-    """A cluster whose first node has the agents. They look at parameters; what would ask a device is played."""
+    """A cluster whose first node has the real agents. They validate parameters, and device access is faked."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -66,7 +66,7 @@ class WithAgents(FakeAccess):
             self._fences.use(device, action, self.config().node_name(device.node), timeout_ms=TIMEOUT_MS)
 
     def quarantine(self, name):
-        """The node was lost too often."""
+        """Put a node into quarantine."""
         config = self.config()
         node = replace(config.node_named(name), quarantined_until_ms=1 << 50)
         self._config = replace(config, nodes={**config.nodes, node.id: node})
@@ -74,14 +74,14 @@ class WithAgents(FakeAccess):
 
 @cache
 def metadata() -> Mapping[str, AgentMetadata]:
-    """What each agent says of itself, read once."""
+    """Return the metadata of every agent, read once."""
     with ThreadPoolExecutor(4) as several:
         said = several.map(lambda agent: read_metadata(agent, timeout_ms=TIMEOUT_MS), AGENTS)
         return dict(zip(AGENTS, said, strict=True))
 
 
 def create(agent: str, given: Mapping[str, str], *, verify: bool = True, validates: bool = True) -> dict[str, object]:
-    """Make a device for NODE2 as ``cluster fence`` does: its parameters, or the report of a refusal."""
+    """Create a device for NODE2 as ``cluster fence`` does. Return its parameters, or the refusal."""
     access = WithAgents()
     access.validates = validates
     servant = make_handlers(access, Caller(who="alice", role=Role.ADMINISTRATOR))["Fence"]
@@ -94,14 +94,14 @@ def create(agent: str, given: Mapping[str, str], *, verify: bool = True, validat
 
 
 def least(agent: str) -> dict[str, str]:
-    """What anybody would give: what the agent requires, an address and a password, but not the machine's name."""
+    """Return minimal parameters: the required ones, an address and a password, but not the machine's name."""
     known = metadata()[agent]
     ways_in = {"password", "ip"} & known.parameters
     return dict.fromkeys((known.required - {"action", known.machine_parameter}) | ways_in, "1")
 
 
 def test_every_agent_can_be_configured() -> None:
-    """With its required parameters alone; where there are several machines, the node's name says which is meant."""
+    """The required parameters suffice. On a device with several machines, the node's name selects one."""
     assert len(AGENTS) > 50
     for agent in AGENTS:
         given = least(agent)
@@ -114,7 +114,7 @@ def test_every_agent_can_be_configured() -> None:
 
 
 def test_agents_accept_what_they_are_given() -> None:
-    """One agent of each shape: it would begin with these parameters, and says what it misses without the password."""
+    """One agent of each parameter shape accepts its parameters, and a missing password is reported."""
     shapes = {}
     for agent in set(AGENTS) - {"fence_heuristics_ping"}:
         known = metadata()[agent]
@@ -130,14 +130,13 @@ def test_agents_accept_what_they_are_given() -> None:
 
 
 @pytest.mark.parametrize("agent", sorted(BELIEVED))
-def test_agents_that_cannot_tell_whether_a_machine_is_off(agent: str) -> None:
-    """Nobody believes them unasked."""
+def test_agents_without_status_require_verify_off(agent: str) -> None:
     refused = create(agent, least(agent), validates=False)
     assert "/prop Verify=0" in refused["message"]
 
 
-def test_old_names_are_the_same_parameters() -> None:
-    """Each does alone; both are one too many."""
+def test_deprecated_parameter_names_are_aliases() -> None:
+    """Either name works alone, and giving both is refused."""
     old = {"ipaddr": "1", "login": "admin", "passwd": "secret", "port": "7"}
     assert create("fence_apc", old) == old
     refused = create("fence_apc", old | {"plug": "8"}, validates=False)
@@ -145,14 +144,14 @@ def test_old_names_are_the_same_parameters() -> None:
 
 
 def test_agents_that_leave_a_machine_running_are_known() -> None:
-    """Those that take disks or the network away, and those that conclude from silence."""
+    """These cut off disks or the network, or infer the state from silence."""
     running = {agent for agent, known in metadata().items() if known.leaves_running}
     assert running >= {"fence_scsi", "fence_mpath", "fence_brocade", "fence_ifmib", "fence_crosslink"}
     assert not running & {"fence_ipmilan", "fence_apc", "fence_virsh", "fence_vmware_rest", "fence_sbd", "fence_kdump"}
 
 
 def test_examples_of_the_documentation_run(tmp_path: Path) -> None:
-    """Every command of the page, one after the other, with the agents that it names."""
+    """Run every command of the page in order, with the agents that it names."""
     page = Path(__file__).resolve().parents[3] / "docs/how-to/fencing.md"
     lines = [line[2:] for line in page.read_text().splitlines() if line.startswith("$ cluster")]
     assert len(lines) > 8
@@ -161,7 +160,7 @@ def test_examples_of_the_documentation_run(tmp_path: Path) -> None:
         for line in lines:
             if "/clearquarantine" in line:
                 access.quarantine("NODE2")
-            # So that no example can reach a node that this machine really is.
+            # Ensure that no example can reach a real node on this machine.
             ours = {"CLUSSVC_SOCKET": socket, "CLUSSVC_CONFIG": str(tmp_path / "node.toml"), "CLUSSVC_CERTS": None}
             runner = click.testing.CliRunner(env=ours | {"XDG_CONFIG_HOME": str(tmp_path)})
             result = runner.invoke(main, shlex.split(line)[1:])

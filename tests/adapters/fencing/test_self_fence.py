@@ -1,4 +1,4 @@
-"""The means by which a machine ends itself, with a file in the place of the kernel's trigger."""
+"""Tests of the self-fencing methods, with a file in place of the kernel's sysrq trigger."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def test_two_watchdogs_are_refused() -> None:
         parse_methods(["watchdog", "watchdog:/dev/watchdog1"])
 
 
-def test_what_cannot_work_is_seen_before(tmp_path: Path) -> None:
+def test_an_unusable_method_is_detected_in_advance(tmp_path: Path) -> None:
     trigger = tmp_path / "trigger"
     (sysrq,) = parse_methods(["sysrq"])
     assert "cannot be written" in problem_of(sysrq, sysrq=trigger)
@@ -43,8 +43,8 @@ def test_what_cannot_work_is_seen_before(tmp_path: Path) -> None:
     assert problem_of(SelfFenceMethod(kind="command", command="/bin/true; exec /bin/false")) == ""
 
 
-def test_all_means_are_used_and_the_watchdog_first(tmp_path: Path) -> None:
-    """Whoever fails does not keep the others from being tried."""
+def test_all_methods_are_used_with_the_watchdog_first(tmp_path: Path) -> None:
+    """A method that fails does not prevent the others."""
     trigger, mark = tmp_path / "trigger", tmp_path / "mark"
     trigger.touch()
     order: list[str] = []

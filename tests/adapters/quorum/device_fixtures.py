@@ -1,4 +1,4 @@
-"""Every kind of quorum device that the contract is held against, as fixtures."""
+"""Fixtures for every kind of quorum device that the contract tests cover."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tests.adapters.quorum.tgt_target import NamespaceDevice, TgtTarget
 
 SIZE_BYTES = 8 * 1024 * 1024
 Open = Callable[[int], QuorumDevice]
-"""Opens the device as the machine of that number."""
+"""Opens the device as the machine with the given number."""
 
 needs_library = pytest.mark.skipif(not iscsi.available(), reason="needs libiscsi (Debian and Ubuntu: libiscsi7)")
 needs_target = pytest.mark.skipif(
@@ -38,23 +38,23 @@ KINDS_WITH_RESERVATIONS = (
     pytest.param("tgt", marks=needs_target), pytest.param("kernel-target", marks=needs_kernel_target),
     pytest.param("kernel-target-iscsi", marks=needs_kernel_target),
 )  # fmt: skip
-"""``tgt`` and the kernel's target are real; the others are held to the same as they are."""
+"""``tgt`` and the kernel's target are real. The fakes must pass the same tests."""
 KERNEL_KINDS: dict[str, Literal["linux", "nvme"]] = {"kernel-linux": "linux", "kernel-nvme": "nvme"}
 KINDS = ("file", "loop", *KINDS_WITH_RESERVATIONS)
 
 
 def sector(text: str) -> bytes:
-    """One sector that begins with it."""
+    """Return a sector that starts with ``text``."""
     return text.encode().ljust(SECTOR_BYTES, b".")
 
 
 def initiator(machine: int) -> str:
-    """The name of a machine for targets."""
+    """Return a machine's iSCSI initiator name."""
     return f"iqn.2026-11.test:node{machine}"
 
 
 def loop_over(file: Path) -> str:
-    """A new loop device."""
+    """Attach a new loop device to a file and return its path."""
     made = subprocess.run(["losetup", "--find", "--show", str(file)], capture_output=True, text=True, check=False)
     if made.returncode:
         pytest.skip(f"no loop device can be made here: {made.stderr.strip()}")
@@ -62,7 +62,7 @@ def loop_over(file: Path) -> str:
 
 
 def detach(place: str) -> None:
-    """End a loop device."""
+    """Detach a loop device."""
     subprocess.run(["losetup", "--detach", place], check=True)
 
 
@@ -74,7 +74,7 @@ def target(tmp_path: Path) -> Iterator[TgtTarget]:
 
 @pytest.fixture
 def loop(tmp_path: Path) -> Iterator[str]:
-    """A block device over a file."""
+    """A block device backed by a file."""
     file = tmp_path / "loop"
     create_file(str(file), SIZE_BYTES)
     place = loop_over(file)
@@ -113,14 +113,14 @@ def kernel_disks(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Ope
 
         yield open_it
         for device in opened:
-            # Closing twice is the test's affair.
+            # The test may already have closed it.
             with contextlib.suppress(OSError, ValueError):
                 device.close()
 
 
 @pytest.fixture
 def open_one(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Open]:
-    """Opens the device of the kind that the test is run for."""
+    """Function that opens the kind of device for which the test is parametrized."""
     kind = str(request.param)
     if kind == "tgt":
         yield request.getfixturevalue("machines")
@@ -144,7 +144,7 @@ def open_one(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Open]:
         if kind.startswith("kernel-"):
             return kernel.open(machine)
         if kind == "loop":
-            # Each machine has a device of its own, and claims it.
+            # Each machine needs its own loop device, since it opens it exclusively.
             place = loops.get(machine) or loops.setdefault(machine, loop_over(file))
         else:
             place = odd.url if odd else str(file)
@@ -156,7 +156,7 @@ def open_one(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Open]:
 
     yield open_and_note
     for device in opened:
-        # Closing twice is the test's affair.
+        # The test may already have closed it.
         try:
             device.close()
         except (OSError, ValueError):

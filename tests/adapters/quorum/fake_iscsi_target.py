@@ -1,7 +1,7 @@
-"""A small iSCSI target with peculiarities that can be chosen, spoken to by the real library.
+"""A small fake iSCSI target with configurable quirks, for use with the real libiscsi.
 
-It keeps what was written and neither forced nor flushed in a *cache*, which ``lose_power`` empties, so a test sees
-whether something was durable. It serves one LUN, one command at a time, and takes whole transfers as immediate data.
+Writes that were neither forced nor flushed stay in a cache that ``lose_power`` empties, so tests can check durability.
+It serves one LUN, one command at a time, and takes whole transfers as immediate data.
 """
 
 from __future__ import annotations
@@ -26,25 +26,25 @@ LOGIN, LOGIN_ANSWER, COMMAND, ANSWER, DATA_IN, LOGOUT, LOGOUT_ANSWER = 0x03, 0x2
 
 @dataclass(slots=True, kw_only=True)
 class Quirks:
-    """How it differs from a good one."""
+    """Deviations from a well-behaved target."""
 
     told_fua: bool | None = True
-    """What MODE SENSE says; None: it does not know the command."""
+    """Whether MODE SENSE reports FUA support; None if the command is unsupported."""
     obeys_fua: bool = True
     write_back: bool = True
     flushes: tuple[int, ...] = (0x91, 0x35)
-    """Which forms of SYNCHRONIZE CACHE it knows."""
+    """The supported opcodes of SYNCHRONIZE CACHE."""
     reservations: bool = True
     strangers: bool = False
-    """Every session is another initiator, as with tgt; a good target goes by the initiator's name and number."""
+    """Whether every session counts as a new initiator, as with tgt, instead of being identified by name and ISID."""
     senses: list[tuple[int, int]] = field(default_factory=list)
-    """What it has to say before it does the next commands (sense key; code and qualifier)."""
+    """Sense data (key; code and qualifier) with which the next commands fail."""
     busy: int = 0
-    """So many of the next commands are answered with BUSY."""
+    """Number of following commands that get BUSY."""
 
 
 class FakeIscsiTarget:
-    """Serves until ``close``."""
+    """The target, which serves until ``close``."""
 
     def __init__(self, oddities: Quirks, *, size_bytes: int) -> None:
         self.quirks = oddities
@@ -54,7 +54,7 @@ class FakeIscsiTarget:
         self.opcodes: list[int] = []
         """Operation codes of all commands."""
         self.names: set[tuple[str, bytes]] = set()
-        """Initiators that have logged in: name and number."""
+        """Name and ISID of the initiators that have logged in."""
         self._lock = threading.Lock()
         self._sessions: dict[Hashable, socket.socket] = {}
         self._count = 0
@@ -64,22 +64,22 @@ class FakeIscsiTarget:
 
     @property
     def url(self) -> str:
-        """Where initiators find it."""
+        """The URL of the LUN."""
         return f"iscsi://127.0.0.1:{self._listener.getsockname()[1]}/{NAME}/0"
 
     def lose_power(self) -> None:
-        """What was only in the cache is gone."""
+        """Discard the cache."""
         with self._lock:
             self.cache.clear()
 
     def drop_sessions(self) -> None:
-        """End every session, as a cable would that was pulled and put back."""
+        """Close every session, as if a cable were unplugged and reconnected."""
         for session in list(self._sessions.values()):
             _end(session)
 
     def close(self) -> None:
-        """End all sessions."""
-        # A thread in accept is not woken by closing alone.
+        """Stop serving and close all sessions."""
+        # Closing alone does not wake a thread that is blocked in accept.
         self._listener.shutdown(socket.SHUT_RDWR)
         self._listener.close()
         self.drop_sessions()
@@ -132,7 +132,7 @@ class FakeIscsiTarget:
     def _log_in(self, name: tuple[str, bytes], connection: socket.socket) -> Hashable:
         with self._lock:
             self.names.add(name)
-            # The standard's session reinstatement: one session for one initiator.
+            # Session reinstatement as in the standard: one session per initiator.
             if (old := self._sessions.get(name)) is not None:
                 _end(old)
             self._sessions[name] = connection
@@ -167,7 +167,7 @@ class FakeIscsiTarget:
     # --- commands ---------------------------------------------------------------------------------------------------
 
     def _perform(self, nexus: Hashable, command: bytes, data: bytes) -> bytes | int | tuple[int, int]:
-        """Data, a status, or a sense."""
+        """Return data, a status or sense data."""
         match command[0]:
             case 0x00:
                 return GOOD
@@ -245,7 +245,7 @@ class FakeIscsiTarget:
 
 
 def _login_answer(head: bytes, words: dict[str, str], numbers: bytes) -> bytes:
-    """Takes every offer, without digests, with transfers that come whole."""
+    """Build a login reply with no digests and with whole transfers as immediate data."""
     known = {
         "HeaderDigest": "None",
         "DataDigest": "None",

@@ -1,4 +1,4 @@
-"""Choosing a quorum disk: what is refused, and that nothing is overwritten unless somebody insists."""
+"""Tests of choosing a quorum disk: what is refused, and that nothing is overwritten without /force."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def file(tmp_path: Path) -> NodeConfig:
 
 
 def no_pause(seconds: float) -> None:
-    """Nobody else is there to be watched for."""
+    """Skip the wait for other users of the disk, since there are none."""
 
 
 def refused(wanted: QuorumRequest, file: NodeConfig) -> ClusterError:
@@ -50,15 +50,15 @@ def refused(wanted: QuorumRequest, file: NodeConfig) -> ClusterError:
     return caught.value
 
 
-def test_words_choose_quorums_without_a_disk(file: NodeConfig) -> None:
+def test_keywords_choose_quorums_without_a_disk(file: NodeConfig) -> None:
     assert choose(QuorumRequest(place="Majority"), file) == Quorum()
     assert choose(QuorumRequest(place="local"), file) == Quorum(kind=QuorumKind.LOCAL)
 
 
-def test_by_itself_the_smallest_shared_disk_is_chosen(
+def test_the_smallest_shared_disk_is_chosen_by_default(
     file: NodeConfig, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """And a local quorum where there is none."""
+    """Without a shared disk the quorum is local."""
     place = str(tmp_path / "disk")
     create_file(place, 2 * DISK_BYTES_MIN)
     monkeypatch.setattr(quorum_choice, "candidates", lambda: (DeviceFacts(path=place), DeviceFacts(path="/larger")))
@@ -67,7 +67,7 @@ def test_by_itself_the_smallest_shared_disk_is_chosen(
     assert choose(QuorumRequest(), file).kind is QuorumKind.LOCAL
 
 
-def test_a_new_file_is_made_and_is_the_clusters_from_then_on(file: NodeConfig, tmp_path: Path) -> None:
+def test_a_new_file_is_created_and_belongs_to_the_cluster(file: NodeConfig, tmp_path: Path) -> None:
     place = str(tmp_path / "new")
     quorum = choose(QuorumRequest(place=place), file)
     assert (quorum.kind, quorum.device, quorum.reservations) == (QuorumKind.DISK, place, False)
@@ -86,10 +86,10 @@ def test_a_new_file_is_made_and_is_the_clusters_from_then_on(file: NodeConfig, t
     device.close()
 
 
-def test_a_disk_that_refuses_registrations_is_used_without(
+def test_a_disk_that_refuses_registrations_is_used_without_reservations(
     file: NodeConfig, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Some tell who is registered and take no registration that is to outlive a loss of power."""
+    """Some disks report their registrants but refuse a registration that must survive a power loss."""
     disk = MemoryDisk(2 * DISK_BYTES_MIN)
     monkeypatch.setattr(quorum_choice, "open_device", lambda place, **_: disk.open(1))
     assert choose(QuorumRequest(place=str(tmp_path)), file).reservations
@@ -103,7 +103,7 @@ def test_a_disk_that_refuses_registrations_is_used_without(
 
 
 def test_the_disk_of_another_cluster_is_left_alone(file: NodeConfig, tmp_path: Path) -> None:
-    """Unless somebody insists; a preparation is another one each time."""
+    """/force overrides that, and every initialization draws a new disk id."""
     place = str(tmp_path / "disk")
     first = choose(QuorumRequest(place=place), file)
     before = Path(place).read_bytes()
@@ -130,7 +130,7 @@ def test_damage_and_foreign_data_are_left_alone(file: NodeConfig, tmp_path: Path
         assert place.read_bytes() == swap
 
 
-def test_data_that_nobody_knows_is_left_alone(file: NodeConfig, tmp_path: Path) -> None:
+def test_unrecognized_data_is_left_alone(file: NodeConfig, tmp_path: Path) -> None:
     place = tmp_path / "disk"
     create_file(str(place), 2 * DISK_BYTES_MIN)
     with place.open("r+b") as disk:
@@ -161,7 +161,7 @@ def test_a_disk_that_is_too_small_is_refused(file: NodeConfig, tmp_path: Path) -
 
 
 @pytest.mark.parametrize("place", ["relative", "/dev/null", "/nowhere/there/is", "iscsi://nobody"])
-def test_what_is_no_disk_is_refused(file: NodeConfig, place: str) -> None:
+def test_a_path_that_is_not_a_disk_is_refused(file: NodeConfig, place: str) -> None:
     assert place in refused(QuorumRequest(place=place), file).message
 
 
@@ -172,7 +172,7 @@ def test_what_is_no_disk_is_refused(file: NodeConfig, place: str) -> None:
 def test_a_foreign_reservation_on_a_real_target_is_refused_and_cleared_by_force(
     file: NodeConfig, tmp_path: Path
 ) -> None:
-    """The disk is empty, but another machine has it; the target itself would refuse our writes."""
+    """The disk is empty, but the target would reject our writes."""
     (tmp_path / "target").mkdir()
     with TgtTarget(tmp_path / "target", size_bytes=DISK_BYTES_MIN) as target:
 
@@ -201,8 +201,8 @@ def test_a_foreign_reservation_on_a_real_target_is_refused_and_cleared_by_force(
 
 
 @pytest.mark.parametrize("force", [False, True])
-def test_a_mounted_device_and_what_it_is_made_of_are_refused(file: NodeConfig, tmp_path: Path, force: bool) -> None:
-    """By their place, whatever else speaks against them; nothing of the file system is changed."""
+def test_a_mounted_device_and_its_backing_file_are_refused(file: NodeConfig, tmp_path: Path, force: bool) -> None:
+    """The refusal names the use before any other objection, and the file system is unchanged."""
     if not shutil.which("mkfs.ext4"):
         pytest.skip("there is no mkfs.ext4")
     image, point = tmp_path / "image", tmp_path / "point"

@@ -1,4 +1,4 @@
-"""What is told of disks before one becomes a quorum disk."""
+"""Tests of inspecting and listing prospective quorum disks."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def disk(path: str, size_mb: int, **more: Any) -> dict[str, Any]:
 
 
 def test_of_many_disks_the_free_shared_ones_are_listed_smallest_first() -> None:
-    """As lsblk tells them; two paths to one disk stand below each other."""
+    """The input is lsblk output, in which a multipath device appears under each of its paths."""
     paths = {"type": "mpath", "path": "/dev/mapper/quorum", "size": 60 * MB, "tran": None}
     listed = [
         disk("/dev/sda", 9_000, tran="sata"),
@@ -53,11 +53,11 @@ def test_of_many_disks_the_free_shared_ones_are_listed_smallest_first() -> None:
 
 
 def test_only_disks_that_are_known_to_be_shared_are_candidates(tmp_path: Path) -> None:
-    """SAS leads to private disks as well, and NVMe is shared where it comes over a network."""
+    """SAS also attaches local disks, and NVMe is shared only over a network."""
     for name, transport in (("nvme0n1", "pcie"), ("nvme1n1", "tcp")):
         (tmp_path / "block" / name / "device").mkdir(parents=True)
         (tmp_path / "block" / name / "device" / "transport").write_text(f"{transport}\n")
-    # With several paths the controllers lie one below the other.
+    # With several paths, the controllers are in subdirectories.
     (tmp_path / "block" / "nvme2n1" / "device" / "nvme5").mkdir(parents=True)
     (tmp_path / "block" / "nvme2n1" / "device" / "nvme5" / "transport").write_text("rdma\n")
     listed = [
@@ -67,7 +67,7 @@ def test_only_disks_that_are_known_to_be_shared_are_candidates(tmp_path: Path) -
     assert [each.path for each in shared_disks(listed, tmp_path)] == ["/dev/nvme1n1", "/dev/nvme2n1"]
 
 
-def test_a_disk_has_a_name_that_stays(tmp_path: Path) -> None:
+def test_a_disk_has_a_stable_name(tmp_path: Path) -> None:
     by_id = tmp_path / "by-id"
     by_id.mkdir()
     place = tmp_path / "sdb"
@@ -79,13 +79,13 @@ def test_a_disk_has_a_name_that_stays(tmp_path: Path) -> None:
     assert stable_name("/dev/nothing", by_id) == "/dev/nothing"
 
 
-def test_this_machine_can_be_asked() -> None:
+def test_candidates_on_this_machine_are_unused_and_empty() -> None:
     assert all(not each.used_by and not each.signature for each in candidates())
 
 
 @pytest.fixture
 def sys(tmp_path: Path) -> Path:
-    """A disk sdb with two partitions, as sysfs has them."""
+    """A sysfs tree with a disk sdb and two partitions."""
     root = tmp_path / "sys"
     for name, number in (("sdb", "8:16"), ("sdb/sdb1", "8:17"), ("sdb/sdb2", "8:18")):
         folder = root / "block" / name
@@ -98,7 +98,7 @@ def sys(tmp_path: Path) -> Path:
     return root
 
 
-def test_a_disk_in_use_is_known_by_its_parts(sys: Path) -> None:
+def test_a_disk_is_in_use_if_a_partition_is(sys: Path) -> None:
     mounts = "25 1 8:18 / /srv rw - ext4 /dev/sdb2 rw\n"
     swaps = "Filename Type Size Used Priority\n/dev/sdb1 partition 1 0 -2\n"
     assert block_used_by((8, 16), sys, "", "") == ""
@@ -116,12 +116,12 @@ def test_a_disk_in_use_is_known_by_its_parts(sys: Path) -> None:
         ("DEVNAME=/dev/sdb\nPTUUID=1\nPTTYPE=gpt\n", "a table of partitions (gpt)"),
     ],
 )
-def test_what_blkid_says_in_words(told: str, words: str) -> None:
+def test_blkid_output_is_described(told: str, words: str) -> None:
     assert signature_of(told) == words
 
 
 @pytest.mark.skipif(not shutil.which("mkswap") or not shutil.which("blkid"), reason="util-linux is not whole here")
-def test_a_file_with_something_on_it_is_not_empty(tmp_path: Path) -> None:
+def test_a_file_with_a_signature_is_not_empty(tmp_path: Path) -> None:
     place = tmp_path / "disk"
     create_file(str(place), MB)
     assert examine(str(place)).signature == ""
@@ -145,8 +145,8 @@ def test_a_swap_file_is_in_use(tmp_path: Path) -> None:
     assert swap_using(str(tmp_path / "a"), swaps) == ""
 
 
-def test_a_mount_is_known_by_the_name_of_its_device(sys: Path) -> None:
-    """Btrfs mounts under a number that is no device's."""
+def test_a_mount_is_recognized_by_its_device_name(sys: Path) -> None:
+    """Btrfs mounts with an anonymous device number."""
     mounts = "25 1 0:45 / /srv rw - btrfs /dev/sdb1 rw\n26 1 0:46 / /net rw - nfs4 server:/sdb2 rw\n"
     assert block_used_by((8, 16), sys, mounts, "") == "sdb1 is mounted at /srv"
 
@@ -174,7 +174,7 @@ MOUNTS = """\
         ("/over/quorum", "ocfs2", []),
     ],
 )
-def test_a_file_system_is_judged_for_a_quorum_disk(path: str, kind: str, hints: list[str]) -> None:
+def test_storage_hints_for_each_file_system(path: str, kind: str, hints: list[str]) -> None:
     system = file_system_of(path, MOUNTS)
     assert system.kind == kind
     said = storage_hints(system)
@@ -182,7 +182,7 @@ def test_a_file_system_is_judged_for_a_quorum_disk(path: str, kind: str, hints: 
     assert all(words in sentence for words, sentence in zip(hints, said, strict=True))
 
 
-def test_the_file_system_of_a_file_of_this_machine_is_found(tmp_path: Path) -> None:
+def test_the_file_system_of_a_local_file_is_found(tmp_path: Path) -> None:
     assert file_system_of(str(tmp_path)).kind
     file = tmp_path / "disk"
     create_file(str(file), MB)
@@ -195,7 +195,7 @@ def test_the_file_system_of_a_file_of_this_machine_is_found(tmp_path: Path) -> N
     reason="there is no device mapper here; script/test-kernels has one",
 )
 def test_a_disk_that_a_volume_is_built_on_is_in_use(tmp_path: Path) -> None:
-    """As the device mapper of the kernel tells it; nobody opens such a disk before the volume is gone."""
+    """The kernel's device mapper reports the use, and the disk cannot be opened until the volume is removed."""
     file, name = tmp_path / "disk", f"clussvc-test-{tmp_path.name}"
     create_file(str(file), 8 * MB)
     place = attach_loop(file)
@@ -215,5 +215,5 @@ def test_a_disk_that_a_volume_is_built_on_is_in_use(tmp_path: Path) -> None:
 
 
 def dmsetup(*words: str) -> None:
-    """Without the daemon that would make the names of devices."""
+    """Run dmsetup without udev."""
     subprocess.run(["dmsetup", *words], env={**os.environ, "DM_DISABLE_UDEV": "1"}, check=True, capture_output=True)

@@ -68,7 +68,7 @@ def loop_devices(tmp_path: Path) -> Iterator[list[str]]:
             subprocess.run(["losetup", "--detach", device], check=True)
 
 
-def test_a_link_that_leads_to_another_block_device_is_noticed(tmp_path: Path, loop_devices: list[str]) -> None:
+def test_a_symlink_redirected_to_another_block_device_is_noticed(tmp_path: Path, loop_devices: list[str]) -> None:
     link, other = tmp_path / "by-id", tmp_path / "next"
     link.symlink_to(loop_devices[0])
     other.symlink_to(loop_devices[1])

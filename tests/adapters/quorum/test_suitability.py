@@ -1,4 +1,4 @@
-"""Which disks are refused as a quorum disk, with what words; that nothing is written then, and what force overrules."""
+"""Tests of which disks are refused as a quorum disk, that nothing is written to them, and what /force overrides."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def disk() -> MemoryDisk:
 
 @pytest.fixture
 def file(tmp_path: Path, disk: MemoryDisk, monkeypatch: pytest.MonkeyPatch) -> NodeConfig:
-    """A node that finds the disk at its place."""
+    """A node that finds the disk at PLACE."""
     monkeypatch.setattr(quorum_choice, "open_device", lambda place, **_: disk.open(1))
     monkeypatch.setattr(quorum_choice, "examine", lambda place: DeviceFacts(path=place))
     return NodeConfig(
@@ -68,7 +68,7 @@ def refused(wanted: QuorumRequest, file: NodeConfig, pause: Callable[[float], No
     return caught.value.message
 
 
-# --- what may be on a disk -------------------------------------------------------------------------------------------
+# --- existing content -------------------------------------------------------------------------------------------------
 
 
 def superblock(cluster: str, *, generation: int = 0) -> Superblock:
@@ -132,10 +132,10 @@ FOREIGN = pytest.mark.parametrize(
 
 
 @FOREIGN
-def test_what_is_not_ours_is_refused_and_left_alone(
+def test_a_foreign_disk_is_refused_and_left_alone(
     file: NodeConfig, disk: MemoryDisk, setting: Setting, words: list[str]
 ) -> None:
-    """With the reason and the way out; not a byte and not a registration is changed, and nobody waits."""
+    """The refusal gives reason and remedy without waiting, and changes no byte and no registration."""
     setting(disk)
     content, keys = bytes(disk.content), dict(disk.state.keys)
 
@@ -149,10 +149,10 @@ def test_what_is_not_ours_is_refused_and_left_alone(
 
 
 @FOREIGN
-def test_force_overrules_it_when_nobody_uses_the_disk(
+def test_force_takes_a_foreign_disk_that_is_not_in_use(
     file: NodeConfig, disk: MemoryDisk, setting: Setting, words: list[str]
 ) -> None:
-    """What was reserved or registered is gone: such a key could write on the disk whoever owns it."""
+    """Foreign registrations are cleared, because such a key could write to the disk whoever owns it."""
     setting(disk)
     paused: list[float] = []
     quorum = choose(FORCED, file, generation=5, pause=paused.append)
@@ -188,10 +188,10 @@ def register_one_more(disk: MemoryDisk) -> None:
     ],
     ids=lambda value: getattr(value, "__name__", None),
 )
-def test_not_even_force_takes_a_disk_that_somebody_uses(
+def test_force_does_not_take_a_disk_in_use(
     file: NodeConfig, disk: MemoryDisk, setting: Setting, use: Setting, words: str
 ) -> None:
-    """As far as can be seen: by looking twice."""
+    """Use is detected by reading the disk twice."""
     setting(disk)
     seen: list[tuple[bytes, dict[object, int]]] = []
 
@@ -205,7 +205,7 @@ def test_not_even_force_takes_a_disk_that_somebody_uses(
     assert seen == [(bytes(disk.content), disk.state.keys)]
 
 
-def test_an_owner_with_a_long_hold_is_watched_for_so_long(file: NodeConfig, disk: MemoryDisk) -> None:
+def test_an_owner_with_a_long_disk_lease_is_watched_for_that_long(file: NodeConfig, disk: MemoryDisk) -> None:
     of_another_cluster(disk)
     write_slot(disk, 2, hold_ms=20_000)
     paused: list[float] = []
@@ -213,8 +213,8 @@ def test_an_owner_with_a_long_hold_is_watched_for_so_long(file: NodeConfig, disk
     assert paused == [22.0]
 
 
-def test_what_the_cluster_itself_has_registered_is_no_hindrance(file: NodeConfig, disk: MemoryDisk) -> None:
-    """Such as a preparation that was broken off. It is cleared, so that no old key can write."""
+def test_the_clusters_own_registrations_are_no_obstacle(file: NodeConfig, disk: MemoryDisk) -> None:
+    """They can remain from an aborted initialization. They are cleared, so that no old key can write."""
     key = reservation_key(OURS, 2, 7)
     disk.state.register(9, 0, key, ignore=True)
     disk.state.reserve(9, key)
@@ -242,10 +242,10 @@ def test_a_disk_that_is_too_small_is_never_taken(file: NodeConfig, disk: MemoryD
 
 
 @pytest.mark.parametrize("taken", [False, True])
-def test_a_device_that_does_not_tell_its_registrants_is_tried(
+def test_a_device_that_does_not_report_its_registrants_is_test_reserved(
     file: NodeConfig, tmp_path: Path, taken: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The kernel has no call for it on some disks: whether it can be reserved shows whether somebody else has."""
+    """The kernel cannot query them on some disks. A trial reservation shows whether another machine holds one."""
     place = tmp_path / "disk"
     place.write_bytes(bytes(DISK_BYTES_MIN))
     kernel = KernelDisk(place, "scsi")
@@ -269,7 +269,7 @@ def test_a_device_that_does_not_tell_its_registrants_is_tried(
 
 @pytest.fixture
 def quorum(file: NodeConfig, disk: MemoryDisk) -> Quorum:
-    """The quorum of the cluster, whose disk is prepared, and has been used by node 3."""
+    """The cluster's quorum, on an initialized disk that node 3 has used."""
     made = choose(WANTED, file, generation=5)
     slot = NodeSlot(node=NodeId(3), boot=1, counter=1)
     at = slot_sector(NodeId(3), 1) * SECTOR_BYTES
@@ -310,7 +310,7 @@ def other_cluster(block: Superblock) -> Superblock:
 def test_another_disk_is_not_taken_for_the_clusters(
     disk: MemoryDisk, quorum: Quorum, change: Callable[[Superblock], Superblock | None], words: list[str]
 ) -> None:
-    """The refusal says what it is instead, and every way out."""
+    """The refusal describes the disk that was found, and lists every remedy."""
     block = decode_superblock(bytes(disk.content[:SECTOR_BYTES]))
     assert block is not None
     check_identity(disk.open(1), quorum, OURS)
@@ -323,7 +323,7 @@ def test_another_disk_is_not_taken_for_the_clusters(
     assert all(word in caught.value.message for word in expected), caught.value.message
 
 
-def test_a_disk_that_has_become_smaller_is_another_one(disk: MemoryDisk, quorum: Quorum) -> None:
+def test_a_disk_that_has_shrunk_is_refused(disk: MemoryDisk, quorum: Quorum) -> None:
     del disk.content[-SECTOR_BYTES:]
     with pytest.raises(ClusterError, match="was shrunk") as caught:
         check_identity(disk.open(1), quorum, OURS)
@@ -331,7 +331,7 @@ def test_a_disk_that_has_become_smaller_is_another_one(disk: MemoryDisk, quorum:
 
 
 def answers(disk: MemoryDisk, quorum: Quorum, *, repair: bool) -> list[str]:
-    """The codes of failures when a node takes its disk."""
+    """Return the error codes of the requests with which a node takes its disk."""
     worker = DeviceWorker(quorum, OURS, lambda: disk.open(1), lambda answer: None, repair=repair)
     asked = [worker._perform(request) for request in (Read(sector=1, count=1), Register(key=5), Reserve(key=5))]
     asked.append(worker._perform(Write(sector=600, data=b"x" * SECTOR_BYTES)))
@@ -339,8 +339,8 @@ def answers(disk: MemoryDisk, quorum: Quorum, *, repair: bool) -> list[str]:
     return [answer.code if isinstance(answer, DiskFailed) else "" for answer in asked]
 
 
-def test_a_damaged_superblock_is_written_anew_when_somebody_says_so(disk: MemoryDisk, quorum: Quorum) -> None:
-    """By ``resetquorumlog``, on a disk whose slots show that it is the cluster's; nobody does it by himself."""
+def test_a_damaged_superblock_is_rewritten_only_on_request(disk: MemoryDisk, quorum: Quorum) -> None:
+    """It takes ``resetquorumlog``, and slots which show that the disk belongs to this cluster."""
     good = bytes(disk.content[:SECTOR_BYTES])
     disk.content[60] ^= 1
     damaged = bytes(disk.content)
@@ -365,10 +365,10 @@ def test_a_damaged_disk_that_is_not_the_clusters_is_never_repaired(disk: MemoryD
     assert damaged == bytes(disk.content)
 
 
-def test_the_present_disk_is_not_looked_at_again(
+def test_the_current_disk_is_not_reopened(
     file: NodeConfig, disk: MemoryDisk, quorum: Quorum, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The service has it open: another look would be refused, or end its session."""
+    """The service has it open, so opening it again would fail or end the service's session."""
 
     def never(place: str, **_: object) -> None:
         raise AssertionError("it was opened")

@@ -1,4 +1,4 @@
-"""What nodes say about the log on a quorum disk, as bytes."""
+"""Tests of the wire format of quorum disk log messages."""
 
 from __future__ import annotations
 
@@ -45,12 +45,12 @@ MESSAGES: st.SearchStrategy[LogMessage] = st.one_of(
 
 
 @given(MESSAGES)
-def test_what_is_said_is_understood(message: LogMessage) -> None:
+def test_message_round_trip(message: LogMessage) -> None:
     assert decode(encode(message)) == message
 
 
 def code_of(data: bytes) -> str:
-    """Of the refusal; empty if the bytes are a message."""
+    """Return the error code, or an empty string if the bytes are a valid message."""
     try:
         decode(data)
     except ClusterError as error:
@@ -64,7 +64,7 @@ def test_noise_is_refused(data: bytes) -> None:
 
 
 @given(MESSAGES, st.data())
-def test_a_bent_message_is_refused_or_another_one(message: LogMessage, data: st.DataObject) -> None:
+def test_a_corrupted_message_is_refused_or_decodes_as_another(message: LogMessage, data: st.DataObject) -> None:
     said = bytearray(encode(message))
     at = data.draw(st.integers(0, len(said) - 1))
     said[at] ^= 1 << data.draw(st.integers(0, 7))
@@ -73,7 +73,7 @@ def test_a_bent_message_is_refused_or_another_one(message: LogMessage, data: st.
 
 
 @pytest.mark.parametrize("wrong", [{"number": 8}, {"total": 5_000}])
-def test_an_image_of_too_many_pieces_is_refused(wrong: dict[str, int]) -> None:
+def test_a_snapshot_with_too_many_chunks_is_refused(wrong: dict[str, int]) -> None:
     image = SnapshotChunk(**({"epoch": 1, "index": 1, "number": 0, "total": 8, "data": b"x"} | wrong))  # type: ignore[arg-type]
     with pytest.raises(ClusterError):
         decode(encode(image))

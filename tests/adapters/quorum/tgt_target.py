@@ -1,7 +1,7 @@
-"""A network of its own for one thread of the test, with an iSCSI target in it.
+"""Test helper: a real iSCSI target (tgt) in a network namespace of one thread.
 
-The thread leaves the network of the machine (unshare); what it starts and what it connects to lives in the new one,
-which is gone with the last of them.
+The thread leaves the machine's network with unshare. The processes and connections that it creates live in the new
+namespace, which disappears with the last of them.
 """
 
 from __future__ import annotations
@@ -32,22 +32,22 @@ def _leave_the_network() -> None:
 
 
 class NamespaceThread:
-    """Runs calls on the thread."""
+    """A thread in its own network namespace that runs calls."""
 
     def __init__(self) -> None:
         self._pool = ThreadPoolExecutor(1, initializer=_leave_the_network)
 
     def call(self, function: Callable[..., Any], *arguments: Any, **words: Any) -> Any:
-        """The result of the call, made on the thread."""
+        """Run a call on the thread and return its result."""
         return self._pool.submit(function, *arguments, **words).result(LIMIT_S)
 
     def close(self) -> None:
-        """End the thread."""
+        """Stop the thread."""
         self._pool.shutdown()
 
 
 class NamespaceDevice:
-    """A quorum device that was opened on the thread; every call of it runs there."""
+    """Proxy that runs every call of a quorum device on the namespace thread."""
 
     def __init__(self, elsewhere: NamespaceThread, device: QuorumDevice) -> None:
         self._elsewhere, self._device = elsewhere, device
@@ -82,11 +82,11 @@ class TgtTarget:
 
     @property
     def url(self) -> str:
-        """Where initiators find it."""
+        """The URL of the LUN."""
         return f"iscsi://127.0.0.1:{PORT}/{TARGET}/1"
 
     def start(self) -> None:
-        """Begin to serve; registrations are those of a target that was just switched on."""
+        """Start serving, with no registrations, like a target that was just powered on."""
         self._daemon = self.namespace.call(
             subprocess.Popen,
             ["tgtd", "-f", "-C", "7", "--iscsi", f"portal=127.0.0.1:{PORT}"],
@@ -108,7 +108,7 @@ class TgtTarget:
             assert not self._admin("--lld", "iscsi", *args), args
 
     def add_disk(self) -> str:
-        """One more disk of the target, as large; where initiators find it."""
+        """Add a second LUN of the same size and return its URL."""
         more = self._folder / "lun2"
         more.write_bytes(bytes(self.file.stat().st_size))
         args = ("--op", "new", "--mode", "logicalunit", "--tid", "1", "--lun", "2", "-b", str(more))
@@ -116,7 +116,7 @@ class TgtTarget:
         return f"iscsi://127.0.0.1:{PORT}/{TARGET}/2"
 
     def stop(self) -> None:
-        """Switch it off."""
+        """Kill the daemon."""
         daemon, self._daemon = self._daemon, None
         if daemon is not None:
             daemon.kill()

@@ -1,6 +1,6 @@
-"""The node core alone: one node, hand-made events, the actions they lead to.
+"""Tests of a single NodeCore: hand-made events in, actions out.
 
-What whole clusters promise is told in the simulation; here are the corners that a story seldom reaches.
+The simulator checks the invariants of whole clusters. These tests cover corner cases that it rarely reaches.
 """
 
 from __future__ import annotations
@@ -103,7 +103,7 @@ PEERS = {n: PeerAddress(name=f"n{n}", addresses=(f"10.0.0.{n}",), port=1) for n 
 
 
 class NodeHarness:
-    """One core, its log, and two peers that say what the test wants."""
+    """One core with a fake replicated log and two scripted peers."""
 
     def __init__(self) -> None:
         self.now_ms = 1_000
@@ -150,7 +150,7 @@ class NodeHarness:
         return self.actions
 
     def commit(self, update: Update, *, request: RequestId | None = None) -> list[Action]:
-        """The log brings this entry."""
+        """Apply an update and deliver it as a committed entry."""
         proposal = self.proposal(update)
         if request is not None:
             proposal = replace(proposal, request=request)
@@ -171,7 +171,7 @@ class NodeHarness:
         return self.handle(MonitorReported(monitor=name, report=report))  # type: ignore[arg-type]
 
     def clean(self, *, name: str = "") -> None:
-        """The monitor starts and confirms that nothing is left."""
+        """Start a monitor and have it confirm that nothing is left running."""
         self.handle(Tick())
         self.monitor(MonitorStarted(pid=9), name=name)
         self.confirm(name=name)
@@ -185,7 +185,7 @@ class NodeHarness:
         return self.monitor(EverythingTerminated(ticket=ticket), name=name)
 
     def lease(self) -> list[Action]:
-        """Both peers acknowledge what was sent last, a millisecond later."""
+        """Have both peers acknowledge the last heartbeat, one millisecond later."""
         while not any(isinstance(action, SendHeartbeats) for action in self.actions):
             self.now_ms = self.core.deadline_ms
             self.handle(Tick())
@@ -194,11 +194,11 @@ class NodeHarness:
         return self.receive(*(self.heartbeat(peer, sent_ms, self.now_ms) for peer in (N2, N3)))
 
     def receive(self, *heard: ReceivedHeartbeat) -> list[Action]:
-        """Heartbeats are taken in now."""
+        """Deliver heartbeats."""
         return self.handle(HeartbeatsReceived(heard=heard))
 
     def heartbeat(self, peer: NodeId, acknowledged_ms: int | None, received_ms: int) -> ReceivedHeartbeat:
-        """The next one of that peer."""
+        """Build the next heartbeat of a peer."""
         self.seq += 1
         heartbeat = Heartbeat(
             sender=peer,
@@ -218,14 +218,14 @@ class NodeHarness:
         return self.commit(NodeUp(node=N1, incarnation=known.incarnation, boot=5, attempt=attempt))
 
     def member(self) -> None:
-        """All the way to membership."""
+        """Take the node through admission."""
         self.clean()
         self.lease()
         self.up()
         assert phase(self) is NodePhase.MEMBER
 
     def owner(self) -> list[Action]:
-        """A member that owns the group; the commands that follow."""
+        """Make the node a member that owns the group, and return the resulting actions."""
         self.member()
         return self.assign()
 
@@ -234,7 +234,7 @@ class NodeHarness:
         return self.commit(AssignGroup(group=GROUP, epoch=epoch, to=N1, because="test"))
 
     def settle_reports(self) -> None:
-        """The log takes what is reported until there is nothing more to report."""
+        """Commit state reports until there are none left."""
         while self.reporting:
             request, report = self.reporting.pop(0)
             self.commit(report, request=request)
@@ -251,7 +251,7 @@ def bench() -> NodeHarness:
 
 
 def phase(bench: NodeHarness) -> NodePhase:
-    """Asked anew each time, so that a test may follow a node through its phases."""
+    """Return the current phase. A function call keeps type checkers from narrowing it between assertions."""
     return bench.core.phase
 
 
@@ -272,7 +272,7 @@ def proposed(actions: list[Action]) -> list[Update]:
 
 
 def test_a_node_begins_by_cleaning_up(bench: NodeHarness) -> None:
-    """The monitor is started first, and asked to terminate everything before anything else."""
+    """The monitor is started first, and its first command is to terminate everything."""
     assert StartMonitor(monitor="") in bench.handle(Tick())
     assert [type(command) for command in commands(bench.monitor(MonitorStarted(pid=9)))] == [TerminateEverything]
     assert phase(bench) is NodePhase.STARTING
@@ -280,8 +280,8 @@ def test_a_node_begins_by_cleaning_up(bench: NodeHarness) -> None:
     assert phase(bench) is NodePhase.ASKING
 
 
-def test_a_node_asks_only_while_its_lease_runs(bench: NodeHarness) -> None:
-    """Without a majority there is nobody to ask; with one, the next heartbeat carries the request."""
+def test_a_node_requests_admission_only_while_its_lease_is_valid(bench: NodeHarness) -> None:
+    """With a majority, the next heartbeat carries the request."""
     bench.clean()
     bench.now_ms += 100
     quiet = [action for action in bench.handle(Tick()) if isinstance(action, SendHeartbeats)]
@@ -291,8 +291,7 @@ def test_a_node_asks_only_while_its_lease_runs(bench: NodeHarness) -> None:
     assert [(vouch.attempt, vouch.at_once) for vouch in asking] == [(1, True)]
 
 
-def test_a_node_says_what_it_waits_for(bench: NodeHarness) -> None:
-    """In each phase, where people look."""
+def test_the_status_shows_what_each_phase_waits_for(bench: NodeHarness) -> None:
     notes = [bench.core.view(bench.now_ms).note]
     bench.clean()
     notes.append(bench.core.view(bench.now_ms).note)
@@ -306,8 +305,7 @@ def test_a_node_says_what_it_waits_for(bench: NodeHarness) -> None:
     ]
 
 
-def test_the_death_of_a_monitor_names_it(bench: NodeHarness) -> None:
-    """The default one, or the resource that it is for."""
+def test_the_message_about_a_dead_monitor_names_it(bench: NodeHarness) -> None:
     online_in_its_own_monitor(bench)
     emitted = [*bench.monitor(MonitorDied(why="signal 9")), *bench.monitor(MonitorDied(why="signal 9"), name=OWN)]
 
@@ -317,8 +315,8 @@ def test_the_death_of_a_monitor_names_it(bench: NodeHarness) -> None:
     ]
 
 
-def test_a_node_without_a_majority_sleeps(bench: NodeHarness) -> None:
-    """It has nothing to do until its next heartbeat; it must not turn in circles meanwhile."""
+def test_a_node_without_a_majority_does_not_spin(bench: NodeHarness) -> None:
+    """It has nothing to do until its next heartbeat."""
     bench.clean()
     bench.now_ms += 1
 
@@ -327,8 +325,8 @@ def test_a_node_without_a_majority_sleeps(bench: NodeHarness) -> None:
     assert bench.core.deadline_ms >= bench.now_ms + LAN.heartbeat_interval_ms // 2
 
 
-def test_an_admission_after_a_gap_does_not_count(bench: NodeHarness) -> None:
-    """Between the question and the answer the lease ran out: somebody may have declared the node down meanwhile."""
+def test_an_admission_after_a_lease_gap_is_ignored(bench: NodeHarness) -> None:
+    """The lease expired between request and answer, so the node may have been declared down in between."""
     bench.clean()
     bench.lease()
     bench.now_ms += LAN.lease_ms + 1
@@ -342,8 +340,8 @@ def test_an_admission_after_a_gap_does_not_count(bench: NodeHarness) -> None:
     assert phase(bench) is NodePhase.MEMBER
 
 
-def test_an_admission_of_an_earlier_boot_does_not_count(bench: NodeHarness) -> None:
-    """Replayed from the log after a restart."""
+def test_an_admission_of_an_earlier_boot_is_ignored(bench: NodeHarness) -> None:
+    """Such an entry is replayed from the log after a restart."""
     bench.clean()
     bench.lease()
     bench.commit(NodeUp(node=N1, incarnation=0, boot=4, attempt=1))
@@ -351,8 +349,8 @@ def test_an_admission_of_an_earlier_boot_does_not_count(bench: NodeHarness) -> N
     assert phase(bench) is NodePhase.ASKING
 
 
-def test_an_assignment_starts_resources_under_its_epoch_and_a_fed_deadman(bench: NodeHarness) -> None:
-    """First the lease, then the resource's description, then the command."""
+def test_an_assignment_starts_resources_with_its_epoch_after_extending_the_lease(bench: NodeHarness) -> None:
+    """The monitor gets the lease first, then the resource's description, then the command."""
     bench.member()
     fed = commands(bench.actions)
     epoch = bench.config.groups[GROUP].epoch + 1
@@ -363,8 +361,8 @@ def test_an_assignment_starts_resources_under_its_epoch_and_a_fed_deadman(bench:
     assert started[1] == BringOnline(resource=APP, epoch=epoch)
 
 
-def test_what_runs_is_told_of_changed_properties(bench: NodeHarness) -> None:
-    """Its type may be able to take them over. What is offline learns of them when it is brought online."""
+def test_an_online_resource_is_notified_of_changed_properties(bench: NodeHarness) -> None:
+    """Its type may apply them live. An offline resource gets them when it is brought online."""
     bench.member()
     changed = SetResourceProperties(resource=APP, private={"CurrentDirectory": "/srv"})
     assert not commands(bench.commit(changed))
@@ -383,8 +381,8 @@ def test_what_runs_is_told_of_changed_properties(bench: NodeHarness) -> None:
     assert told.spec.maintenance
 
 
-def test_a_lost_lease_ends_everything_and_the_incarnation(bench: NodeHarness) -> None:
-    """Terminate, confirm, ask anew; a lease that comes back by itself revives nothing."""
+def test_a_lost_lease_terminates_all_resources_and_ends_the_incarnation(bench: NodeHarness) -> None:
+    """The node terminates, confirms and requests admission again. A lease that returns restarts nothing."""
     bench.online()
     bench.now_ms += LAN.lease_ms + 1
     assert TerminateEverything in [type(command) for command in commands(bench.handle(Tick()))]
@@ -397,8 +395,8 @@ def test_a_lost_lease_ends_everything_and_the_incarnation(bench: NodeHarness) ->
     assert not [c for c in commands(bench.actions) if isinstance(c, BringOnline | LeaseExtended)]
 
 
-def test_a_lease_that_ended_during_a_pause_is_lost_although_heartbeats_wait(bench: NodeHarness) -> None:
-    """The process was stopped for a while; the first event it then takes must not renew what has ended."""
+def test_a_lease_that_expired_during_a_pause_is_lost_despite_queued_heartbeats(bench: NodeHarness) -> None:
+    """The first event after the process resumes must not renew an expired lease."""
     bench.online()
     bench.now_ms += 10 * LAN.lease_ms
     bench.receive(bench.heartbeat(N2, None, bench.now_ms))
@@ -406,8 +404,8 @@ def test_a_lease_that_ended_during_a_pause_is_lost_although_heartbeats_wait(benc
     assert phase(bench) is NodePhase.RELEASING
 
 
-def test_heartbeats_that_waited_for_the_core_count_from_when_they_came(bench: NodeHarness) -> None:
-    """The core was late by less than a lease; what arrived meanwhile has kept the lease without a gap."""
+def test_queued_heartbeats_count_from_their_arrival_time(bench: NodeHarness) -> None:
+    """The core was late by less than a lease, and the queued heartbeats kept the lease valid without a gap."""
     bench.online()
     begin_ms = bench.now_ms
     late_ms = LAN.lease_ms - 60
@@ -419,8 +417,8 @@ def test_heartbeats_that_waited_for_the_core_count_from_when_they_came(bench: No
     assert bench.core.view(bench.now_ms).quorum_lease_ms == LAN.lease_ms - 1
 
 
-def test_a_lease_that_had_a_gap_while_heartbeats_waited_is_lost(bench: NodeHarness) -> None:
-    """It runs again when the core takes them in, but it had ended in between."""
+def test_a_lease_gap_between_queued_heartbeats_loses_the_lease(bench: NodeHarness) -> None:
+    """The lease is valid again when the core handles them, but it had expired in between."""
     bench.online()
     gap_ms = bench.now_ms + LAN.lease_ms + 50
     bench.now_ms = gap_ms + 20
@@ -429,8 +427,8 @@ def test_a_lease_that_had_a_gap_while_heartbeats_waited_is_lost(bench: NodeHarne
     assert phase(bench) is NodePhase.RELEASING
 
 
-def test_a_node_admitted_on_the_rest_of_a_lease_feeds_its_monitors_and_starts(bench: NodeHarness) -> None:
-    """The deadman fired a moment before the lease ended; what is left of it is less than a regular step of feeding."""
+def test_a_node_admitted_near_the_end_of_a_lease_starts_its_resources(bench: NodeHarness) -> None:
+    """The deadman fired just before the lease expired, and less than one regular renewal step remains."""
     bench.online()
     (fed_ms,) = {monitor.fed_until_ms for monitor in bench.core._monitoring._pool}
     bench.now_ms = fed_ms - LAN.lease_ms + 30
@@ -446,8 +444,8 @@ def test_a_node_admitted_on_the_rest_of_a_lease_feeds_its_monitors_and_starts(be
     assert [type(command) for command in commands(started)].count(BringOnline) == 1
 
 
-def test_a_core_that_did_not_feed_its_monitors_in_time_releases(bench: NodeHarness) -> None:
-    """Heartbeats have kept the lease, but the deadmen have fired: nothing is taken for running on old news."""
+def test_a_core_that_renewed_its_monitors_too_late_releases(bench: NodeHarness) -> None:
+    """Heartbeats kept the lease valid, but the deadman timers have fired, so nothing counts as running."""
     bench.online()
     begin_ms = bench.now_ms
     bench.now_ms = begin_ms + LAN.lease_ms + 100
@@ -459,8 +457,8 @@ def test_a_core_that_did_not_feed_its_monitors_in_time_releases(bench: NodeHarne
     assert "did not extend the lease" in bench.core.view(bench.now_ms).note
 
 
-def test_who_cannot_release_in_time_is_fenced(bench: NodeHarness) -> None:
-    """Rule R4: the monitor does not answer within the release budget."""
+def test_a_node_that_cannot_release_in_time_self_fences(bench: NodeHarness) -> None:
+    """Rule R4: the monitor does not reply within the release budget."""
     bench.online()
     bench.now_ms += LAN.lease_ms + 1
     bench.handle(Tick())
@@ -473,7 +471,7 @@ def test_who_cannot_release_in_time_is_fenced(bench: NodeHarness) -> None:
 
 
 def silent(bench: NodeHarness) -> list[Action]:
-    """The lease ends, and no monitor says anything for longer than the release budget."""
+    """Let the lease expire with no monitor replying for longer than the release budget."""
     bench.now_ms += LAN.lease_ms + 1
     actions = bench.handle(Tick())
     assert phase(bench) is NodePhase.RELEASING
@@ -487,8 +485,8 @@ def fences(actions: list[Action]) -> int:
     return sum(isinstance(action, FenceSelf) for action in actions)
 
 
-def test_a_monitor_that_is_still_starting_is_no_reason_to_fence(bench: NodeHarness) -> None:
-    """A separate monitor that was never ready has nothing, and the other one has answered."""
+def test_a_monitor_that_is_still_starting_causes_no_self_fencing(bench: NodeHarness) -> None:
+    """A separate monitor that was never ready runs nothing, and the other monitor has replied."""
     bench.online()
     bench.commit(CreateResource(resource=OWN, name="own", type="Generic Script", group=GROUP, separate_monitor=True))
     bench.now_ms += LAN.lease_ms + 1
@@ -505,25 +503,28 @@ def test_a_monitor_that_is_still_starting_is_no_reason_to_fence(bench: NodeHarne
     assert phase(bench) is NodePhase.ASKING
 
 
-def test_what_a_dead_monitor_left_is_a_reason_to_fence(bench: NodeHarness) -> None:
-    """Its successor has not cleaned up yet when the budget is over."""
+def test_leftovers_of_a_dead_monitor_cause_self_fencing(bench: NodeHarness) -> None:
+    """Its successor has not cleaned up when the release budget expires."""
     bench.online()
     bench.monitor(MonitorDied(why="signal 9"))
 
     assert fences(silent(bench)) == 1
 
 
-def test_a_monitor_that_died_with_nothing_in_it_is_no_reason_to_fence(bench: NodeHarness) -> None:
-    """The one before it was cleaned up after, and this one took no command since."""
+def test_the_death_of_an_empty_monitor_causes_no_self_fencing(bench: NodeHarness) -> None:
+    """The monitor had cleaned up and received no command since."""
     bench.member()
     bench.monitor(MonitorDied(why="signal 9"))
 
     assert fences(silent(bench)) == 0
 
 
-def test_one_slow_service_delays_nobody_else_after_the_death_of_a_monitor(bench: NodeHarness) -> None:
-    """Nothing counts as online from the moment of the death; what left nothing starts as soon as the next monitor has
-    looked, and what is still being undone is waited for, and shown."""
+def test_one_slow_cleanup_delays_no_other_resource_after_a_monitor_dies(bench: NodeHarness) -> None:
+    """All its resources count as failed at once.
+
+    A resource without leftovers restarts as soon as the next monitor has checked. One that is still being cleaned up
+    waits, and shows why.
+    """
     bench.online()
     other = ResourceId("other")
     bench.commit(
@@ -561,8 +562,8 @@ def test_one_slow_service_delays_nobody_else_after_the_death_of_a_monitor(bench:
     assert [APP] == [command.resource for command in commands(actions) if isinstance(command, BringOnline)]
 
 
-def test_a_resource_that_harms_its_neighbours_gets_a_monitor_of_its_own(bench: NodeHarness) -> None:
-    """The event says why, and it is brought online there."""
+def test_a_resource_that_harms_others_gets_its_own_monitor(bench: NodeHarness) -> None:
+    """An event gives the reason, and the resource is brought online in the new monitor."""
     bench.online()
     actions = bench.monitor(MonitorDied(why="hung", culprit=APP, held=True))
     (emitted,) = [
@@ -580,8 +581,8 @@ def test_a_resource_that_harms_its_neighbours_gets_a_monitor_of_its_own(bench: N
     assert [APP] == homes
 
 
-def test_a_node_that_lost_its_lease_waits_for_all_remains(bench: NodeHarness) -> None:
-    """It has to be able to say that it holds nothing."""
+def test_a_node_that_lost_its_lease_waits_for_all_cleanup(bench: NodeHarness) -> None:
+    """It must be able to state that it runs nothing."""
     bench.online()
     bench.monitor(MonitorDied(why="signal 9"))
     actions = bench.monitor(MonitorStarted(pid=10))
@@ -595,9 +596,8 @@ def test_a_node_that_lost_its_lease_waits_for_all_remains(bench: NodeHarness) ->
     assert phase(bench) is NodePhase.ASKING
 
 
-def test_a_new_service_that_cannot_clean_up_after_its_earlier_life_is_fenced(bench: NodeHarness) -> None:
-    """Its monitors do not start; the others count on this before they take its groups over. Nothing is known of others
-    in this run: a monitor without leftovers is no reason."""
+def test_a_restarted_service_that_cannot_clean_up_self_fences(bench: NodeHarness) -> None:
+    """Its monitors do not start. The other nodes rely on this deadline before they take over its groups."""
     began_ms = bench.now_ms
     actions: list[Action] = []
     while bench.now_ms < began_ms + RESTART_GRACE_MS:
@@ -611,8 +611,8 @@ def test_a_new_service_that_cannot_clean_up_after_its_earlier_life_is_fenced(ben
     assert fences(actions) == 1
 
 
-def test_a_new_service_with_nothing_to_clean_up_is_not_fenced(bench: NodeHarness) -> None:
-    """After a reboot, or an orderly stop; otherwise a broken monitor would reboot the machine for ever."""
+def test_a_new_service_with_nothing_to_clean_up_does_not_self_fence(bench: NodeHarness) -> None:
+    """This is the case after a reboot or a clean stop. Otherwise a broken monitor would cause a reboot loop."""
     bench.core = NodeCore(
         node=N1, boot=5, timing=LAN, peers=PEERS, index=0, config=bench.config, now_ms=bench.now_ms, leftovers=()
     )
@@ -625,8 +625,8 @@ def test_a_new_service_with_nothing_to_clean_up_is_not_fenced(bench: NodeHarness
     assert phase(bench) is NodePhase.STARTING
 
 
-def test_a_monitor_of_an_earlier_life_cleans_up_and_ends_if_nobody_needs_it(bench: NodeHarness) -> None:
-    """Its resource was deleted meanwhile, or the database was lost."""
+def test_an_unneeded_monitor_of_the_previous_process_cleans_up_and_stops(bench: NodeHarness) -> None:
+    """Its resource was deleted in the meantime, or the database was lost."""
     bench.core = NodeCore(
         node=N1, boot=5, timing=LAN, peers=PEERS, index=0, config=bench.config, now_ms=bench.now_ms, leftovers=("gone",)
     )
@@ -639,8 +639,8 @@ def test_a_monitor_of_an_earlier_life_cleans_up_and_ends_if_nobody_needs_it(benc
     assert phase(bench) is NodePhase.ASKING
 
 
-def test_a_service_that_was_stopped_hears_its_monitors_before_it_fences(bench: NodeHarness) -> None:
-    """It was frozen while everything was terminated; the answer waits behind the tick that it takes first."""
+def test_a_paused_service_handles_monitor_replies_before_self_fencing(bench: NodeHarness) -> None:
+    """Everything was terminated while the process was frozen, and the reply is queued behind a tick."""
     bench.online()
     bench.now_ms += LAN.lease_ms + 1
     bench.handle(Tick())
@@ -652,8 +652,8 @@ def test_a_service_that_was_stopped_hears_its_monitors_before_it_fences(bench: N
     assert phase(bench) is NodePhase.ASKING
 
 
-def test_a_resource_that_cannot_be_terminated_keeps_the_node_out(bench: NodeHarness) -> None:
-    """It says so, tries again, and asks for nothing meanwhile."""
+def test_a_resource_that_cannot_be_terminated_blocks_readmission(bench: NodeHarness) -> None:
+    """The node self-fences, retries, and does not request admission in the meantime."""
     bench.online()
     bench.now_ms += LAN.lease_ms + 1
     bench.handle(Tick())
@@ -668,16 +668,16 @@ def test_a_resource_that_cannot_be_terminated_keeps_the_node_out(bench: NodeHarn
     assert phase(bench) is NodePhase.ASKING
 
 
-def test_a_deadman_that_fired_ends_the_incarnation(bench: NodeHarness) -> None:
-    """Whatever the core believed, nothing runs any more."""
+def test_a_fired_deadman_ends_the_incarnation(bench: NodeHarness) -> None:
+    """Nothing is running any more, whatever the core's state was."""
     bench.online()
     bench.monitor(DeadmanFired(lease_ended_ms=bench.now_ms))
 
     assert phase(bench) is NodePhase.RELEASING
 
 
-def test_a_start_that_meets_the_deadman_ends_the_incarnation_at_once(bench: NodeHarness) -> None:
-    """The word of the deadman itself comes when everything has ended; nothing may be started for it until then."""
+def test_a_command_refused_by_the_deadman_ends_the_incarnation_at_once(bench: NodeHarness) -> None:
+    """The deadman's own report comes only after everything is terminated, and nothing may start before that."""
     bench.online()
     actions = bench.monitor(CommandRefused(resource=APP, epoch=1, why="ended", ending=True))
 
@@ -685,8 +685,8 @@ def test_a_start_that_meets_the_deadman_ends_the_incarnation_at_once(bench: Node
     assert [type(command) for command in commands(actions)] == [TerminateEverything]
 
 
-def test_a_deadman_that_fires_while_nothing_is_owned_is_told_that_it_was_heard(bench: NodeHarness) -> None:
-    """The monitor starts nothing before; meanwhile the node does not say that it is clean."""
+def test_a_deadman_that_fires_on_an_inactive_node_is_acknowledged(bench: NodeHarness) -> None:
+    """The monitor starts nothing until then, and the node does not claim to be clean."""
     bench.online()
     bench.monitor(DeadmanFired(lease_ended_ms=bench.now_ms))
     bench.confirm()
@@ -699,8 +699,8 @@ def test_a_deadman_that_fires_while_nothing_is_owned_is_told_that_it_was_heard(b
     assert phase(bench) is NodePhase.ASKING
 
 
-def test_an_admission_that_is_over_in_a_snapshot_already_is_asked_for_anew(bench: NodeHarness) -> None:
-    """The node was admitted and declared down in entries that it gets the outcome of only; that attempt is used up."""
+def test_an_admission_already_ended_in_a_snapshot_is_requested_again(bench: NodeHarness) -> None:
+    """The snapshot covers both the admission and a NodeDown, so that attempt is used up."""
     bench.clean()
     bench.lease()
     assert (phase(bench), bench.core._admission.open_request) == (NodePhase.ASKING, 1)
@@ -713,7 +713,7 @@ def test_an_admission_that_is_over_in_a_snapshot_already_is_asked_for_anew(bench
 
 
 def test_a_member_that_is_declared_down_releases(bench: NodeHarness) -> None:
-    """An administrator confirmed that it is down, but it is not."""
+    """An administrator has wrongly confirmed that the node is down."""
     bench.online()
     bench.commit(NodeDown(node=N1, incarnation=1, voters_version=bench.config.voters_version, because="a mistake"))
 
@@ -721,8 +721,10 @@ def test_a_member_that_is_declared_down_releases(bench: NodeHarness) -> None:
 
 
 def test_a_monitor_that_dies_is_replaced_and_its_resources_count_as_failed(bench: NodeHarness) -> None:
-    """Restart in place after the new monitor has cleaned up. It does that under the lease: else its deadman would not
-    know when that must be over if the service stood still right afterwards."""
+    """Resources restart in place after the new monitor has cleaned up.
+
+    It cleans up under the lease, so that its deadman has a deadline even if the service hangs right afterwards.
+    """
     bench.online()
     assert StartMonitor(monitor="") in bench.monitor(MonitorDied(why="signal 9", culprit=APP))
     begun = bench.monitor(MonitorStarted(pid=10))
@@ -733,8 +735,8 @@ def test_a_monitor_that_dies_is_replaced_and_its_resources_count_as_failed(bench
     assert [type(c) for c in commands(actions)] == [OpenResource, BringOnline]
 
 
-def test_a_monitor_that_dies_while_asking_withdraws_the_question(bench: NodeHarness) -> None:
-    """Until its successor has cleaned up, the node cannot say that it holds nothing."""
+def test_a_monitor_death_cancels_the_admission_request(bench: NodeHarness) -> None:
+    """The node cannot claim to run nothing until the new monitor has cleaned up."""
     bench.clean()
     bench.lease()
     bench.monitor(MonitorDied(why="signal 9"))
@@ -749,7 +751,7 @@ def test_a_monitor_that_dies_while_asking_withdraws_the_question(bench: NodeHarn
 
 
 def test_states_are_reported_once_and_again_when_the_report_got_lost(bench: NodeHarness) -> None:
-    """One report at a time; a lost one is made anew."""
+    """Only one report is in flight at a time, and a lost one is rebuilt."""
     bench.owner()
     first = [u for u in proposed(bench.actions) if isinstance(u, ReportStates)]
     assert [line.state for line in first[0].lines] == [ResourceState.ONLINE_PENDING]
@@ -768,8 +770,8 @@ def test_states_are_reported_once_and_again_when_the_report_got_lost(bench: Node
     assert [line.state for line in again[0].lines] == [ResourceState.ONLINE]
 
 
-def test_a_failure_is_told_though_a_restart_mended_it_before_the_report(bench: NodeHarness) -> None:
-    """A report is under way while the resource fails and comes back: no state tells of it, the history must."""
+def test_a_failure_is_reported_even_if_a_restart_fixed_it_first(bench: NodeHarness) -> None:
+    """The resource fails and recovers while a report is in flight. No state shows that, but the event history must."""
     bench.owner()
     waiting, report = reports(bench.actions)[0]
     epoch = bench.config.groups[GROUP].epoch
@@ -789,8 +791,8 @@ def test_a_failure_is_told_though_a_restart_mended_it_before_the_report(bench: N
     assert "restarted in place" in told.failures[0].because
 
 
-def test_a_failure_is_told_once_however_often_it_is_proposed(bench: NodeHarness) -> None:
-    """The same failures travel under the same request until the log has answered; then they are forgotten."""
+def test_a_failure_is_recorded_once_however_often_it_is_proposed(bench: NodeHarness) -> None:
+    """The same failures are proposed under the same request id until the log answers, and are then dropped."""
     bench.online()
     bench.settle_reports()
     epoch = bench.config.groups[GROUP].epoch
@@ -809,8 +811,8 @@ def test_a_failure_is_told_once_however_often_it_is_proposed(bench: NodeHarness)
     assert [u.failures for _, u in reports(bench.commit(after[0][1], request=after[0][0]))] == []
 
 
-def test_a_failure_that_the_log_refused_is_told_under_the_next_incarnation(bench: NodeHarness) -> None:
-    """The report came too late for its incarnation; what failed, failed."""
+def test_a_failure_that_the_log_refused_is_reported_in_the_next_incarnation(bench: NodeHarness) -> None:
+    """The report was too late for its incarnation, but the failure still happened."""
     bench.online()
     bench.settle_reports()
     epoch = bench.config.groups[GROUP].epoch
@@ -838,8 +840,8 @@ def sets(name: str, value: str | int) -> PropertyChanged:
     return PropertyChanged(resource=APP, name=name, value=value)
 
 
-def test_a_property_that_a_script_set_is_proposed_until_the_log_takes_it(bench: NodeHarness) -> None:
-    """Through an election, unchanged and under one id; a newer value follows when that is settled."""
+def test_a_property_set_by_a_script_is_proposed_until_committed(bench: NodeHarness) -> None:
+    """It is retried unchanged under one request id across an election. A newer value follows afterwards."""
     bench.online()
     request, update = settings(bench.monitor(sets("CommandLine", "one")))[0]
     bench.monitor(sets("COMMANDLINE", "two"))
@@ -855,7 +857,7 @@ def test_a_property_that_a_script_set_is_proposed_until_the_log_takes_it(bench: 
 
 
 def test_a_property_that_is_refused_is_not_proposed_again(bench: NodeHarness) -> None:
-    """It would be refused for ever; the log says so, and what was set after it has its turn."""
+    """It would be refused forever. The refusal is logged, and the next change proceeds."""
     bench.online()
     request, update = settings(bench.monitor(sets("Colour", "red")))[0]
     bench.monitor(sets("CommandLine", "one"))
@@ -878,8 +880,8 @@ def test_a_property_that_cannot_be_encoded_is_dropped(bench: NodeHarness) -> Non
     assert [update.private for _, update in settings(bench.handle(Tick()))] == [{"CurrentDirectory": "/srv"}]
 
 
-def test_a_property_set_while_the_node_is_no_member_is_kept(bench: NodeHarness) -> None:
-    """Such as in a terminate after the lease was lost."""
+def test_a_property_set_while_the_node_is_not_a_member_is_kept(bench: NodeHarness) -> None:
+    """A resource may set one while it is terminated after a lost lease."""
     bench.online()
     bench.now_ms += LAN.lease_ms + 1
     ticket = next(c.ticket for c in commands(bench.handle(Tick())) if isinstance(c, TerminateEverything))
@@ -890,8 +892,8 @@ def test_a_property_set_while_the_node_is_no_member_is_kept(bench: NodeHarness) 
     assert [update.private for _, update in settings(bench.up(attempt=2))] == [{"CommandLine": "one"}]
 
 
-def test_a_group_goes_when_the_log_knows_what_its_resources_have_said(bench: NodeHarness) -> None:
-    """Where it comes online next, that counts."""
+def test_a_group_is_released_only_after_its_property_changes_are_committed(bench: NodeHarness) -> None:
+    """The next owner needs those values."""
 
     def released(actions: list[Action]) -> bool:
         return any(isinstance(each, Propose) and isinstance(each.proposal.update, GroupReleased) for each in actions)
@@ -907,7 +909,7 @@ def test_a_group_goes_when_the_log_knows_what_its_resources_have_said(bench: Nod
 
 
 def online_in_its_own_monitor(bench: NodeHarness) -> None:
-    """A second resource, online in a separate monitor."""
+    """Bring a second resource online in a separate monitor."""
     bench.online()
     own = CreateResource(
         resource=OWN, name="own", type="Generic Application", group=GROUP, separate_monitor=True,
@@ -923,8 +925,7 @@ def epoch_of(bench: NodeHarness) -> int:
     return bench.config.groups[GROUP].epoch
 
 
-def test_the_monitor_of_a_deleted_resource_ends_when_nothing_of_it_runs(bench: NodeHarness) -> None:
-    """Not before it has said that the resource is gone."""
+def test_the_monitor_of_a_deleted_resource_stops_once_the_resource_is_offline(bench: NodeHarness) -> None:
     online_in_its_own_monitor(bench)
     actions = bench.commit(DeleteResource(resource=OWN))
     assert [type(c) for c in commands(actions)] == [TerminateResource]
@@ -937,9 +938,11 @@ def test_the_monitor_of_a_deleted_resource_ends_when_nothing_of_it_runs(bench: N
     ]
 
 
-def test_a_monitor_stays_while_its_resource_runs_though_it_is_no_longer_wanted(bench: NodeHarness) -> None:
-    """No command switches SeparateMonitor off yet, a restored configuration may: the resource goes on where it is, and
-    starts in the other monitor the next time."""
+def test_an_unwanted_separate_monitor_stays_while_its_resource_runs(bench: NodeHarness) -> None:
+    """No command clears SeparateMonitor yet, but a restored configuration can.
+
+    The resource keeps running, and uses the default monitor at its next start.
+    """
     online_in_its_own_monitor(bench)
     shared = replace(bench.config.resources[OWN], separate_monitor=False)
     bench.config = replace(bench.config, resources={**bench.config.resources, OWN: shared})
@@ -955,8 +958,8 @@ def test_a_monitor_stays_while_its_resource_runs_though_it_is_no_longer_wanted(b
     assert StopMonitor(monitor=OWN) in [*actions, *bench.handle(Tick())]
 
 
-def test_the_death_of_a_monitor_that_was_to_end_starts_no_other(bench: NodeHarness) -> None:
-    """The news was on its way already."""
+def test_the_death_of_a_stopped_monitor_starts_no_replacement(bench: NodeHarness) -> None:
+    """The report of its death was already queued."""
     online_in_its_own_monitor(bench)
     bench.commit(DeleteResource(resource=OWN))
     bench.monitor(ResourceReported(resource=OWN, epoch=epoch_of(bench), state=ResourceState.OFFLINE), name=OWN)
@@ -965,8 +968,8 @@ def test_the_death_of_a_monitor_that_was_to_end_starts_no_other(bench: NodeHarne
     assert not [a for a in bench.monitor(MonitorDied(why="x"), name=OWN) if isinstance(a, StartMonitor | LogRecord)]
 
 
-def test_the_log_tells_a_joining_node_of_separate_monitors(bench: NodeHarness) -> None:
-    """They are started and clean up before the node asks; an answer to what it asked before comes too late."""
+def test_a_joining_node_starts_the_separate_monitors_it_learns_of(bench: NodeHarness) -> None:
+    """They must clean up before the node requests admission, so the answer to an earlier request is ignored."""
     bench.clean()
     bench.lease()
     bench.commit(CreateResource(resource=OWN, name="own", type="Generic Script", group=GROUP, separate_monitor=True))
@@ -980,8 +983,8 @@ def test_the_log_tells_a_joining_node_of_separate_monitors(bench: NodeHarness) -
     assert phase(bench) is NodePhase.MEMBER
 
 
-def test_a_snapshot_that_brings_an_admission_and_a_monitor_admits_nobody(bench: NodeHarness) -> None:
-    """Both arrive in one step, and the monitor has not cleaned up yet."""
+def test_a_snapshot_with_an_admission_and_a_new_monitor_does_not_admit(bench: NodeHarness) -> None:
+    """Both arrive together, and the monitor has not cleaned up yet."""
     bench.clean()
     bench.lease()
     more = CreateResource(resource=OWN, name="own", type="Generic Script", group=GROUP, separate_monitor=True)
@@ -994,7 +997,7 @@ def test_a_snapshot_that_brings_an_admission_and_a_monitor_admits_nobody(bench: 
 
 
 def test_a_member_has_a_separate_monitor_ready_before_it_owns_the_resource(bench: NodeHarness) -> None:
-    """A failover does not wait for the start of a process."""
+    """A failover should not have to wait for a process to start."""
     bench.member()
     bench.commit(CreateResource(resource=OWN, name="own", type="Generic Script", group=GROUP, separate_monitor=True))
 
@@ -1003,7 +1006,6 @@ def test_a_member_has_a_separate_monitor_ready_before_it_owns_the_resource(bench
 
 
 def test_a_command_without_quorum_is_refused_at_once(bench: NodeHarness) -> None:
-    """Nothing is proposed."""
     bench.clean()
     actions = bench.handle(CommandArrived(request=RequestId("c"), update=OnlineResource(resource=APP)))
     replies = [action for action in actions if isinstance(action, Reply)]
@@ -1013,8 +1015,8 @@ def test_a_command_without_quorum_is_refused_at_once(bench: NodeHarness) -> None
     assert replies[0].refusal.code == "no-quorum"
 
 
-def test_a_command_waits_out_an_election(bench: NodeHarness) -> None:
-    """Certainly not applied: tried again until its time is over; then it is answered through the log."""
+def test_a_command_is_retried_during_an_election(bench: NodeHarness) -> None:
+    """A command that was certainly not applied is retried until its timeout, and answered when it commits."""
     bench.member()
     update = OnlineResource(resource=APP)
     request = RequestId("c")
@@ -1027,8 +1029,7 @@ def test_a_command_waits_out_an_election(bench: NodeHarness) -> None:
 
 
 @pytest.mark.parametrize("lost", ["said", "silent"])
-def test_an_unknown_outcome_is_called_unknown(bench: NodeHarness, lost: str) -> None:
-    """By the log, or because nobody answers."""
+def test_an_unknown_outcome_is_reported_as_unknown(bench: NodeHarness, lost: str) -> None:
     bench.member()
     request = RequestId("c")
     bench.handle(CommandArrived(request=request, update=OnlineResource(resource=APP)))
@@ -1041,8 +1042,8 @@ def test_an_unknown_outcome_is_called_unknown(bench: NodeHarness, lost: str) -> 
     assert [reply.refusal.code for reply in bench.replies if reply.refusal] == ["outcome-unknown"]
 
 
-def test_the_first_leader_founds_the_cluster() -> None:
-    """An empty log, a leader, and what the cluster is to be."""
+def test_the_first_leader_creates_the_cluster() -> None:
+    """The leader of an empty log proposes the initial update."""
     found = CreateCluster(
         name="T",
         timing_profile="lan",
@@ -1071,8 +1072,8 @@ def test_the_first_leader_founds_the_cluster() -> None:
     assert [(p.request, p.update) for p in proposals] == [("cluster-id", found)]
 
 
-def test_a_stop_without_membership_ends_at_once_after_terminating(bench: NodeHarness) -> None:
-    """There is nobody to hand anything to."""
+def test_a_non_member_stops_as_soon_as_everything_is_terminated(bench: NodeHarness) -> None:
+    """It has no groups to hand over."""
     bench.clean()
     bench.handle(StopRequested())
     actions = bench.confirm()
@@ -1081,7 +1082,7 @@ def test_a_stop_without_membership_ends_at_once_after_terminating(bench: NodeHar
 
 
 def stopping(bench: NodeHarness) -> None:
-    """A member whose groups have left, and whose monitor is to terminate what is left."""
+    """Bring a member to STOPPING: its groups have left, and its monitor is terminating the rest."""
     bench.online()
     bench.handle(StopRequested())
     bench.commit(StopNode(node=N1))
@@ -1089,8 +1090,8 @@ def stopping(bench: NodeHarness) -> None:
     assert phase(bench) is NodePhase.STOPPING
 
 
-def test_an_orderly_stop_has_its_own_time_and_feeds_the_deadmen_meanwhile(bench: NodeHarness) -> None:
-    """Many leases long the monitor terminates; as long as quorum is held nothing but the stop's time-out counts."""
+def test_a_clean_stop_has_its_own_timeout_and_keeps_renewing_the_monitors(bench: NodeHarness) -> None:
+    """Terminating may take many leases. While the node has quorum, only the stop timeout applies."""
     stopping(bench)
     ticket = next(c.ticket for c in commands(bench.actions) if isinstance(c, TerminateEverything))
     bench.lease()
@@ -1104,8 +1105,8 @@ def test_an_orderly_stop_has_its_own_time_and_feeds_the_deadmen_meanwhile(bench:
     assert [u.stopped for u in proposed(bench.actions) if isinstance(u, NodeDown)] == [True]
 
 
-def test_an_orderly_stop_that_loses_quorum_releases_within_the_budget(bench: NodeHarness) -> None:
-    """Nobody may be kept waiting longer than R2 promises."""
+def test_a_clean_stop_that_loses_quorum_releases_within_the_budget(bench: NodeHarness) -> None:
+    """Other nodes must not have to wait longer than rule R2 allows."""
     stopping(bench)
     bench.now_ms += LAN.lease_ms + 1
     bench.handle(Tick())
@@ -1118,8 +1119,7 @@ def test_an_orderly_stop_that_loses_quorum_releases_within_the_budget(bench: Nod
     assert [type(action) for action in actions if isinstance(action, FenceSelf)] == [FenceSelf]
 
 
-def test_an_orderly_stop_that_cannot_terminate_is_fenced(bench: NodeHarness) -> None:
-    """After its own time-out, not before."""
+def test_a_clean_stop_that_cannot_terminate_self_fences_at_its_timeout(bench: NodeHarness) -> None:
     stopping(bench)
     began_ms = bench.now_ms
     while bench.now_ms < began_ms + TERMINATE_TIMEOUT_MS - LAN.heartbeat_interval_ms:
@@ -1131,8 +1131,8 @@ def test_an_orderly_stop_that_cannot_terminate_is_fenced(bench: NodeHarness) -> 
     assert [type(action) for action in ends] == [FenceSelf, StopService]
 
 
-def test_nobody_can_confirm_a_node_down_that_is_heard(bench: NodeHarness) -> None:
-    """Neither a peer that spoke a moment ago nor the node itself; a silent one may be."""
+def test_a_reachable_node_cannot_be_confirmed_down(bench: NodeHarness) -> None:
+    """That applies to a peer with a recent heartbeat and to the node itself, but not to a silent node."""
     bench.member()
     codes = []
     for node in (N1, N2):
@@ -1145,7 +1145,7 @@ def test_nobody_can_confirm_a_node_down_that_is_heard(bench: NodeHarness) -> Non
 
 
 def test_a_node_that_was_just_stopped_may_be_confirmed_down(bench: NodeHarness) -> None:
-    """Its last heartbeat is young, but the log knows already that it is down."""
+    """Its last heartbeat is recent, but the log already records it as down."""
     bench.member()
     version = bench.config.voters_version
     bench.commit(NodeDown(node=N2, incarnation=0, voters_version=version, because="it was stopped", stopped=True))
@@ -1154,8 +1154,8 @@ def test_a_node_that_was_just_stopped_may_be_confirmed_down(bench: NodeHarness) 
     assert confirmed in proposed(bench.handle(CommandArrived(request=RequestId("c2"), update=confirmed)))
 
 
-def test_voters_may_change_while_the_node_acts(bench: NodeHarness) -> None:
-    """One voter fewer: the lease is counted anew over those that are left."""
+def test_voters_may_change_while_the_node_is_active(bench: NodeHarness) -> None:
+    """After a voter is removed, the lease is computed from the remaining ones."""
     bench.member()
     bench.commit(SetVoter(node=N3, voter=False, voters_version=bench.config.voters_version))
     view = bench.core.view(bench.now_ms)
@@ -1164,8 +1164,8 @@ def test_voters_may_change_while_the_node_acts(bench: NodeHarness) -> None:
     assert view.holds_quorum
 
 
-def test_every_admission_has_a_will_of_its_own(bench: NodeHarness) -> None:
-    """Written before anything is started under it, and not for an admission that does not count."""
+def test_every_admission_prepares_its_own_last_will(bench: NodeHarness) -> None:
+    """The last will is prepared before any resource starts, and not for an admission that is ignored."""
     bench.member()
     assert [action for action in bench.actions if isinstance(action, PrepareLastWill)] == [
         PrepareLastWill(incarnation=1)
@@ -1179,8 +1179,8 @@ def test_every_admission_has_a_will_of_its_own(bench: NodeHarness) -> None:
     ]
 
 
-def test_a_leader_is_forgotten_when_its_will_is_heard(bench: NodeHarness) -> None:
-    """Once; a will of an earlier incarnation forgets nobody, and nobody but the leader need be forgotten."""
+def test_a_leader_is_forgotten_when_its_last_will_arrives(bench: NodeHarness) -> None:
+    """This happens once, only for the leader, and not for the last will of an earlier incarnation."""
 
     def forgotten(peer: NodeId, incarnation: int) -> list[Action]:
         heard = bench.heartbeat(peer, None, bench.now_ms)
@@ -1203,11 +1203,11 @@ def test_a_leader_is_forgotten_when_its_will_is_heard(bench: NodeHarness) -> Non
     assert forgotten(N2, 1) == []
 
 
-def test_what_runs_is_announced_again_when_a_peer_is_heard_again(bench: NodeHarness) -> None:
-    """Once, after a silence that was longer than a lease; nothing is announced where nothing runs."""
+def test_resources_are_announced_again_when_a_peer_becomes_reachable(bench: NodeHarness) -> None:
+    """This happens once after a silence longer than a lease, and only if something is running."""
 
     def hears_both(after_ms: int, *peers: NodeId) -> int:
-        """One of them may be silent; how often the monitor is told to announce."""
+        """Receive heartbeats from ``peers`` for a while, and return the number of NetworkHealed commands."""
         told = 0
         until_ms = bench.now_ms + after_ms
         while bench.now_ms < until_ms:
@@ -1229,8 +1229,8 @@ def test_what_runs_is_announced_again_when_a_peer_is_heard_again(bench: NodeHarn
     assert hears_both(1_000, N2, N3) == 1
 
 
-def test_a_faster_profile_is_owned_up_to_when_the_former_leases_are_over(bench: NodeHarness) -> None:
-    """Until then the former version is said. The log is told at once, and so are the monitors with the next lease."""
+def test_a_faster_profile_is_announced_only_after_the_old_leases_expire(bench: NodeHarness) -> None:
+    """The old version is announced until then. The log switches at once, and the monitors with the next lease."""
 
     def emitted() -> int:
         while not any(isinstance(action, SendHeartbeats) for action in bench.actions):
@@ -1273,8 +1273,8 @@ def report_link(bench: NodeHarness, trouble: str = "") -> list[Action]:
     return bench.handle(InterfacesChanged(links={0: link}, heard=frozenset({(N2, 0), (N3, 0)})))
 
 
-def test_a_member_tells_of_its_interfaces() -> None:
-    """A link that is down at once, under its incarnation, and once; before it is a member, not at all."""
+def test_a_member_reports_its_interfaces() -> None:
+    """A link that is down is reported immediately and once, with the incarnation. A non-member reports nothing."""
     bench = NodeHarness()
     assert interface_reports(report_link(bench, "the link eth0 is down")) == []
     report_link(bench)
@@ -1288,7 +1288,7 @@ def test_a_member_tells_of_its_interfaces() -> None:
     assert bench.core.client_networks_working == 0
 
 
-def test_a_node_counts_the_networks_of_its_clients() -> None:
+def test_a_node_counts_its_working_client_networks() -> None:
     bench = NodeHarness()
     assert bench.core.client_networks_working == 1
     report_link(bench, "the link eth0 is down")
@@ -1298,7 +1298,7 @@ def test_a_node_counts_the_networks_of_its_clients() -> None:
 
 
 def test_heartbeats_follow_the_roles_of_networks() -> None:
-    """They go to internal networks alone, in the order of their priority for the log; nothing else is said anew."""
+    """Heartbeats use only internal networks, in priority order. Other property changes do not reset the peers."""
     bench = NodeHarness()
     bench.member()
     nodes = {
@@ -1314,8 +1314,8 @@ def test_heartbeats_follow_the_roles_of_networks() -> None:
     assert not any(isinstance(action, SetPeers) for action in emitted)
 
 
-def test_a_peer_that_has_moved_is_looked_for_where_it_says() -> None:
-    """Until the log has another word of it; nothing is said anew for the same place."""
+def test_a_moved_peer_is_contacted_at_its_announced_address() -> None:
+    """The announcement holds until the log changes the address. Repeating it has no effect."""
     bench = NodeHarness()
     bench.member()
     home = Endpoint(addresses=("10.9.0.2",), port=7)
@@ -1327,8 +1327,8 @@ def test_a_peer_that_has_moved_is_looked_for_where_it_says() -> None:
     assert [("10.9.0.22",)] == [action.peers[N2].addresses for action in emitted if isinstance(action, SetPeers)]
 
 
-def test_a_member_has_the_log_say_where_it_listens() -> None:
-    """By its node file; what is refused is told once and not proposed again."""
+def test_a_member_proposes_its_configured_addresses() -> None:
+    """A refusal is logged once, and the update is not proposed again."""
     bench = NodeHarness()
     bench.config = replace(bench.config, level=1)
     bench.core = NodeCore(
@@ -1359,7 +1359,7 @@ def test_a_member_has_the_log_say_where_it_listens() -> None:
     assert not any(isinstance(action, Propose) for action in bench.handle(Tick()))
 
 
-def test_ping_targets_are_watched_on_networks_of_clients() -> None:
+def test_ping_targets_are_used_only_on_client_networks() -> None:
     bench = NodeHarness()
     bench.member()
     first = NetworkId("network-1")

@@ -1,4 +1,4 @@
-"""What the core does at a time does not grow with the number of resources: counted in calls, not in time."""
+"""Tests that the core's work per event does not grow with the number of resources, measured in function calls."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from clussvc.core.node import NodeCore
 
 @dataclass
 class Effort:
-    """Calls of functions, those of the interpreter included, and actions."""
+    """Counts of function calls, including built-in ones, and of actions."""
 
     calls: int = 0
     longest_turn: int = 0
@@ -22,7 +22,7 @@ class Effort:
 
 
 def effort_of(groups: int, resources: int, monkeypatch, work=bring_online) -> Effort:
-    """What it takes to bring all of them online, or to do other work."""
+    """Measure the effort to bring all resources online, or to do ``work``."""
     bench, effort = created(groups, resources), Effort()
     handle = NodeCore.handle
 
@@ -50,23 +50,23 @@ def effort_of(groups: int, resources: int, monkeypatch, work=bring_online) -> Ef
     return effort
 
 
-def test_work_for_a_resource_does_not_grow_with_their_number(monkeypatch) -> None:
-    """Four times as many resources take four times as much."""
+def test_work_per_resource_is_constant(monkeypatch) -> None:
+    """Four times as many resources take four times as many calls."""
     few, many = effort_of(30, 100, monkeypatch), effort_of(120, 400, monkeypatch)
 
     assert many.calls / 400 < 1.25 * few.calls / 100
 
 
-def test_no_turn_keeps_the_lease_waiting_with_thousands_of_resources(monkeypatch) -> None:
-    """Between two turns the node looks after its lease. Fifty thousand calls take some 10 ms."""
+def test_no_event_delays_the_lease_with_thousands_of_resources(monkeypatch) -> None:
+    """The node renews its lease between events. Fifty thousand calls take about 10 ms."""
     effort = effort_of(500, 5_000, monkeypatch)
 
     assert effort.longest_turn < 150_000
     assert effort.most_actions < 600
 
 
-def test_nor_does_finding_owners_for_all_groups(monkeypatch) -> None:
-    """As after a start of all nodes."""
+def test_assigning_all_groups_does_not_delay_the_lease(monkeypatch) -> None:
+    """This happens after all nodes have started."""
 
     def release_all(bench, *_) -> None:
         groups = {key: replace(each, released=True) for key, each in bench.config.groups.items()}
@@ -79,7 +79,7 @@ def test_nor_does_finding_owners_for_all_groups(monkeypatch) -> None:
 
 
 def test_one_group_may_have_thousands_of_resources(monkeypatch) -> None:
-    """They are told to come online in portions as well."""
+    """Its resources are also brought online in batches."""
     effort = effort_of(1, 1_000, monkeypatch)
 
     assert effort.most_actions < 600

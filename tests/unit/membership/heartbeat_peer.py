@@ -1,5 +1,4 @@
-"""One end of the exchange of heartbeats: the extension that composes and reads them, and the table that understands
-them."""
+"""Test helper: one end of a heartbeat exchange, combining the C extension with a HeartbeatTable."""
 
 from __future__ import annotations
 
@@ -16,7 +15,7 @@ KEY = b"k" * 16
 
 
 class HeartbeatPeer(HeartbeatTable):
-    """A table with its beacon."""
+    """A HeartbeatTable with its own sender and receiver."""
 
     def __init__(
         self, node: NodeId, peers: Collection[NodeId], *, boot: int = 1, now_ms: int = 0, level: int = 0
@@ -26,7 +25,7 @@ class HeartbeatPeer(HeartbeatTable):
         self.track(peers, now_ms)
 
     def track(self, peers: Collection[NodeId], now_ms: int) -> None:
-        """Keep account of these from now on."""
+        """Track these peers from now on."""
         others = tuple(sorted(peer for peer in peers if peer != self._node))
         self.native.set_peers(others, now_ms)
         self.set_peers(others, now_ms)
@@ -40,7 +39,7 @@ class HeartbeatPeer(HeartbeatTable):
         voters_version: int = 1,
         grants: bool = False,
     ) -> bytes:
-        """The next heartbeat, sent now."""
+        """Return the next heartbeat, sent at ``now_ms``."""
         self.native.vouch(
             until_ms=now_ms + 1,
             grants_until_ms=now_ms + 1 if grants else 0,
@@ -57,7 +56,7 @@ class HeartbeatPeer(HeartbeatTable):
         return self.native.compose(now_ms)
 
     def receive(self, data: bytes, received_ms: int) -> bool:
-        """A heartbeat arrives; whether it was news to the table."""
+        """Deliver a heartbeat, and return whether the table accepted it."""
         self.native.receive(data, received_ms)
         fresh = [self.record(parse_heartbeat(entry)) for entry in self.native.take()]
         return any(fresh)

@@ -1,4 +1,4 @@
-"""When a node is switched off, by which device, and what is believed of the result."""
+"""Tests of fencing decisions: when a node is fenced, by which device, and how the result is verified."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def device(name: str, *, order: int = 100, node: NodeId = N3) -> FenceDevice:
 
 
 def configured(*devices: FenceDevice, required: bool = False) -> Config:
-    """Three nodes that are up and vote; N3 is the one to be fenced."""
+    """Return three voting nodes that are up. N3 is the one to be fenced."""
     one = Node(id=N1, name="N", addresses=(), port=1, up=True, voter=True, incarnation=4, boot=1)
     nodes = {node: replace(one, id=node, name=f"N{node}") for node in (N1, N2, N3)}
     return Config(
@@ -48,7 +48,7 @@ def configured(*devices: FenceDevice, required: bool = False) -> Config:
 
 
 class FencingHarness:
-    """N1 coordinates, N2 helps it, and N3 speaks only when it is told to."""
+    """N1 is the coordinator, N2 is a healthy voter, and N3 sends heartbeats only when the test says so."""
 
     def __init__(self, config: Config) -> None:
         self.config = config
@@ -63,7 +63,7 @@ class FencingHarness:
         return self.peers[N1]
 
     def run(self, for_ms: int, *, phase: NodePhase | None = None) -> list[FenceOrder]:
-        """Time passes; N3 says ``phase`` with every beat, or nothing. What is ordered in that time."""
+        """Advance the time and return the new orders. N3 sends heartbeats with ``phase``, or none if that is None."""
         found = []
         until_ms = self.now_ms + for_ms
         while self.now_ms < until_ms:
@@ -86,14 +86,14 @@ class FencingHarness:
         return found
 
     def end(self, *, off: bool, detail: str = "it said no") -> None:
-        """The newest order has ended."""
+        """Finish the newest order."""
         self.fencing.record_result(self.orders[-1].ticket, off=off, detail=detail, now_ms=self.now_ms)
 
     def updates(self) -> list[NodeFenced | FencingFailed]:
         return self.fencing.updates(self.config, self.coordinator, self.now_ms)
 
     def commit_updates(self) -> None:
-        """What is proposed is committed."""
+        """Commit the proposed updates."""
         for update in self.updates():
             node = self.config.nodes[update.node]
             after = replace(node, up=False)
@@ -116,20 +116,20 @@ def test_a_silent_node_is_fenced_after_a_lease_and_not_before() -> None:
     assert "a majority of the voters had heard nothing" in order.why
 
 
-def test_without_a_device_nobody_is_fenced() -> None:
+def test_a_node_without_a_device_is_not_fenced() -> None:
     harness = running_cluster(device("ipmi", node=N2))
     assert harness.run(5_000) == []
     assert harness.updates() == []
 
 
 def test_a_coordinator_does_not_fence_itself() -> None:
-    """It would be the last thing that it does, and nobody would be told."""
+    """It could not report the result."""
     harness = running_cluster(device("ipmi", node=N1))
     assert harness.run(5_000) == []
 
 
 @pytest.mark.parametrize(("acting", "fences"), [(N2, True), (N3, False)])
-def test_a_coordinator_that_cannot_let_go_is_fenced_by_the_first_other_member(acting: NodeId, fences: bool) -> None:
+def test_a_coordinator_that_cannot_release_is_fenced_by_the_first_other_member(acting: NodeId, fences: bool) -> None:
     harness = running_cluster(device("ipmi", node=N1))
     harness.acting = acting
     limit_ms = LAN.release_budget_ms + RELEASE_GRACE_MS
@@ -150,7 +150,7 @@ def test_a_coordinator_that_cannot_let_go_is_fenced_by_the_first_other_member(ac
     assert [order.devices[0].name for order in found] == (["ipmi"] if fences else [])
 
 
-def test_the_silence_of_a_coordinator_is_for_the_next_one_to_judge() -> None:
+def test_a_silent_coordinator_is_left_to_the_next_coordinator() -> None:
     harness = running_cluster(device("ipmi", node=N1))
     harness.acting = N2
     assert harness.run(0) == []
@@ -171,7 +171,7 @@ def test_the_silence_of_a_coordinator_is_for_the_next_one_to_judge() -> None:
         )
 
 
-def test_what_was_switched_off_is_down_at_once() -> None:
+def test_a_fenced_node_is_down_at_once() -> None:
     harness = running_cluster(device("ipmi"))
     harness.run(LEASE_MS + STEP_MS)
     assert harness.updates() == []
@@ -196,7 +196,7 @@ def test_devices_are_tried_in_their_order() -> None:
     assert tried == ["ipmi", "pdu", "other"]
 
 
-def test_when_all_devices_fail_it_is_told_once_and_tried_again() -> None:
+def test_the_failure_of_all_devices_is_reported_once_and_retried() -> None:
     harness = running_cluster(device("ipmi"), device("pdu", order=200))
     harness.run(LEASE_MS + STEP_MS)
     harness.end(off=False, detail="no answer")
@@ -212,15 +212,15 @@ def test_when_all_devices_fail_it_is_told_once_and_tried_again() -> None:
     assert [order.devices[0].name for order in harness.run(4 * STEP_MS)] == ["ipmi"]
 
 
-def test_a_node_that_has_recovered_is_not_tried_again() -> None:
+def test_fencing_is_not_retried_after_the_node_has_recovered() -> None:
     harness = running_cluster(device("ipmi"))
     harness.run(LEASE_MS + STEP_MS)
     harness.end(off=False)
     assert harness.run(2 * RETRY_MS, phase=NodePhase.MEMBER) == []
 
 
-def test_a_device_that_lies_is_not_believed() -> None:
-    """The node is heard under the same boot after it was said to be off; the next device is tried."""
+def test_a_false_success_of_a_device_is_detected() -> None:
+    """Heartbeats of the same boot arrive after the reported power-off, so the next device is tried."""
     harness = running_cluster(device("liar"), device("pdu", order=200))
     harness.run(LEASE_MS + STEP_MS)
     harness.run(STEP_MS, phase=NodePhase.MEMBER)
@@ -233,8 +233,8 @@ def test_a_device_that_lies_is_not_believed() -> None:
     assert "it said that N3 is off, but N3 was heard" in failed.because
 
 
-def test_what_was_on_its_way_accuses_nobody() -> None:
-    """A datagram may be older than the end of its sender."""
+def test_a_heartbeat_in_flight_does_not_contradict_the_device() -> None:
+    """A datagram can arrive after its sender is powered off."""
     harness = running_cluster(device("ipmi"))
     harness.run(LEASE_MS + STEP_MS)
     harness.end(off=True)
@@ -246,15 +246,15 @@ def test_what_was_on_its_way_accuses_nobody() -> None:
     assert [type(update) for update in harness.updates()] == [NodeFenced]
 
 
-def test_a_node_that_cannot_let_go_is_fenced_though_it_is_heard() -> None:
-    """It says that it is releasing, for longer than it may take."""
+def test_a_reachable_node_that_cannot_release_is_fenced() -> None:
+    """Its heartbeats show RELEASING for longer than allowed."""
     harness = running_cluster(device("ipmi"))
     assert harness.run(LAN.release_budget_ms + RELEASE_GRACE_MS - STEP_MS, phase=NodePhase.RELEASING) == []
     (order,) = harness.run(3 * STEP_MS, phase=NodePhase.RELEASING)
     assert "had not terminated its resources" in order.why
 
 
-def test_a_node_that_lets_go_again_and_again_is_not_fenced() -> None:
+def test_a_node_that_releases_repeatedly_is_not_fenced() -> None:
     harness = running_cluster(device("ipmi"))
     for _ in range(5):
         assert harness.run(LAN.release_budget_ms + RELEASE_GRACE_MS // 2, phase=NodePhase.RELEASING) == []
@@ -284,7 +284,7 @@ def test_silence_alone_counts_unless_fencing_is_required(required: bool) -> None
 
 
 def test_required_fencing_needs_a_device() -> None:
-    """A node that nothing can switch off would be waited for for ever."""
+    """Otherwise the cluster would wait forever for a node that cannot be fenced."""
     harness = running_cluster(device("ipmi", node=N2), required=True)
     harness.run(2 * LAN.silence_ms())
     assert [
@@ -299,7 +299,7 @@ def test_required_fencing_needs_a_device() -> None:
     ] == [N3]
 
 
-def test_results_of_an_earlier_time_as_coordinator_are_ignored() -> None:
+def test_results_from_an_earlier_term_as_coordinator_are_ignored() -> None:
     harness = running_cluster(device("ipmi"))
     harness.run(LEASE_MS + STEP_MS)
     harness.fencing.reset()
@@ -308,14 +308,14 @@ def test_results_of_an_earlier_time_as_coordinator_are_ignored() -> None:
     assert [order.devices[0].name for order in harness.run(STEP_MS)] == ["ipmi"]
 
 
-def test_what_an_agent_is_told() -> None:
-    """The cluster's own word comes last, so that no parameter stands in its place."""
+def test_agent_parameters() -> None:
+    """The action comes last, so that no parameter can override it."""
     made = replace(device("ipmi"), private={"ip": "192.0.2.9", "lanplus": 1})
     assert agent_parameters(made, "off", "N3") == {"nodename": "N3", "ip": "192.0.2.9", "lanplus": "1", "action": "off"}
 
 
-def test_a_node_is_not_admitted_while_a_device_is_at_work_on_it() -> None:
-    """A slow one would switch off what has come back since, which would be fenced for its silence again, for ever."""
+def test_a_node_is_not_admitted_while_a_device_is_working_on_it() -> None:
+    """A slow device would power off the returned node, which would then be fenced for its silence, endlessly."""
     harness = running_cluster(device("slow"))
     assert len(harness.run(LEASE_MS + 2 * STEP_MS)) == 1
     assert harness.fencing.blocked_nodes(harness.config, harness.coordinator, harness.now_ms) == {}, (
@@ -332,7 +332,7 @@ def test_a_node_is_not_admitted_while_a_device_is_at_work_on_it() -> None:
     assert harness.fencing.blocked_nodes(harness.config, harness.coordinator, harness.now_ms + LAN.lease_ms + 1) == {}
 
 
-def test_a_device_that_never_ends_keeps_nobody_out_for_ever() -> None:
+def test_a_device_that_never_finishes_blocks_admission_only_until_its_timeout() -> None:
     harness = running_cluster(device("slow"))
     (order,) = harness.run(LEASE_MS + 2 * STEP_MS)
     down = replace(harness.config.nodes[N3], up=False)
@@ -349,7 +349,7 @@ def test_a_device_that_never_ends_keeps_nobody_out_for_ever() -> None:
     )
 
 
-def test_devices_with_the_same_order_are_ordered_together() -> None:
+def test_devices_with_the_same_order_form_one_level() -> None:
     harness = running_cluster(device("b", order=200), device("ipmi"), device("a", order=200), required=True)
     harness.run(2 * LAN.lease_ms)
     harness.end(off=False)

@@ -1,4 +1,4 @@
-"""Leases and silences: the arithmetic on which rules R2 and R3 rest."""
+"""Tests of leases and silences, the arithmetic behind rules R2 and R3."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def beat(sender: HeartbeatPeer, now_ms: int) -> bytes:
 
 
 def test_a_lease_runs_from_the_moment_of_sending() -> None:
-    """Sent at 1000, acknowledged at 1300: the lease ends at 1500, not 1800."""
+    """A heartbeat sent at 1000 and acknowledged at 1300 gives a lease until 1500, not 1800."""
     one, two = table(N1), table(N2)
     two.receive(beat(one, 1_000), 1_100)
     one.receive(beat(two, 1_200), 1_300)
@@ -31,8 +31,7 @@ def test_a_lease_runs_from_the_moment_of_sending() -> None:
     assert one.lease_until_ms(N2) == 1_000 + LAN.lease_ms
 
 
-def test_a_heartbeat_that_was_not_heard_gives_no_lease() -> None:
-    """The peer says what it heard; an answer that names nothing brings nothing."""
+def test_an_unacknowledged_heartbeat_gives_no_lease() -> None:
     one, two = table(N1), table(N2)
     beat(one, 1_000)
     one.receive(beat(two, 1_200), 1_300)
@@ -40,8 +39,8 @@ def test_a_heartbeat_that_was_not_heard_gives_no_lease() -> None:
     assert one.lease_until_ms(N2) == -1
 
 
-def test_an_acknowledgement_of_an_earlier_boot_brings_nothing() -> None:
-    """A process that was restarted has sent nothing that was heard."""
+def test_an_acknowledgement_for_an_earlier_boot_gives_no_lease() -> None:
+    """The peer has not received anything from the restarted process."""
     old, new, two = table(N1), table(N1, boot=2), table(N2)
     two.receive(beat(old, 1_000), 1_001)
     beat(new, 1_002)
@@ -51,7 +50,7 @@ def test_an_acknowledgement_of_an_earlier_boot_brings_nothing() -> None:
 
 
 def test_old_and_repeated_heartbeats_are_ignored() -> None:
-    """Datagrams may be repeated and may overtake each other."""
+    """Datagrams can be duplicated and reordered."""
     one, two = table(N1), table(N2)
     first, second = beat(two, 1_000), beat(two, 1_100)
 
@@ -74,12 +73,12 @@ def test_quorum_needs_a_majority_of_leases() -> None:
 
 
 def test_a_single_voter_always_holds_quorum() -> None:
-    """One lease at a time, so that its deadman has something to be fed with."""
+    """It gets one lease at a time, so that its deadman timers have a deadline."""
     assert table(N1).quorum_until_ms(frozenset((N1,)), 5_000) == 5_000 + LAN.lease_ms
 
 
-def test_a_node_that_is_no_voter_needs_the_voters() -> None:
-    """A joining node holds quorum through the others alone."""
+def test_a_non_voter_needs_a_majority_of_the_voters() -> None:
+    """A joining node gets its quorum entirely from other nodes."""
     four, one = table(NodeId(4)), HeartbeatPeer(N1, (NodeId(4),))
     one.receive(four.send(1_000, phase=NodePhase.ASKING, attempt=1), 1_001)
     four.receive(one.send(1_002), 1_003)
@@ -89,11 +88,11 @@ def test_a_node_that_is_no_voter_needs_the_voters() -> None:
 
 
 def test_silences_that_do_not_overlap_prove_nothing() -> None:
-    """N3 was silent for N2 first and for N1 later; it held its majority all the time and must not be declared down."""
+    """N3 was silent at N2 first and at N1 later. It always had a majority and must not be declared down."""
     one, two, three = table(N1), table(N2), table(N3)
     one.receive(beat(three, 500), 501)
     two.receive(beat(one, 1_000), 1_001)
-    # N2 reports one second of silence at 1010; afterwards it hears N3 again, but its next report is lost.
+    # N2 reports one second of silence at 1010. It then receives from N3 again, but its next report is lost.
     one.receive(beat(two, 1_010), 1_011)
     one.receive(beat(three, 1_000), 1_001)
 
@@ -101,7 +100,7 @@ def test_silences_that_do_not_overlap_prove_nothing() -> None:
 
 
 def test_a_common_silence_of_a_majority_counts() -> None:
-    """Both survivors have heard nothing since 1000; what N2 says is fresh."""
+    """Neither survivor has received anything since 1000, and N2's report is fresh."""
     one, two, three = table(N1), table(N2), table(N3)
     last = beat(three, 1_000)
     one.receive(last, 1_001)
@@ -114,8 +113,8 @@ def test_a_common_silence_of_a_majority_counts() -> None:
     assert 790 <= silence_ms <= 801
 
 
-def test_a_silence_from_before_the_present_incarnation_proves_nothing() -> None:
-    """N3 was off for long, came back and was admitted; what N2 said before must not be held against its new life."""
+def test_a_silence_from_before_the_current_incarnation_proves_nothing() -> None:
+    """N3 returned after a long absence and was admitted. N2's earlier report must not count against it."""
     one, two, three = table(N1), table(N2), table(N3)
     last = beat(three, 1_000)
     one.receive(last, 1_001)
@@ -134,8 +133,8 @@ def test_a_silence_from_before_the_present_incarnation_proves_nothing() -> None:
     assert one.common_silence_ms(N3, VOTERS, 3_950, newborn_grace_ms=0) > LAN.silence_ms()
 
 
-def test_a_report_whose_age_is_unknown_counts_for_nothing() -> None:
-    """N2 acknowledges nothing of ours, so its report may have been on its way for ever."""
+def test_a_report_of_unknown_age_is_ignored() -> None:
+    """N2 acknowledges none of our heartbeats, so its report could be arbitrarily old."""
     one, two, three = table(N1), table(N2), table(N3)
     beat(two, 0)
     one.receive(beat(three, 0), 1)
@@ -144,8 +143,8 @@ def test_a_report_whose_age_is_unknown_counts_for_nothing() -> None:
     assert one.common_silence_ms(N3, VOTERS, 9_002, newborn_grace_ms=0) == 0
 
 
-def test_a_newborn_coordinator_gives_the_others_time_to_appear() -> None:
-    """Right after a start of the whole cluster nobody has been heard yet."""
+def test_a_new_coordinator_gives_the_others_time_to_appear() -> None:
+    """Right after the whole cluster starts, no heartbeats have arrived yet."""
     one, two = HeartbeatPeer(N1, VOTERS, now_ms=10_000), HeartbeatPeer(N2, VOTERS, now_ms=10_000)
     for now_ms in range(10_000, 12_100, 100):
         two.receive(beat(one, now_ms), now_ms + 1)
@@ -155,8 +154,8 @@ def test_a_newborn_coordinator_gives_the_others_time_to_appear() -> None:
     assert one.common_silence_ms(N3, VOTERS, 12_003, newborn_grace_ms=0) > LAN.silence_ms()
 
 
-def test_a_node_that_was_forgotten_has_not_been_silent_before() -> None:
-    """Node 1 gave a lease to node 3, forgot it (a log that is replayed begins with few members), and meets it again."""
+def test_silence_starts_anew_when_a_node_is_tracked_again() -> None:
+    """Node 1 gave node 3 a lease, stopped tracking it (a replayed log starts with few members) and tracks it again."""
     one, two, three = table(N1), table(N2), table(N3)
     for now_ms in range(1_000, 2_000, 100):
         for sender, others in ((one, (two, three)), (two, (one,)), (three, (one,))):
@@ -181,14 +180,14 @@ def test_a_node_that_was_forgotten_has_not_been_silent_before() -> None:
     )
 )
 @example(steps=[(N1, 201, set()), (N1, 300, set()), (N1, 300, set()), (N2, 1, set()), (N3, 1, {N1}), (N2, 1, {N1})])
-def test_nobody_holds_quorum_after_a_majority_was_silent_together(
+def test_a_node_has_no_quorum_after_a_common_silence_of_a_majority(
     steps: list[tuple[NodeId, int, set[NodeId]]],
 ) -> None:
-    """The theorem at the head of the module, against any loss of any message.
+    """Check the safety proof in the heartbeat module against any pattern of lost messages.
 
-    Whenever a table says that some node may be declared down, that node's own table says that it has held no quorum for
-    at least the release budget. A node whose quorum comes back, or comes for the first time, acts only as another
-    incarnation, and silences before that one was known say nothing of it.
+    Whenever one table allows declaring a node down, that node's own table shows that it has had no quorum for at least
+    the release budget. A node that gains or regains quorum does so as a new incarnation, and earlier silences do not
+    count against it.
     """
     tables = {node: table(node) for node in VOTERS}
     incarnations = dict.fromkeys(VOTERS, 0)

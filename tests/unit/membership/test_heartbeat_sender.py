@@ -1,4 +1,4 @@
-"""When heartbeats need a new word, and what it asks of the sender."""
+"""Tests of when the heartbeat sender is updated, and with what."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ LEASE_MS = short_lease_ms(LAN) + 1
 
 
 class QuietTable(HeartbeatTable):
-    """Node 2 was heard last at 0."""
+    """A table in which node 2's last heartbeat arrived at time 0."""
 
     def __init__(self):
         super().__init__(node=N1, timing=LAN)
@@ -49,13 +49,13 @@ def next_action(vouching, now_ms, *, word=MEMBER, watched=(), lease_ms=LEASE_MS,
 
 @pytest.fixture
 def vouching():
-    """A member that has said its first word at 0."""
+    """A member that sent its first payload at time 0."""
     made = HeartbeatSender(0)
     assert next_action(made, 0).at_once
     return made
 
 
-def test_a_member_with_nothing_new_speaks_once_in_an_interval(vouching):
+def test_an_unchanged_payload_is_renewed_once_per_interval(vouching):
     assert next_action(vouching, LAN.heartbeat_interval_ms - 1) is None
     regular = next_action(vouching, LAN.heartbeat_interval_ms)
     assert (regular.at_once, regular.probe, regular.watch_ms) == (False, False, -1)
@@ -63,16 +63,16 @@ def test_a_member_with_nothing_new_speaks_once_in_an_interval(vouching):
 
 @pytest.mark.parametrize(
     "news",
-    [{"phase": NodePhase.RELEASING}, {"attempt": 2}, {"voters_version": 2}, {"grants": True}, {"fit": False}],
+    [{"phase": NodePhase.RELEASING}, {"attempt": 2}, {"voters_version": 2}, {"grants": True}, {"healthy": False}],
     ids=lambda news: next(iter(news)),
 )
-def test_news_is_said_at_once(vouching, news):
+def test_a_changed_payload_is_sent_at_once(vouching, news):
     assert next_action(vouching, 1, word=MEMBER._replace(**news)).at_once
 
 
 @pytest.mark.parametrize(("hold_ms", "passed_on"), [(LAN.heartbeat_interval_ms, True), (700, False)])
-def test_a_renewed_hold_is_passed_on_if_the_last_one_ends_before_the_next_word(vouching, hold_ms, passed_on):
-    """Else every heartbeat of the owner may be sent just when it grants nothing, and nobody else ever acts."""
+def test_a_renewed_disk_lease_is_passed_on_if_the_old_one_expires_before_the_next_update(vouching, hold_ms, passed_on):
+    """Otherwise every heartbeat of the owner might fall into a gap, and no other node would ever get a lease."""
     owner = MEMBER._replace(grants=True)
     assert next_action(vouching, 1, word=owner, grants_until_ms=hold_ms)
     assert next_action(vouching, 20, word=owner, grants_until_ms=hold_ms) is None
@@ -82,14 +82,14 @@ def test_a_renewed_hold_is_passed_on_if_the_last_one_ends_before_the_next_word(v
 
 
 def test_every_heartbeat_counts_while_the_lease_is_short(vouching):
-    """The sender is told so, though the others need not hear anything."""
+    """The sender thread is updated, but no extra heartbeat is sent."""
     told = next_action(vouching, 1, lease_ms=short_lease_ms(LAN))
 
     assert (told.watch_ms, told.at_once) == (0, False)
 
 
-def test_a_silence_that_decides_asks_the_others(vouching):
-    """Once it has lasted for the limit and the way of a heartbeat; and again a little later."""
+def test_a_decisive_silence_probes_the_peers(vouching):
+    """The probe comes at the limit plus a network delay, and again shortly afterwards."""
     limit_ms = LAN.down_after_ms() + PROBE_AFTER_MS
 
     assert not next_action(vouching, limit_ms - 1, watched=(N2,)).probe
@@ -99,8 +99,8 @@ def test_a_silence_that_decides_asks_the_others(vouching):
     assert next_action(vouching, limit_ms + 1, watched=(N2,)) is None
 
 
-def test_a_version_is_held_until_what_was_counted_by_it_is_over(vouching):
-    """Also when a second change comes meanwhile."""
+def test_a_version_stays_pinned_until_its_leases_have_expired(vouching):
+    """A second change in the meantime does not shorten that."""
     vouching.pin_version(4, 100)
     vouching.pin_version(4, 50)
 

@@ -1,4 +1,4 @@
-"""When a node tells of its interfaces."""
+"""Tests of when a node reports its interfaces."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ DOWN = LinkStatus(trouble="the link is down")
 
 
 class ReporterHarness:
-    """One node's watch on a clock; what it tells is taken into the configuration at once."""
+    """One node's reporter with a clock. Its reports are applied to the configuration immediately."""
 
     def __init__(self) -> None:
         self.config: Config = cluster(3, networks=2)
@@ -36,13 +36,13 @@ class ReporterHarness:
         return view
 
 
-def test_nothing_is_told_as_long_as_nobody_looks() -> None:
+def test_nothing_is_reported_before_the_first_observation() -> None:
     bench = ReporterHarness()
     assert bench.poll() is None
     assert bench.poll(10 * SETTLE_MS) is None
 
 
-def test_a_link_that_goes_down_is_told_at_once_and_its_return_when_it_lasts() -> None:
+def test_a_link_failure_is_reported_at_once_and_its_recovery_after_a_delay() -> None:
     bench = ReporterHarness()
     bench.watch.update({0: DOWN}, EVERYBODY)
     reported = bench.poll()
@@ -57,7 +57,7 @@ def test_a_link_that_goes_down_is_told_at_once_and_its_return_when_it_lasts() ->
     assert bench.poll(SETTLE_MS) is None
 
 
-def test_a_silence_is_told_when_it_lasts() -> None:
+def test_a_lasting_silence_is_reported() -> None:
     bench = ReporterHarness()
     bench.watch.update({}, EVERYBODY - {(N2, 1)})
     assert bench.poll() is None
@@ -79,7 +79,7 @@ def test_a_slow_profile_waits_for_three_heartbeats() -> None:
     assert bench.poll(CHECK_INTERVAL_MS) is not None
 
 
-def test_a_node_that_is_heard_nowhere_is_not_told_of() -> None:
+def test_a_peer_that_is_silent_everywhere_is_not_reported() -> None:
     bench = ReporterHarness()
     bench.watch.update({}, frozenset({(N3, 0), (N3, 1)}))
     assert bench.poll(lately=frozenset((N3,))) is None
@@ -93,5 +93,5 @@ def test_client_networks() -> None:
     assert bench.watch.working_client_networks(bench.config, member=True) == 1
     lost = cluster(3, networks=2, misses={(1, 2), (1, 3), (2, 1), (3, 1)})
     assert bench.watch.working_client_networks(lost, member=True) == 0
-    # What the log said last of a node that is no member is old news.
+    # For a non-member, the reports in the log are out of date.
     assert bench.watch.working_client_networks(lost, member=False) == 1

@@ -1,4 +1,4 @@
-"""What is wrong between two nodes, in words; and whom the coordinator gives nothing."""
+"""Tests of link diagnosis messages, and of which nodes the coordinator considers unhealthy."""
 
 from __future__ import annotations
 
@@ -30,10 +30,10 @@ HEALTHY = HealthProbe()
 
 
 def table(**says: object) -> HeartbeatTable:
-    """Node 1 has just heard node 2 say this."""
+    """Return node 1's table just after a heartbeat of node 2 with these fields."""
     made = HeartbeatTable(node=N1, timing=LAN)
     made.set_peers((N2,), 0)
-    words = {"heard": (PeerReport(node=N1, boot=1, seq=9, silent_ms=50),), "index": 5, **says}
+    words = {"reports": (PeerReport(node=N1, boot=1, seq=9, silent_ms=50),), "index": 5, **says}
     heartbeat = Heartbeat(
         sender=N2, boot=1, seq=1, incarnation=1, phase=NodePhase.MEMBER, attempt=0, voters_version=1, **words
     )  # type: ignore[arg-type]
@@ -50,7 +50,7 @@ def diagnosis(known: HeartbeatTable, abilities: HealthProbe, now_ms: int) -> str
     ("says", "abilities", "passed_ms", "words"),
     [
         ({}, HEALTHY, 100, ()),
-        # It is off: nothing is heard, and nothing can be reached.
+        # The node is off: no heartbeats and no connection.
         ({}, CLOSED, 60_000, ()),
         ({}, CLOSED, 100, ("NODE2 sends heartbeats", "TCP port 3343 of 10.0.0.2 does not answer")),
         ({}, HEALTHY, NO_HEARTBEAT_MS - 100, ()),
@@ -61,28 +61,28 @@ def diagnosis(known: HeartbeatTable, abilities: HealthProbe, now_ms: int) -> str
             ("NODE2 is reached over TCP port 3343", "UDP port 3343", "open that port"),
         ),
         (
-            {"heard": (PeerReport(node=N1, boot=0, seq=0, silent_ms=9_000),)},
+            {"reports": (PeerReport(node=N1, boot=0, seq=0, silent_ms=9_000),)},
             HEALTHY,
             100,
             ("hears no heartbeat", "UDP port"),
         ),
-        ({"heard": (PeerReport(node=N1, boot=0, seq=0, silent_ms=900),)}, HEALTHY, 100, ()),
-        ({"ailment": HealthFault.UNWRITABLE}, HEALTHY, 100, ("NODE2 cannot act: its data directory is not writable",)),
+        ({"reports": (PeerReport(node=N1, boot=0, seq=0, silent_ms=900),)}, HEALTHY, 100, ()),
+        ({"fault": HealthFault.UNWRITABLE}, HEALTHY, 100, ("NODE2 cannot act: its data directory is not writable",)),
         (
-            {"ailment": HealthFault.DEAF},
+            {"fault": HealthFault.DEAF},
             CLOSED,
             100,
             ("it receives no messages of the replicated log", "TCP port 3343"),
         ),
         (
-            {"ailment": HealthFault.DEAF},
+            {"fault": HealthFault.DEAF},
             CLOSED,
             60_000,
             ("it receives no messages of the replicated log", "has let go of everything"),
         ),
     ],
 )
-def test_a_trouble_names_the_node_and_what_is_closed(
+def test_a_diagnosis_names_the_node_and_the_blocked_port(
     says: dict[str, object], abilities: HealthProbe, passed_ms: int, words: tuple[str, ...]
 ) -> None:
     sentence = diagnosis(table(**says), abilities, 1_000 + passed_ms)
@@ -91,7 +91,7 @@ def test_a_trouble_names_the_node_and_what_is_closed(
     assert all(word in sentence for word in words), sentence
 
 
-def test_what_ails_this_node_is_told_with_the_reason() -> None:
+def test_this_nodes_own_fault_is_described_with_its_cause() -> None:
     full = HealthProbe(unwritable="/var/lib/clussvc/run cannot be written: No space left on device")
 
     assert diagnose_self(NODE1, HealthFault.NONE, full, None) is None
@@ -105,8 +105,8 @@ def test_what_ails_this_node_is_told_with_the_reason() -> None:
         assert word in trouble.text
 
 
-def test_a_trouble_is_news_once() -> None:
-    """When it has lasted, and again only after it was gone for long."""
+def test_a_problem_is_reported_once() -> None:
+    """It is reported after it has lasted, and again only after a long absence."""
     watch, known = LinkDiagnosis(), table()
 
     def news(abilities: HealthProbe, now_ms: int) -> list[NodeId]:
@@ -139,15 +139,13 @@ def test_a_trouble_is_news_once() -> None:
     [
         ({}, HEALTHY, 5, None),
         ({}, CLOSED, 5, "is not reached"),
-        # It says itself that the log reaches it, both ways.
-        ({"fit": True}, CLOSED, 5, None),
-        ({"fit": True}, HEALTHY, 6, "does not keep up"),
-        ({"ailment": HealthFault.UNWRITABLE}, HEALTHY, 5, "its data directory is not writable"),
+        # The node itself reports that the log works in both directions.
+        ({"healthy": True}, CLOSED, 5, None),
+        ({"healthy": True}, HEALTHY, 6, "does not keep up"),
+        ({"fault": HealthFault.UNWRITABLE}, HEALTHY, 5, "its data directory is not writable"),
     ],
 )
-def test_who_cannot_act_is_given_nothing(
-    says: dict[str, object], abilities: HealthProbe, index: int, word: str | None
-) -> None:
+def test_unhealthy_nodes(says: dict[str, object], abilities: HealthProbe, index: int, word: str | None) -> None:
     lag = LogLag()
     for turn in range(1, 4):
         lag.record(index, LAN, turn * LAG_MS)
@@ -157,7 +155,7 @@ def test_who_cannot_act_is_given_nothing(
     assert word is None or word in found[N2]
 
 
-def test_what_was_just_entered_need_not_be_known_everywhere() -> None:
+def test_missing_only_the_newest_entries_is_not_lag() -> None:
     lag = LogLag()
     lag.record(5, LAN, LAG_MS)
     lag.record(5, LAN, 2 * LAG_MS)
@@ -176,7 +174,7 @@ def test_what_was_just_entered_need_not_be_known_everywhere() -> None:
     ids=["seen by the others", "seen by the restored node"],
 )
 def test_a_node_with_keys_from_before_a_rotation_is_named_with_the_remedy(why: str) -> None:
-    """Its heartbeats fail authentication, so the refused connection is all that can be seen of it."""
+    """Its heartbeats fail authentication, so only the refused connection is visible."""
     never_heard = HeartbeatTable(node=N1, timing=LAN)
     never_heard.set_peers((N2,), 0)
 

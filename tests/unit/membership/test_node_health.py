@@ -1,4 +1,4 @@
-"""A node judges itself: what ails it, whether others go on without it, when it gives up and when it asks again."""
+"""Tests of node health: faults, whether the others can continue, withdrawal and return."""
 
 from __future__ import annotations
 
@@ -30,13 +30,15 @@ UNWRITABLE = HealthProbe(unwritable="no space left on device")
 
 @dataclass
 class HealthHarness:
-    """Node 1, and two others that say the same every 100 ms."""
+    """Node 1, with two peers that send the same heartbeat every 100 ms."""
 
     health: NodeHealth = field(default_factory=lambda: NodeHealth(N1))
     table: HeartbeatTable = field(default_factory=lambda: HeartbeatTable(node=N1, timing=LAN))
     survivors: SurvivorQuorum = field(default_factory=lambda: SurvivorQuorum(voter_sets=(ALL,)))
     now_ms: int = 0
-    peer_fields: dict[NodeId, dict[str, object]] = field(default_factory=lambda: {N2: {"fit": True}, N3: {"fit": True}})
+    peer_fields: dict[NodeId, dict[str, object]] = field(
+        default_factory=lambda: {N2: {"healthy": True}, N3: {"healthy": True}}
+    )
 
     def __post_init__(self) -> None:
         self.table.set_peers((N2, N3), 0)
@@ -55,7 +57,7 @@ class HealthHarness:
 
     def _heartbeat(self, sender: NodeId, words: dict[str, object]) -> Heartbeat:
         heard = tuple(PeerReport(node=each, boot=1, seq=self.now_ms, silent_ms=50) for each in ALL - {sender})
-        said = {"index": 10, "heard": heard} | words
+        said = {"index": 10, "reports": heard} | words
         return Heartbeat(
             sender=sender, boot=1, seq=self.now_ms, incarnation=1, phase=NodePhase.MEMBER, attempt=0, voters_version=1,
             **said,  # type: ignore[arg-type]
@@ -81,7 +83,7 @@ class HealthHarness:
         (replace(UNWRITABLE, stuck=True), WITH_LEADER, HealthFault.STUCK),
     ],
 )
-def test_what_ails_a_node_is_told_after_a_moment_and_ends_in_giving_up(
+def test_a_fault_is_reported_after_a_delay_and_leads_to_withdrawal(
     abilities: HealthProbe, contact: LogContact, ailment: HealthFault
 ) -> None:
     node = HealthHarness(health=NodeHealth(N1, abilities))
@@ -97,11 +99,11 @@ def test_what_ails_a_node_is_told_after_a_moment_and_ends_in_giving_up(
 @pytest.mark.parametrize(
     "says",
     [
-        # The only other one that is fit is no majority.
-        {N2: {"fit": True}, N3: {"ailment": HealthFault.UNWRITABLE}},
-        # They do not hear each other.
-        {N2: {"fit": True, "heard": ()}, N3: {"fit": True, "heard": ()}},
-        # Nobody leads the log: an election, or a cluster without a majority.
+        # One healthy peer is not a majority.
+        {N2: {"healthy": True}, N3: {"fault": HealthFault.UNWRITABLE}},
+        # The peers do not reach each other.
+        {N2: {"healthy": True, "reports": ()}, N3: {"healthy": True, "reports": ()}},
+        # The log has no leader: an election, or a cluster without a majority.
         {N2: {}, N3: {}},
     ],
     ids=["one", "apart", "nobody"],
@@ -109,7 +111,7 @@ def test_what_ails_a_node_is_told_after_a_moment_and_ends_in_giving_up(
 @pytest.mark.parametrize(
     ("abilities", "contact"), [(HealthProbe(), NO_LEADER), (UNWRITABLE, WITH_LEADER)], ids=["deaf", "full"]
 )
-def test_nobody_gives_up_where_nothing_is_better(
+def test_a_node_does_not_withdraw_unless_the_others_can_continue(
     says: dict[NodeId, dict[str, object]], abilities: HealthProbe, contact: LogContact
 ) -> None:
     node = HealthHarness(health=NodeHealth(N1, abilities), peer_fields=says)
@@ -118,8 +120,8 @@ def test_nobody_gives_up_where_nothing_is_better(
     assert not node.must_withdraw
 
 
-def test_nodes_of_an_older_release_show_by_their_index_that_they_go_on() -> None:
-    """They never say that they are fit."""
+def test_peers_of_an_older_release_count_as_healthy_if_their_index_is_ahead() -> None:
+    """They never set the healthy flag."""
     node = HealthHarness(peer_fields={N2: {"index": 10}, N3: {"index": 10}})
     node.run(20_000, NO_LEADER)
     assert not node.must_withdraw
@@ -131,19 +133,19 @@ def test_nodes_of_an_older_release_show_by_their_index_that_they_go_on() -> None
 def test_half_is_enough_with_a_witness_and_the_owner_with_a_quorum_disk() -> None:
     two = frozenset({N1, N2})
     for company, fields, enough in [
-        (SurvivorQuorum(voter_sets=(two,)), {"fit": True}, False),
-        (SurvivorQuorum(voter_sets=(two,), half_suffices=True), {"fit": True}, True),
-        (SurvivorQuorum(voter_sets=(two,), owner_suffices=True), {"fit": True}, False),
-        (SurvivorQuorum(voter_sets=(two,), owner_suffices=True), {"fit": True, "grants": True}, True),
+        (SurvivorQuorum(voter_sets=(two,)), {"healthy": True}, False),
+        (SurvivorQuorum(voter_sets=(two,), half_suffices=True), {"healthy": True}, True),
+        (SurvivorQuorum(voter_sets=(two,), owner_suffices=True), {"healthy": True}, False),
+        (SurvivorQuorum(voter_sets=(two,), owner_suffices=True), {"healthy": True, "grants": True}, True),
     ]:
         node = HealthHarness(survivors=company, peer_fields={N2: fields})
         node.run(withdraw_after_ms(LAN) + 200, NO_LEADER)
         assert node.must_withdraw == enough, company
 
 
-def test_a_busy_node_is_not_ill() -> None:
-    """It lags behind for as long as it takes, but goes on."""
-    node = HealthHarness(peer_fields={N2: {"fit": True, "index": 10_000}, N3: {"fit": True, "index": 10_000}})
+def test_a_slow_node_is_not_faulty() -> None:
+    """It may lag for any length of time as long as it makes progress."""
+    node = HealthHarness(peer_fields={N2: {"healthy": True, "index": 10_000}, N3: {"healthy": True, "index": 10_000}})
     for index in range(10, 20):
         node.run(BEHIND_MS - 1_000, replace(WITH_LEADER, index=index))
     assert node.fault is HealthFault.NONE
@@ -151,14 +153,14 @@ def test_a_busy_node_is_not_ill() -> None:
     assert node.fault is HealthFault.BEHIND
 
 
-def test_a_node_asks_when_it_has_taken_up_what_the_leader_had() -> None:
-    node = HealthHarness(peer_fields={N2: {"fit": True, "index": 500}, N3: {"fit": True, "index": 500}})
+def test_a_node_requests_admission_once_it_has_caught_up_with_the_leader() -> None:
+    node = HealthHarness(peer_fields={N2: {"healthy": True, "index": 500}, N3: {"healthy": True, "index": 500}})
     node.run(100, replace(WITH_LEADER, index=10))
     assert not node.health.may_request_admission(replace(WITH_LEADER, index=499), LAN, node.now_ms)
     assert node.health.may_request_admission(replace(WITH_LEADER, index=500), LAN, node.now_ms)
 
 
-def test_who_gave_up_falls_silent_in_turns_and_asks_when_it_was_well_for_a_while() -> None:
+def test_a_withdrawn_node_is_silent_in_turns_and_returns_after_staying_healthy() -> None:
     node = HealthHarness()
     node.run(withdraw_after_ms(LAN) + 200, NO_LEADER)
     node.health.mark_withdrawn(node.now_ms)
@@ -184,7 +186,7 @@ def test_who_gave_up_falls_silent_in_turns_and_asks_when_it_was_well_for_a_while
     assert node.health.may_request_admission(WITH_LEADER, LAN, node.now_ms)
 
 
-def test_patience_outlasts_every_election() -> None:
+def test_the_timeouts_outlast_every_election() -> None:
     for timing in PROFILES.values():
         assert withdraw_after_ms(timing) >= 2 * (2 * timing.raft_election_ms)
         assert report_after_ms(timing) > 2 * timing.raft_election_ms

@@ -1,4 +1,4 @@
-"""Where nodes are reached whose node files were changed."""
+"""Tests of reaching nodes whose addresses were changed in their configuration files."""
 
 from __future__ import annotations
 
@@ -26,13 +26,13 @@ def config(world: World) -> Config:
 
 
 def listens(world: World, node: NodeId, *more: str) -> Endpoint:
-    """What the node file of a node says that has these addresses besides."""
+    """Return the endpoint of a node with additional addresses."""
     known = config(world).nodes[node]
     return Endpoint(addresses=(*known.addresses, *more), port=known.port, admin_port=known.admin_port)
 
 
-def test_a_node_that_has_moved_is_believed_until_the_log_knows_better(world: World) -> None:
-    """Its word counts for the time in which it can change nothing in the log."""
+def test_announced_addresses_apply_until_the_log_changes_them(world: World) -> None:
+    """The announcement covers the time in which the node cannot update the log."""
     whereabouts = PeerAddresses(N1, None)
     before = config(world)
     known = before.nodes[N2]
@@ -47,8 +47,8 @@ def test_a_node_that_has_moved_is_believed_until_the_log_knows_better(world: Wor
     assert (("203.0.113.2",), 98) == whereabouts.address_of(config(world).nodes[N2])
 
 
-def test_the_log_is_to_say_what_the_node_file_says(world: World) -> None:
-    """A second address makes a second network; then there is nothing more to say."""
+def test_the_configured_addresses_are_proposed_to_the_log(world: World) -> None:
+    """A second address creates a second network, and then no update remains."""
     whereabouts = PeerAddresses(N1, listens(world, N1, "198.51.100.1"))
     wanted = whereabouts.pending_update(config(world))
     assert wanted is not None
@@ -62,7 +62,7 @@ def test_the_log_is_to_say_what_the_node_file_says(world: World) -> None:
 
 
 def test_nothing_is_written_that_older_releases_cannot_read() -> None:
-    """At functional level 0 the node only knows that the log has something else."""
+    """At functional level 0 the node only notices that the log differs."""
     world = three_nodes()
     whereabouts = PeerAddresses(N1, listens(world, N1, "198.51.100.1"))
 
@@ -70,8 +70,8 @@ def test_nothing_is_written_that_older_releases_cannot_read() -> None:
     assert whereabouts.pending_update(config(world)) is None
 
 
-def test_what_the_log_refuses_is_not_said_again_at_once(world: World) -> None:
-    """A node without an address on an internal network would not be heard; that changes with the networks."""
+def test_a_refused_update_is_retried_only_after_the_networks_change(world: World) -> None:
+    """A node without an address on an internal network would be unreachable."""
     world.do(SetNodeAddresses(node=N1, addresses=("192.0.2.1", "198.51.100.1"), port=1, admin_port=0))
     world.do(SetNodeAddresses(node=N2, addresses=("192.0.2.2", "198.51.100.2"), port=1, admin_port=0))
     public = NetworkId("network-1")

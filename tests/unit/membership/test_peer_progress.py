@@ -1,4 +1,4 @@
-"""Of what others are reminded."""
+"""Tests of reminding reverted nodes of their earlier log index."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def heartbeat_of(boot: int, index: int, phase: NodePhase = NodePhase.MEMBER) -> 
     )
 
 
-def test_a_new_life_with_less_is_reminded_until_it_has_as_much() -> None:
+def test_a_new_boot_with_a_lower_index_is_reminded_until_it_catches_up() -> None:
     memory = PeerProgress()
     assert [memory.record(heartbeat_of(5, index), 0) for index in (10, 12)] == [0, 0]
     assert memory.record(heartbeat_of(5, 0, NodePhase.STOPPED), 1) == 0
@@ -35,12 +35,12 @@ def test_a_new_life_with_less_is_reminded_until_it_has_as_much() -> None:
     assert memory.record(heartbeat_of(6, 0, NodePhase.STOPPED), 5_001) == 0
 
 
-def test_who_was_not_known_before_is_reminded_of_nothing() -> None:
+def test_an_unknown_node_is_not_reminded() -> None:
     assert PeerProgress().record(heartbeat_of(6, 0), 0) == 0
 
 
-def test_who_reads_the_beginning_of_the_log_was_not_put_back():
-    """The fourth node of a cluster is called by the second while it has read of the founder alone."""
+def test_a_node_replaying_the_start_of_the_log_is_not_considered_reverted():
+    """The fourth node is contacted by the second while it has only read the founding entry."""
     beginning = World().do(CREATE_CLUSTER).config
 
     assert was_reverted_to_single_node(beginning, caller=2, highest_known=1)

@@ -1,4 +1,4 @@
-"""When a node whose service was started anew counts as down although it is heard."""
+"""Tests of regroup: restarted services, last wills, admission and timing changes."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ STEP_MS = LAN.heartbeat_interval_ms
 
 
 def three_nodes() -> Config:
-    """All up, each in its first incarnation of boot 1."""
+    """Return three nodes that are up, each in incarnation 4 of boot 1."""
     one = Node(id=N1, name="N", addresses=(), port=1, up=True, voter=True, incarnation=4, boot=1)
     nodes = {node: replace(one, id=node, name=f"N{node}") for node in (N1, N2, N3)}
     return Config(cluster=ClusterId("c"), name="C", timing=LAN, voters_version=3, nodes=nodes)
 
 
 class RegroupHarness:
-    """N1 coordinates and hears N3 every heartbeat; N2 does so, too."""
+    """N1 is the coordinator and receives every heartbeat of N3."""
 
     def __init__(self) -> None:
         self.config = three_nodes()
@@ -38,7 +38,7 @@ class RegroupHarness:
         self.now_ms = 0
 
     def receive(self, speaker: HeartbeatPeer, phase: NodePhase, *, attempt: int = 0, for_ms: int) -> list[NodeDown]:
-        """N3 speaks so for a while; who is declared down in that time."""
+        """Deliver N3's heartbeats for a while, and return the NodeDown updates from that time."""
         found: list[NodeDown] = []
         until_ms = self.now_ms + for_ms
         while self.now_ms < until_ms:
@@ -67,8 +67,10 @@ def speaker(boot: int) -> HeartbeatPeer:
 
 
 @pytest.mark.parametrize("phase", [NodePhase.STARTING, NodePhase.ASKING])
-def test_a_new_boot_that_does_not_ask_ends_the_old_incarnation(hearing: RegroupHarness, phase: NodePhase) -> None:
-    """After the time in which it cleans up or fences itself, and lease and release budget; not a moment earlier."""
+def test_a_new_boot_that_does_not_request_admission_ends_the_old_incarnation(
+    hearing: RegroupHarness, phase: NodePhase
+) -> None:
+    """This happens exactly after the time to clean up or self-fence, plus lease and release budget."""
     new = speaker(2)
     assert hearing.receive(new, phase, for_ms=LIMIT_MS - STEP_MS) == []
     found = hearing.receive(new, phase, for_ms=3 * STEP_MS)
@@ -76,15 +78,14 @@ def test_a_new_boot_that_does_not_ask_ends_the_old_incarnation(hearing: RegroupH
     assert {(down.node, down.incarnation, down.stopped) for down in found} == {(N3, 4, False)}
 
 
-def test_each_new_boot_has_the_whole_time(hearing: RegroupHarness) -> None:
-    """It counts its own from its own start."""
+def test_each_new_boot_gets_the_whole_grace_period(hearing: RegroupHarness) -> None:
     assert hearing.receive(speaker(2), NodePhase.STARTING, for_ms=LIMIT_MS - STEP_MS) == []
 
     assert hearing.receive(speaker(3), NodePhase.STARTING, for_ms=LIMIT_MS - STEP_MS) == []
 
 
 def test_the_admitted_boot_is_not_judged_by_its_phase(hearing: RegroupHarness) -> None:
-    """A node that releases and asks again under the same boot ends its incarnation itself."""
+    """A node that releases and requests admission in the same boot ends its incarnation itself."""
     same = speaker(1)
     hearing.receive(same, NodePhase.MEMBER, for_ms=STEP_MS)
     speaking = speaker(1)
@@ -94,8 +95,8 @@ def test_the_admitted_boot_is_not_judged_by_its_phase(hearing: RegroupHarness) -
     assert hearing.receive(speaking, NodePhase.ASKING, for_ms=2 * LIMIT_MS) == []
 
 
-def test_a_node_that_asks_is_admitted_instead(hearing: RegroupHarness) -> None:
-    """And its groups come back in place."""
+def test_a_restarted_node_that_requests_admission_is_admitted(hearing: RegroupHarness) -> None:
+    """Its groups then restart in place."""
     new = speaker(2)
     assert hearing.receive(new, NodePhase.ASKING, attempt=1, for_ms=2 * LIMIT_MS) == []
 
@@ -104,8 +105,8 @@ def test_a_node_that_asks_is_admitted_instead(hearing: RegroupHarness) -> None:
 
 
 @pytest.mark.parametrize(("until_s", "admitted"), [(7_000, False), (73 * 365 * 86_400, True)])
-def test_a_quarantine_of_another_time_keeps_nobody_out(hearing: RegroupHarness, until_s: int, admitted: bool) -> None:
-    """It was begun by a coordinator whose clock was ahead by decades; one that is still to run goes on."""
+def test_a_quarantine_set_by_a_wrong_clock_is_cleared(hearing: RegroupHarness, until_s: int, admitted: bool) -> None:
+    """The coordinator's clock was decades ahead. A regular quarantine stays in force."""
     wall_ms = 1_800_000_000_000
     kept_out = replace(hearing.config.nodes[N3], up=False, quarantined_until_ms=wall_ms + until_s * 1_000)
     hearing.config = replace(hearing.config, nodes={**hearing.config.nodes, N3: kept_out})
@@ -119,8 +120,8 @@ def test_a_quarantine_of_another_time_keeps_nobody_out(hearing: RegroupHarness, 
     assert config.nodes[N3].up == admitted
 
 
-def test_a_death_and_a_later_admission_of_the_same_boot_come_in_order(hearing: RegroupHarness) -> None:
-    """Whichever of the two is applied first, the other is right or is refused."""
+def test_node_down_and_admission_of_the_same_boot_are_safe_in_either_order(hearing: RegroupHarness) -> None:
+    """Whichever is applied first, the other is either correct or refused."""
     new = speaker(2)
     down = hearing.receive(new, NodePhase.STARTING, for_ms=LIMIT_MS + STEP_MS)[0]
     hearing.receive(new, NodePhase.ASKING, attempt=1, for_ms=STEP_MS)
@@ -131,7 +132,7 @@ def test_a_death_and_a_later_admission_of_the_same_boot_come_in_order(hearing: R
 
 
 def outcome(config: Config, *updates: NodeDown | NodeUp) -> tuple[list[str | None], bool]:
-    """What each update is answered with, and whether N3 is up at the end."""
+    """Return each update's refusal code, and whether N3 is up at the end."""
     codes: list[str | None] = []
     config = replace(config)
     for number, update in enumerate(updates):
@@ -143,12 +144,12 @@ def outcome(config: Config, *updates: NodeDown | NodeUp) -> tuple[list[str | Non
 
 
 def will(boot: int, incarnation: int) -> bytes:
-    """What the last monitor of N3 sends when its service of that boot is dead."""
+    """Return the last will that N3's last monitor sends when the service of that boot has died."""
     return speaker(boot).native.compose_will(incarnation)
 
 
 def test_a_last_will_ends_the_incarnation_at_once(hearing: RegroupHarness) -> None:
-    """Long before any silence would; also where fencing is required, since nothing is left to be switched off."""
+    """No silence is needed, even where fencing is required, because nothing is left to power off."""
     hearing.coordinator.receive(will(1, 4), hearing.now_ms)
     required = replace(hearing.config, fencing_required=True)
     for config in (hearing.config, required):
@@ -164,10 +165,8 @@ def test_a_last_will_ends_the_incarnation_at_once(hearing: RegroupHarness) -> No
 
 
 @pytest.mark.parametrize(("boot", "incarnation"), [(1, 3), (1, 5), (2, 4)])
-def test_a_last_will_of_another_incarnation_says_nothing_of_this_one(
-    hearing: RegroupHarness, boot: int, incarnation: int
-) -> None:
-    """One of an earlier incarnation may come late, and one of a later boot before the log tells of it."""
+def test_a_last_will_of_another_incarnation_is_ignored(hearing: RegroupHarness, boot: int, incarnation: int) -> None:
+    """One from an earlier incarnation can arrive late, and one from a later boot before the log records that boot."""
     hearing.coordinator.receive(will(boot, incarnation), hearing.now_ms)
     assert (
         declare_down(
@@ -181,14 +180,13 @@ def test_a_last_will_of_another_incarnation_says_nothing_of_this_one(
     )
 
 
-def test_a_new_boot_makes_the_will_of_the_old_one_void(hearing: RegroupHarness) -> None:
-    """A node that came back is judged by what it says now, though the coordinator had no time to believe the will."""
+def test_a_new_boot_voids_the_last_will_of_the_old_one(hearing: RegroupHarness) -> None:
+    """The returned node's current heartbeats count, even if the coordinator has not yet acted on the last will."""
     hearing.coordinator.receive(will(1, 4), hearing.now_ms)
     assert hearing.receive(speaker(2), NodePhase.ASKING, attempt=1, for_ms=STEP_MS) == []
 
 
-def test_a_last_will_is_no_sign_of_life(hearing: RegroupHarness) -> None:
-    """It neither ends a silence nor gives a lease."""
+def test_a_last_will_neither_ends_a_silence_nor_gives_a_lease(hearing: RegroupHarness) -> None:
     silent_ms = hearing.coordinator.silent_ms(N3, hearing.now_ms + 70)
     lease_until_ms = hearing.coordinator.lease_until_ms(N3)
     hearing.coordinator.receive(will(1, 4), hearing.now_ms + 50)
@@ -201,15 +199,15 @@ def test_a_last_will_is_no_sign_of_life(hearing: RegroupHarness) -> None:
     [
         (3, 1, slowest_silence_ms(Quorum())),
         (4, 1, LAN.silence_ms()),
-        # Another service of that node, which only others have heard, may have begun with the former profile.
+        # Another process of that node, seen only by others, may have started with the previous profile.
         (4, 2, slowest_silence_ms(Quorum())),
         (4, 0, slowest_silence_ms(Quorum())),
     ],
 )
-def test_a_node_that_may_act_by_a_slower_profile_is_waited_for(
+def test_a_node_that_may_use_a_slower_profile_gets_a_longer_timeout(
     hearing: RegroupHarness, version_heard: int, boot_admitted: int, limit_ms: int
 ) -> None:
-    """As long as by the slowest; what counts is which version it said when it was heard last."""
+    """The slowest profile applies unless the node's last heartbeat announced the current version."""
     beat = speaker(1)
     for _ in range(20):
         hearing.now_ms += STEP_MS
@@ -236,8 +234,8 @@ def test_a_node_that_may_act_by_a_slower_profile_is_waited_for(
     assert down(limit_ms + SELF_FENCE_MS)
 
 
-def test_the_level_waits_for_every_node_and_its_release(hearing: RegroupHarness) -> None:
-    """Who could not read what the new level writes would be lost."""
+def test_the_level_rises_only_when_every_node_supports_it(hearing: RegroupHarness) -> None:
+    """A node that could not read the new level's entries would be lost."""
 
     def why(level: int = 1) -> str:
         return why_level_cannot_rise(hearing.config, hearing.coordinator, level, node=N1, now_ms=hearing.now_ms)

@@ -1,4 +1,4 @@
-"""Round trips from heartbeats, and the timing profiles that they rule out."""
+"""Tests of round-trip measurement and of the timing profiles that it rules out."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def heard(sent_ms: int, *, round_trip_ms: int, held_ms: int) -> ReceivedHeartbea
     )
 
 
-def test_neither_the_wait_at_the_peer_nor_one_late_heartbeat_counts() -> None:
+def test_the_median_ignores_the_peers_wait_and_one_late_heartbeat() -> None:
     measured = RoundTrips(N1)
     for number, (round_trip_ms, held_ms) in enumerate([(105, 0), (105, 90), (900, 10), (105, 40)]):
         measured.record(heard(100 * number, round_trip_ms=round_trip_ms, held_ms=held_ms))

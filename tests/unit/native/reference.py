@@ -1,4 +1,4 @@
-"""The heartbeats of the extension once more, in Python: slow, plain, and the measure of the C code."""
+"""Reference implementation of the C heartbeat core in plain Python, against which the C code is tested."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ STOPPED = 5
 
 
 def signed(key: bytes, data: bytes) -> bytes:
-    """With its tag."""
+    """Append the authentication tag."""
     return data + siphash128(key, data)
 
 
 @dataclass
 class Peer:
-    """What is known of one other node."""
+    """State of one peer."""
 
     known: bool = True
     ever_heard: bool = False
@@ -40,7 +40,7 @@ class Peer:
 
 @dataclass
 class ReferenceHeartbeats:
-    """The same as Heartbeats without its thread, without what is news."""
+    """Equivalent of Heartbeats without its thread and without waking the core."""
 
     node: int
     boot: int
@@ -50,12 +50,11 @@ class ReferenceHeartbeats:
     seq: int = 0
     sent: dict[int, int] = field(default_factory=dict)
     vouched: tuple[int, int, int, int, int, int, int, int] | None = None
-    """until_ms, grants_until_ms, phase, attempt, incarnation, index, voters_version"""
+    """until_ms, grants_until_ms, phase, attempt, incarnation, index, voters_version, marks"""
     probe: bool = False
     taken: list[HeartbeatTuple] = field(default_factory=list)
 
     def set_peers(self, nodes: tuple[int, ...], now_ms: int) -> None:
-        """See Heartbeats."""
         for node, peer in self.peers.items():
             peer.known = peer.known and node in nodes
         for node in nodes:
@@ -64,7 +63,6 @@ class ReferenceHeartbeats:
                 peer.known, peer.ever_heard, peer.quiet_from_ms, peer.networks = True, False, now_ms, 0
 
     def compose(self, now_ms: int) -> bytes:
-        """See Heartbeats."""
         if self.vouched is None or now_ms >= self.vouched[0]:
             return b""
         _, grants_until_ms, phase, attempt, incarnation, index, voters_version, marks = self.vouched
@@ -83,12 +81,11 @@ class ReferenceHeartbeats:
         return signed(self.key, data)
 
     def compose_will(self, incarnation: int) -> bytes:
-        """See Heartbeats."""
         data = HEADER.pack(b"CLHB", 2, 0, self.node, self.boot, incarnation, 2**64 - 1)
         return signed(self.key, data + CONTENT.pack(STOPPED, 0, 0, 0, 0, 0))
 
     def receive(self, data: bytes, now_ms: int, network: int, multicast: bool) -> tuple[str, bool]:
-        """The outcome, and whether an answer is wanted."""
+        """Return the outcome, and whether the sender wants an immediate reply."""
         if len(data) > DATAGRAM_BYTES_MAX:
             return "dropped.too_long", False
         if len(data) < HEADER.size + CONTENT.size + TAG_BYTES:
@@ -149,6 +146,5 @@ class ReferenceHeartbeats:
         return "received", bool(flags & 1)
 
     def take(self) -> list[HeartbeatTuple]:
-        """See Heartbeats."""
         taken, self.taken = self.taken, []
         return taken

@@ -1,4 +1,4 @@
-"""News in parts: whole ones come together, everything else is dropped."""
+"""Tests of splitting and reassembling the state sent after a quorum change."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def parts(data: bytes, *, generation: int = 3) -> list[StateChunk]:
     return split_state(generation=generation, index=7, snapshot=True, data=data)
 
 
-def test_news_are_cut_and_put_together_for_each_sender() -> None:
+def test_chunks_are_reassembled_per_sender() -> None:
     long = bytes(range(256)) * (change_notice.CHUNK_BYTES // 64)
     first, second = parts(long), parts(b"short", generation=4)
     assert (len(first), len(second)) == (4, 1)
@@ -30,7 +30,7 @@ def test_news_are_cut_and_put_together_for_each_sender() -> None:
     assert parts(b"")[0].total == 1
 
 
-def test_what_does_not_follow_drops_what_was_begun() -> None:
+def test_a_chunk_out_of_sequence_aborts_the_transfer() -> None:
     first = parts(bytes(3 * change_notice.CHUNK_BYTES))
     for wrong in (first[2], replace(first[1], index=8), replace(first[1], total=9), replace(first[1], number=-1)):
         reader = StateAssembler()
@@ -46,5 +46,5 @@ def test_what_does_not_follow_drops_what_was_begun() -> None:
 
 
 @given(word=st.one_of(st.builds(GenerationNotice, generation=st.integers(0, 2**40)), st.just(parts(b"x" * 300)[0])))
-def test_words_have_one_form(word: GenerationNotice | StateChunk) -> None:
+def test_messages_round_trip(word: GenerationNotice | StateChunk) -> None:
     assert codec.decode_one_of(GenerationNotice | StateChunk, codec.encode_value(word)) == word

@@ -1,4 +1,4 @@
-"""Who of the listed nodes begins, when the cluster goes on by force."""
+"""Tests of which listed node starts the new log when quorum is forced."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def offer(node: int, *, generation: int = 4, term: int = 1, index: int = 10) -> 
     return Offer(node=NodeId(node), listed=LISTED, generation=generation, term=term, index=index)
 
 
-def test_nobody_begins_before_everybody_has_offered() -> None:
+def test_no_node_is_chosen_until_all_have_offered() -> None:
     forcing = ForceQuorumElection(offer(1, index=99))
     assert (forcing.missing, forcing.chosen) == ((2, 5), None)
     forcing.record(offer(2))
@@ -29,7 +29,7 @@ def test_nobody_begins_before_everybody_has_offered() -> None:
 
 
 def test_the_newest_log_wins() -> None:
-    """By generation, then by term, then by index; among equals the lowest number."""
+    """Offers compare by generation, then term, then index. The lowest node number wins a tie."""
     for better, worse in (
         (offer(5, generation=5, term=0, index=1), offer(1)),
         (offer(5, term=2, index=1), offer(1)),
@@ -43,7 +43,7 @@ def test_the_newest_log_wins() -> None:
 
 
 @given(st.tuples(*[st.tuples(NUMBERS, NUMBERS, NUMBERS) for _ in LISTED]))
-def test_all_agree_in_whatever_order_they_hear(said: tuple[tuple[int, int, int], ...]) -> None:
+def test_all_nodes_agree_in_any_order_of_offers(said: tuple[tuple[int, int, int], ...]) -> None:
     offers = [
         offer(node, generation=generation, term=term, index=index)
         for node, (generation, term, index) in zip(LISTED, said, strict=True)
@@ -57,7 +57,7 @@ def test_all_agree_in_whatever_order_they_hear(said: tuple[tuple[int, int, int],
     assert len(chosen_by) == 1
 
 
-def test_a_node_with_another_list_is_no_part_of_it() -> None:
+def test_an_offer_with_a_different_list_does_not_count() -> None:
     forcing = ForceQuorumElection(offer(1))
     forcing.record(offer(2))
     other = replace(offer(5), listed=(NodeId(1), NodeId(5)))
@@ -65,12 +65,12 @@ def test_a_node_with_another_list_is_no_part_of_it() -> None:
     assert (forcing.missing, forcing.chosen, forcing.mismatch) == ((5,), None, other)
     forcing.record(offer(5))
     assert (forcing.chosen, forcing.mismatch) == (1, None)
-    # One that had offered and was started anew with another list is out again.
+    # A node that offered and was restarted with a different list is missing again.
     forcing.record(replace(offer(2), listed=(NodeId(2),)))
     assert (forcing.missing, forcing.chosen) == ((2,), None)
 
 
-def test_strangers_are_not_asked() -> None:
+def test_offers_of_unlisted_nodes_are_ignored() -> None:
     forcing = ForceQuorumElection(offer(1))
     forcing.record(replace(offer(3), listed=LISTED))
     forcing.record(offer(1, index=1_000))

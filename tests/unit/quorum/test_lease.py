@@ -1,4 +1,4 @@
-"""By what a node acts while the quorum changes, and who may declare it down meanwhile."""
+"""Tests of the quorum lease during a quorum change, and of who may declare a node down meanwhile."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def held(until_ms: int) -> DiskLeaseRenewed:
 
 
 def exchange(one: HeartbeatPeer, other: HeartbeatPeer, now_ms: int, *, grants: bool = False, version: int = 1) -> None:
-    """Each hears the other; ``other`` may grant a lease."""
+    """Exchange one heartbeat in each direction. ``other`` may grant a lease."""
     other.receive(one.send(now_ms), now_ms)
     one.receive(other.send(now_ms, grants=grants, voters_version=version), now_ms)
 
@@ -62,7 +62,7 @@ def test_a_majority_counts_until_the_first_grant_and_never_again(table: Heartbea
     assert mine.settled(200 + ON_DISK.silence_ms())
 
 
-def test_the_owner_of_the_new_disk_acts_by_its_hold(table: HeartbeatPeer) -> None:
+def test_the_owner_of_the_new_disk_runs_on_its_disk_lease(table: HeartbeatPeer) -> None:
     mine = quorum_lease(Quorum())
     exchange(table, HeartbeatPeer(N2, ALL), 100)
     changed(mine, DISK, table, 100)
@@ -72,7 +72,7 @@ def test_the_owner_of_the_new_disk_acts_by_its_hold(table: HeartbeatPeer) -> Non
     assert mine.until_ms(table, ALL, 110) == 300
 
 
-def test_who_does_not_act_keeps_nothing(table: HeartbeatPeer) -> None:
+def test_an_inactive_node_carries_over_no_lease(table: HeartbeatPeer) -> None:
     mine = quorum_lease(Quorum())
     exchange(table, HeartbeatPeer(N2, ALL), 100)
     changed(mine, DISK, table, 100, acts=False)
@@ -80,7 +80,7 @@ def test_who_does_not_act_keeps_nothing(table: HeartbeatPeer) -> None:
     assert mine.settled(100)
 
 
-def test_the_last_grant_of_a_disk_that_is_left_runs_out(table: HeartbeatPeer) -> None:
+def test_the_last_grant_from_the_old_disk_expires(table: HeartbeatPeer) -> None:
     mine, other = quorum_lease(replace(DISK, generation=0)), HeartbeatPeer(N2, ALL)
     exchange(table, other, 100, grants=True)
     changed(mine, Quorum(generation=1, former_hold_ms=700), table, 120)
@@ -90,13 +90,13 @@ def test_the_last_grant_of_a_disk_that_is_left_runs_out(table: HeartbeatPeer) ->
     assert mine.until_ms(table, frozenset({N1, N3, NodeId(4)}), 200) == 100 + LAN.lease_ms
 
 
-def test_the_last_owner_goes_on_for_a_lease(table: HeartbeatPeer) -> None:
+def test_the_last_owner_continues_for_one_lease(table: HeartbeatPeer) -> None:
     mine = quorum_lease(replace(DISK, generation=0))
     assert mine.disk is not None
     mine.disk.handle(held(700), table, 0)
     changed(mine, Quorum(generation=1, former_hold_ms=700), table, 100)
     assert mine.until_ms(table, ALL, 100) == 700 + ON_DISK.lease_ms
-    # Whoever judges it has read of the change after it, and waits for a hold and for lease and budget from then on.
+    # The deciding node reads the change later, and from then on waits for a disk lease, a lease and the budget.
     judge = quorum_lease(Quorum(generation=1, former_hold_ms=700), now_ms=100).failure_quorum(ALL)
     let_go_ms = judge.not_before_ms(N1, silence_ms=ON_DISK.silence_ms(), lease_ms=ON_DISK.lease_ms)
     assert let_go_ms > 700 + ON_DISK.lease_ms + ON_DISK.release_budget_ms
@@ -111,7 +111,7 @@ def test_an_owner_that_lost_the_disk_before_has_nothing_left(table: HeartbeatPee
     assert mine.until_ms(table, ALL, 100) <= 100
 
 
-# --- who judges a node that is not settled --------------------------------------------------------------------------
+# --- declaring an unsettled node down ---------------------------------------------------------------------------------
 
 
 def config(*, unsettled: bool, nodes: frozenset[NodeId] = ALL) -> Config:
@@ -129,7 +129,7 @@ def config(*, unsettled: bool, nodes: frozenset[NodeId] = ALL) -> Config:
 
 
 def declared_down(known: Config, *, until_ms: int, third_hears: bool) -> list[NodeId]:
-    """N1 owns the disk and hears N3, which may hear N2; who is declared down by the end."""
+    """Return the nodes that are down at the end. N1 owns the disk and reaches N3, which may reach N2."""
     judge, third, silent = (
         HeartbeatPeer(N1, known.nodes),
         HeartbeatPeer(N3, known.nodes),
@@ -156,14 +156,14 @@ def declared_down(known: Config, *, until_ms: int, third_hears: bool) -> list[No
     ],
     ids=["a voter hears it", "nobody hears it", "it is settled", "two nodes: its majority needs the owner"],
 )
-def test_who_may_act_by_a_majority_is_down_when_that_is_over_too(
+def test_an_unsettled_node_is_down_only_when_its_majority_lease_has_expired_too(
     unsettled: bool, third_hears: bool, nodes: frozenset[NodeId], expected: list[NodeId]
 ) -> None:
     known = config(unsettled=unsettled, nodes=nodes)
     assert declared_down(known, until_ms=8_000, third_hears=third_hears) == expected
 
 
-def test_a_node_is_settled_by_its_own_word_alone() -> None:
+def test_a_node_is_settled_only_by_its_own_announcement() -> None:
     known, judge, other = config(unsettled=True), HeartbeatPeer(N1, ALL), HeartbeatPeer(N2, ALL)
     exchange(judge, other, 100, version=1)
     assert settled(known, judge, node=N1, announced_version=2) == ()
@@ -174,7 +174,7 @@ def test_a_node_is_settled_by_its_own_word_alone() -> None:
     assert settled(again, judge, node=N1, announced_version=2) == ()
 
 
-def test_nothing_is_cut_before_all_are_heard_and_know() -> None:
+def test_the_log_switches_only_when_all_nodes_are_reachable_and_current() -> None:
     known, judge = config(unsettled=False), HeartbeatPeer(N1, ALL)
     others = HeartbeatPeer(N2, ALL), HeartbeatPeer(N3, ALL)
 

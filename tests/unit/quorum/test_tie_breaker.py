@@ -1,4 +1,4 @@
-"""The coordinator's next step towards a tie-breaker, in the situations that the loss and return of a node lead to."""
+"""Tests of the coordinator's tie-breaker steps as nodes are lost and return."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def config_of(
     witness: bool = True,
     dynamic: bool = False,
 ) -> Config:
-    """Version 7 of the voters."""
+    """Return a configuration with voters version 7."""
     one = Node(id=N1, name="N", addresses=(), port=1, incarnation=1, boot=1)
     nodes = {
         node: replace(one, id=node, name=f"N{node}", voter=node in voters, up=node not in down)
@@ -58,7 +58,7 @@ def step(
     phase: NodePhase = NodePhase.MEMBER,
     later_ms: int = 1,
 ) -> VoteStep:
-    """What N1 does next; those that are up, or ``heard``, speak and hear everybody."""
+    """Return N1's next step. The nodes that are up, or those in ``heard``, all exchange heartbeats."""
     present = tuple(n for n in config.nodes if config.nodes[n].up) if heard is None else (N1, *heard)
     stations = {node: HeartbeatPeer(node, tuple(config.nodes)) for node in present}
     for now_ms in range(BEAT_MS, 6 * BEAT_MS, BEAT_MS):
@@ -77,7 +77,7 @@ def step(
     )
 
 
-def test_an_even_number_gets_the_stand_in_and_then_an_open_witness() -> None:
+def test_an_even_number_gets_the_virtual_voter_and_then_an_open_witness() -> None:
     config = config_of(N1, N2)
 
     assert step(config, N1, N2) == VoteStep(add_log_members=(W7,))
@@ -85,17 +85,17 @@ def test_an_even_number_gets_the_stand_in_and_then_an_open_witness() -> None:
     assert step(config_of(N1, N2, opened=7), N1, N2, W7) == VoteStep()
 
 
-def test_nothing_is_opened_before_every_node_that_is_up_uses_the_present_voters() -> None:
+def test_the_witness_opens_only_when_every_node_uses_the_current_voters() -> None:
     assert step(config_of(N1, N2), N1, N2, says=6) == VoteStep()
     assert step(config_of(N1, N2), N1, N2, W7, says=6) == VoteStep()
 
 
-def test_an_odd_number_and_a_cluster_without_a_witness_need_none() -> None:
+def test_no_tie_breaker_for_an_odd_number_or_without_a_witness() -> None:
     assert step(config_of(N1, N2, N3), N1, N2, N3) == VoteStep()
     assert step(config_of(N1, N2, witness=False), N1, N2) == VoteStep()
 
 
-def test_what_the_witness_has_decided_is_made_so() -> None:
+def test_the_witness_decision_is_applied() -> None:
     config = config_of(N1, N2, opened=7)
     decision = replace(BOTH, version=7)
 
@@ -103,8 +103,8 @@ def test_what_the_witness_has_decided_is_made_so() -> None:
     assert step(config, N1, N2, W7, decision=BOTH) == VoteStep()
 
 
-def test_the_dropped_node_leaves_the_log_before_the_stand_in_does() -> None:
-    """The other way round those that are left could not commit it."""
+def test_the_dropped_node_leaves_the_log_before_the_virtual_voter() -> None:
+    """In the opposite order, the remaining nodes could not commit the change."""
     config = config_of(N1, others=(N2,), down=(N2,), opened=6)
 
     assert step(config, N1, N2, W6, decision=BOTH) == VoteStep(remove_log_members=(N2,))
@@ -112,7 +112,7 @@ def test_the_dropped_node_leaves_the_log_before_the_stand_in_does() -> None:
     assert step(config, N1) == VoteStep()
 
 
-def test_a_node_that_comes_back_is_needed_by_nobody_before_it_is_there() -> None:
+def test_a_returning_node_joins_the_log_with_its_vote_dropped() -> None:
     back = config_of(N1, others=(N2,))
     give = SetVoter(node=N2, voter=True, voters_version=7)
 
@@ -121,12 +121,12 @@ def test_a_node_that_comes_back_is_needed_by_nobody_before_it_is_there() -> None
     assert step(back, N1, N2, D2) == VoteStep(update=give)
     assert step(config_of(N1, N2), N1, N2, D2, says=6) == VoteStep()
     assert step(config_of(N1, N2), N1, N2, D2) == VoteStep(remove_log_members=(D2,))
-    # Somebody else who wants to take part is not held up by that.
+    # That does not hold up another node that wants to join.
     assert step(config_of(N1, N2, others=(N3,)), N1, N2, D2).remove_log_members == (D2,)
 
 
-def test_a_node_that_was_just_lost_does_not_come_back_into_the_log() -> None:
-    """It was heard a lease ago, and not since."""
+def test_a_node_that_was_just_lost_does_not_rejoin_the_log() -> None:
+    """Its last heartbeat is more than two intervals old."""
     config = config_of(N1, others=(N2,))
     me, other = HeartbeatPeer(N1, (N2,)), HeartbeatPeer(N2, (N1,))
     other.receive(me.send(100), 100)
@@ -141,7 +141,7 @@ def test_a_node_that_was_just_lost_does_not_come_back_into_the_log() -> None:
 
 
 @pytest.mark.parametrize("heard", [(N2,), (N2, N3)])
-def test_whoever_wants_a_change_closes_the_witness_first(heard: tuple[NodeId, ...]) -> None:
+def test_any_membership_change_closes_the_witness_first(heard: tuple[NodeId, ...]) -> None:
     evicting = config_of(N1, N2, opened=7)
     gone = replace(evicting.nodes[N2], up=False, evicting=True)
     joining = config_of(N1, N2, others=(N3,), opened=7)
@@ -151,7 +151,7 @@ def test_whoever_wants_a_change_closes_the_witness_first(heard: tuple[NodeId, ..
     assert step(joining, N1, N2, W7, heard=heard) == (close if N3 in heard else VoteStep())
 
 
-def test_dynamic_votes_keep_an_odd_number_and_drop_the_vote_of_the_one_that_is_left_over() -> None:
+def test_dynamic_votes_keep_an_odd_number_by_dropping_the_extra_vote() -> None:
     down = config_of(N1, N2, N3, down=(N3,), witness=False, dynamic=True)
     assert step(down, N1, N2, N3).update == SetVoter(node=N3, voter=False, voters_version=7)
     two = config_of(N1, N2, others=(N3,), down=(N3,), witness=False, dynamic=True)
@@ -169,8 +169,10 @@ def test_dynamic_votes_with_a_witness_keep_an_even_number() -> None:
     assert step(two, N1, N2) == VoteStep(add_log_members=(W7,))
 
 
-def test_a_node_that_does_not_know_the_coordinator_comes_back_by_the_word_of_others() -> None:
-    """It was away while N1 joined, and speaks to those it knows; the coordinator has heard it in an earlier life."""
+def test_a_node_that_does_not_know_the_coordinator_rejoins_on_the_reports_of_others() -> None:
+    """It was away while N1 joined and sends only to the nodes it knows. The coordinator has seen only an
+    earlier boot.
+    """
     config = config_of(N1, N2, others=(N3,), witness=False)
     me, other = HeartbeatPeer(N1, (N2, N3)), HeartbeatPeer(N2, (N1, N3))
     earlier, away = HeartbeatPeer(N3, (N1, N2)), HeartbeatPeer(N3, (N2,), boot=2, now_ms=5_000)
@@ -188,8 +190,8 @@ def test_a_node_that_does_not_know_the_coordinator_comes_back_by_the_word_of_oth
     assert members(6_002) == (N3,)
 
 
-def test_a_node_on_its_way_back_stays_in_the_log_until_it_may_ask() -> None:
-    """Sent out and taken in by turns it would never have followed the log for long enough."""
+def test_a_rejoining_node_stays_in_the_log_until_it_may_request_admission() -> None:
+    """If it were removed and added repeatedly, it would never follow the log for long enough."""
     config = config_of(N1, others=(N2,), down=(N2,), dynamic=True)
 
     assert step(config, N1, N2, D2, heard=(N2,), phase=NodePhase.ASKING) == VoteStep()
@@ -198,7 +200,7 @@ def test_a_node_on_its_way_back_stays_in_the_log_until_it_may_ask() -> None:
 
 
 def test_a_node_that_has_missed_a_faster_profile_is_awaited_between_its_heartbeats() -> None:
-    """Room is made for it and kept, though not for ever; it is taken in right after a heartbeat only."""
+    """The preparation is kept for a limited time, and the node is added only right after a heartbeat."""
     config = replace(config_of(N1, others=(N2,), down=(N2,), dynamic=True), timing=FAST, timing_version=7)
     slow = {"heard": (N2,), "phase": NodePhase.ASKING, "says": 6}
 

@@ -1,4 +1,4 @@
-"""That majorities meet, for every size from one to nine, with and without a tie-breaker, and over every step."""
+"""Tests that majorities intersect for one to nine nodes, with and without a tie-breaker, and across every change."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def nodes(count: int) -> frozenset[NodeId]:
 
 
 def majorities(sets: tuple[frozenset[NodeId], ...]) -> list[frozenset[NodeId]]:
-    """The smallest ones; every other one holds one of these."""
+    """Return the minimal majorities. Every other majority contains one of them."""
     return [
         frozenset(chosen)
         for electorate in sets
@@ -46,7 +46,7 @@ def decision(count: int, dropped: int) -> WitnessDecision:
 
 
 def situations(count: int) -> Iterator[tuple[frozenset[NodeId], WitnessDecision | None]]:
-    """The members of a log of so many nodes, with every tie-breaker there can be."""
+    """Yield the members of a log of ``count`` nodes, with every possible tie-breaker."""
     members = nodes(count)
     yield members, None
     if count % 2 == 0:
@@ -56,7 +56,7 @@ def situations(count: int) -> Iterator[tuple[frozenset[NodeId], WitnessDecision 
             yield members | {dropped_vote_voter(dropped)}, None
 
 
-def test_numbers_say_what_they_stand_for() -> None:
+def test_a_virtual_voters_id_encodes_its_meaning() -> None:
     assert (version_of(W), dropped_by(W), is_virtual_voter(W)) == (7, None, True)
     assert (version_of(dropped_vote_voter(NodeId(3))), dropped_by(dropped_vote_voter(NodeId(3)))) == (None, 3)
     assert not is_virtual_voter(NodeId(64))
@@ -64,8 +64,8 @@ def test_numbers_say_what_they_stand_for() -> None:
 
 
 @pytest.mark.parametrize("count", SIZES)
-def test_any_two_majorities_meet_whoever_knows_the_decision(count: int) -> None:
-    """A node that has read it beside one that has not; both count for the same members of the log."""
+def test_any_two_majorities_intersect_whether_or_not_the_decision_is_known(count: int) -> None:
+    """One node may have read the decision while another has not. Both have the same log members."""
     for members, known in situations(count):
         sets = voter_sets(members, known)
         assert all_meet(sets, sets)
@@ -73,16 +73,16 @@ def test_any_two_majorities_meet_whoever_knows_the_decision(count: int) -> None:
 
 
 @pytest.mark.parametrize("count", [2, 4, 6, 8])
-def test_two_decisions_for_one_version_would_not_do(count: int) -> None:
-    """This is what the register is for, and why it is written once."""
+def test_two_decisions_for_one_version_would_be_unsafe(count: int) -> None:
+    """This is why the register is written only once."""
     members = nodes(count) | {W}
 
     assert not all_meet(voter_sets(members, decision(count, 1)), voter_sets(members, decision(count, 2)))
 
 
 @pytest.mark.parametrize("count", SIZES)
-def test_majorities_meet_over_every_step_that_is_allowed(count: int) -> None:
-    """Every member that may come or go from every situation, the decision known or not before and after."""
+def test_majorities_intersect_across_every_allowed_change(count: int) -> None:
+    """Try every addition and removal in every situation, with the decision known or unknown before and after."""
     steps = 0
     for members, known in situations(count):
         candidates = [*nodes(count + 1), W, witness_voter(8), *map(dropped_vote_voter, nodes(count + 1))]
@@ -110,7 +110,7 @@ def test_a_decision_counts_for_its_own_version_and_voters_only() -> None:
     assert voter_sets(four, known) == (four,)
 
 
-def test_while_a_tie_breaker_is_in_force_only_its_node_or_itself_may_go() -> None:
+def test_under_a_tie_breaker_only_the_dropped_node_or_the_virtual_voter_may_leave() -> None:
     members = nodes(4) | {W}
 
     assert change_refused(members, decision(4, 4), NodeId(4), adding=False) == ""

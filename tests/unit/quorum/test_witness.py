@@ -1,4 +1,4 @@
-"""When a node asks the witness, for whom, and what it counts by then."""
+"""Tests of when a node queries the witness, whose vote it drops, and which voter sets then count."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def config_of(*voters: NodeId, opened: int = 3, version: int = 3) -> Config:
 
 
 class WitnessHarness:
-    """N1 hears the others, and they hear it, until they fall silent; it may ask from the first moment on."""
+    """N1 exchanges heartbeats with the others until they fall silent. Its start-up wait is already over."""
 
     def __init__(self, *others: NodeId, leader: NodeId | None = N1) -> None:
         self.config = config_of(N1, *others)
@@ -50,7 +50,7 @@ class WitnessHarness:
 
     @property
     def until_ms(self) -> int:
-        """Until when N1 holds quorum."""
+        """Until when N1 has quorum."""
         sets = self.watch.voter_sets(self.config, self.config.voters)
         return max(self.me.quorum_until_ms(each, self.now_ms) for each in sets)
 
@@ -60,7 +60,7 @@ class WitnessHarness:
         )
 
     def hear(self, *nodes: NodeId, for_ms: int) -> QueryWitness | None:
-        """These speak and hear every heartbeat; the first question, if there is one."""
+        """Exchange heartbeats with ``nodes`` for a while, and return the first query, if any."""
         until_ms = self.now_ms + for_ms
         while self.now_ms < until_ms:
             self.now_ms += BEAT_MS
@@ -73,7 +73,7 @@ class WitnessHarness:
         return None
 
     def silence(self, *, limit_ms: int = 2_000) -> tuple[int, QueryWitness]:
-        """Nobody speaks any more; when N1 asks, looked at each millisecond."""
+        """Stop all heartbeats, and return the milliseconds until N1's first query, and the query."""
         began_ms = self.now_ms
         while self.now_ms - began_ms < limit_ms:
             self.now_ms += 1
@@ -82,12 +82,12 @@ class WitnessHarness:
         raise AssertionError("it never asked")
 
 
-def test_nothing_is_asked_while_everybody_is_heard() -> None:
+def test_no_query_while_all_voters_are_reachable() -> None:
     assert WitnessHarness(N2).hear(N2, for_ms=5_000) is None
 
 
-def test_the_half_with_the_leader_asks_first_and_both_in_time() -> None:
-    """Two missing heartbeats here, three there; a good part of the lease is left in both."""
+def test_the_half_with_the_leader_queries_first_and_both_query_in_time() -> None:
+    """One half waits for two missed heartbeats and the other for three. Both have much of their lease left."""
     with_leader, query = WitnessHarness(N2).silence()
     without, _ = WitnessHarness(N2, leader=N2).silence()
 
@@ -97,8 +97,8 @@ def test_the_half_with_the_leader_asks_first_and_both_in_time() -> None:
     assert without < LAN.lease_ms * (1 - LEASE_SHARE)
 
 
-def test_who_hears_the_other_one_but_is_not_heard_asks_at_the_end_of_its_lease() -> None:
-    """A cut in one direction: the other one speaks on, and confirms nothing new."""
+def test_a_node_whose_heartbeats_are_lost_queries_near_the_end_of_its_lease() -> None:
+    """In a one-way partition the peer's heartbeats still arrive, but acknowledge nothing new."""
     harness = WitnessHarness(N2)
     began_ms = harness.now_ms
     query = None
@@ -113,7 +113,7 @@ def test_who_hears_the_other_one_but_is_not_heard_asks_at_the_end_of_its_lease()
 
 
 @pytest.mark.parametrize(("heard", "drop"), [((N2,), N4), ((N3,), N4), ((N4,), N3)])
-def test_of_four_the_half_drops_the_last_of_the_others(heard: tuple[NodeId, ...], drop: NodeId) -> None:
+def test_two_of_four_drop_the_highest_of_the_other_voters(heard: tuple[NodeId, ...], drop: NodeId) -> None:
     harness = WitnessHarness(N2, N3, N4)
     query = harness.hear(*heard, for_ms=1_000)
 
@@ -129,7 +129,7 @@ def test_less_than_half_only_reads_and_more_than_half_needs_nothing() -> None:
     assert passed_ms >= LAN.lease_ms - BEAT_MS
 
 
-def test_an_odd_number_a_closed_witness_or_none_is_not_asked() -> None:
+def test_no_query_with_an_odd_number_a_closed_witness_or_no_witness() -> None:
     for config in (
         config_of(N1, N2, N3),
         config_of(N1, N2, opened=2),
@@ -161,7 +161,7 @@ def test_a_node_that_was_just_started_waits_for_the_others() -> None:
     assert query.drop == N2
 
 
-def test_one_question_at_a_time_and_again_after_a_pause() -> None:
+def test_one_query_at_a_time_with_a_pause_before_the_retry() -> None:
     harness = WitnessHarness(N2)
     _, query = harness.silence()
     harness.now_ms += 10

@@ -1,8 +1,8 @@
-"""A small world for the quorum-disk log alone: nodes, one disk, messages, all from one seed.
+"""A small simulator for the quorum disk log alone: nodes, one disk and messages, driven by one seed.
 
-It is rougher with the disk than any device: a write may take effect at any moment until it is answered, or long after
-its node is dead or was answered with an error; a write of several sectors arrives in pieces. With reservations the
-device refuses what comes of a node that was preempted, also late.
+Its disk is harsher than any real device. A write can take effect at any time before its reply, or long after its node
+has died or received an error. A write of several sectors lands in pieces. With reservations, the disk rejects all
+writes of a preempted node, including late ones.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class SharedDisk:
 
     sectors: dict[int, bytes] = field(default_factory=dict)
     registered: dict[int, int] = field(default_factory=dict)
-    """Which key each node has registered."""
+    """The key that each node has registered."""
     holder: int = 0
     """The node with the reservation; 0: none."""
     reservations: bool = True
@@ -56,14 +56,16 @@ class SharedDisk:
         return b"".join(self.sectors.get(at, blank) for at in range(sector, sector + count))
 
     def put(self, node: int, sector: int, data: bytes) -> bool:
-        """One sector takes effect, unless the device refuses it."""
+        """Write one sector, and return whether the device accepted it."""
         if self.reservations and self.holder and node not in self.registered:
             return False
         self.sectors[sector] = data
         return True
 
     def reserve(self, node: int, request: DiskRequest) -> bytes | DiskFailed:
-        """SPC-4: a reservation is of a registrant, and goes with its registration, whatever becomes of its key."""
+        """Follow SPC-4: a reservation belongs to a registrant and ends with its registration, even if its key
+        changes.
+        """
         conflict = DiskFailed(code="reservation-conflict", detail="refused")
         if isinstance(request, Register):
             self.registered[node] = request.key
@@ -93,12 +95,12 @@ class SharedDisk:
 
 
 class ListState:
-    """A list of commands."""
+    """A state machine that is just the list of commands."""
 
     def __init__(self, highest_node: int) -> None:
         self.highest_node = highest_node
         self.index_offset = 0
-        """By how much the index is ahead, after a damaged log was given up."""
+        """How far the index has jumped ahead through resets of a damaged log."""
         self.commands: list[bytes] = []
 
     @property
@@ -121,7 +123,6 @@ class ListState:
         return b""
 
     def snapshot_for_reset(self) -> bytes:
-        """See StateMachine."""
         return self.snapshot()
 
     def snapshot(self) -> bytes:
@@ -134,7 +135,7 @@ class ListState:
 
 
 class DiskNode:
-    """One node: its log, and what it does to the disk."""
+    """One node, which runs a log and performs its actions."""
 
     def __init__(self, world: DiskWorld, number: int) -> None:
         self.world = world
@@ -184,7 +185,7 @@ class DiskNode:
                 other.act(lambda log: log.peer_disconnected(self.id, now_ms=self.world.now_ms))
 
     def act(self, call: Callable[[QuorumDiskLog], None]) -> None:
-        """Let the log do something, now or when the process goes on."""
+        """Call the log now, or when the frozen process resumes."""
         if self.log is None:
             return
         world, log = self.world, self.log
@@ -197,7 +198,7 @@ class DiskNode:
         self.perform()
 
     def resume(self, log: QuorumDiskLog) -> None:
-        """The process runs again: what has happened meanwhile, in its order."""
+        """Resume the process and deliver the queued calls in order."""
         if self.log is not log:
             return
         if self.world.now_ms < self.frozen_until_ms:
@@ -231,7 +232,7 @@ class DiskNode:
                     return
                 case DeviceProblem(code=code, detail=detail):
                     self.problems.append((code, detail))
-        # The core hears heartbeats all the time; it notices soon that the owner is silent.
+        # The real core receives heartbeats constantly, so it soon notices a silent owner.
         due = min(log.deadline_ms, world.now_ms + 50)
         if not world.now_ms < self.ticking <= due:
             self.ticking = due
@@ -246,7 +247,7 @@ class DiskNode:
 
 
 class DiskWorld:
-    """See the module. Times are milliseconds; all nodes' clocks agree here."""
+    """The simulated cluster. Times are milliseconds, and all clocks agree."""
 
     def __init__(self, seed: int, nodes: int, *, reservations: bool, log_bytes_max: int = 4096 * 1024) -> None:
         self.random = random.Random(seed)
@@ -263,7 +264,7 @@ class DiskWorld:
         self.nodes: dict[int, DiskNode] = {}
         self.cut: set[frozenset[int]] = set()
         self.disconnected: set[int] = set()
-        """Nodes that do not reach the disk."""
+        """Nodes that cannot reach the disk."""
         self.acknowledged: list[bytes] = []
         self.refused: set[bytes] = set()
         self.late_writes = True
@@ -289,7 +290,7 @@ class DiskWorld:
     # --- network ----------------------------------------------------------------------------------------------------
 
     def hears(self, one: int, other: int) -> bool:
-        """Whether one node hears that the other one owns the disk."""
+        """Return whether ``one`` receives grants from ``other``."""
         speaker = self.nodes[other]
         if speaker.log is None or self.now_ms < speaker.frozen_until_ms:
             return False
@@ -382,14 +383,16 @@ class DiskWorld:
             self.owners.append((held.epoch, node.id))
 
     def owner(self) -> DiskNode | None:
-        """Who owns the disk now."""
+        """Return the current owner of the disk."""
         for node in self.nodes.values():
             if node.log is not None and node.held is not None and node.held.until_ms > self.now_ms:
                 return node
         return None
 
     def check(self) -> None:
-        """One order everywhere, nothing acknowledged lost, nothing refused applied, nothing twice."""
+        """Assert one order on all nodes, no acknowledged command lost, no refused one applied and none
+        applied twice.
+        """
         longest = max((node.state.commands for node in self.nodes.values()), key=len)
         for node in self.nodes.values():
             assert node.state.commands == longest[: len(node.state.commands)], "two orders"

@@ -1,4 +1,4 @@
-"""Which areas the next owner writes: those that no late write of a recent owner can meet."""
+"""Tests that the next owner writes only areas that no late write of a recent owner can hit."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from clussvc.quorum.disk.arbitration import pair_for
 from clussvc.quorum.disk.layout import PAIRS, LogLocation, NodeSlot
 
 
-def test_every_pair_has_its_turn_whoever_owns_the_disk():
-    """Also when one node claims it again and again, whose slot shows only its last claim."""
+def test_the_pairs_rotate_for_any_sequence_of_owners():
+    """That includes repeated claims by one node, whose slot shows only its last claim."""
     for owners in itertools.product((1, 2, 3), repeat=PAIRS + 2):
         slots, used = {}, []
         for epoch, node in enumerate(owners, 1):

@@ -1,4 +1,4 @@
-"""What can be read of the log on a quorum disk without taking it over."""
+"""Tests of reading a quorum disk's log without taking it over."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def place_of(world: DiskWorld) -> LogLocation:
 
 @pytest.fixture
 def world() -> DiskWorld:
-    """A log of many entries, whose owner is gone."""
+    """A log with many entries whose owner has crashed."""
     made = DiskWorld(11, 2, reservations=False)
     made.run(3_000)
     owner = made.owner()
@@ -61,7 +61,7 @@ def test_a_good_log_is_read_to_its_end(world: DiskWorld) -> None:
     assert found.durable_index <= found.index
 
 
-def test_a_lost_sector_of_the_log_is_named_and_what_is_before_is_read(world: DiskWorld) -> None:
+def test_a_lost_log_sector_is_named_and_the_entries_before_it_are_read(world: DiskWorld) -> None:
     place = place_of(world)
     assert place.tail > 10
     world.disk.sectors[area_start(world.block, place.area) + place.log_start + 7] = bytes(SECTOR_BYTES)
@@ -71,8 +71,8 @@ def test_a_lost_sector_of_the_log_is_named_and_what_is_before_is_read(world: Dis
     assert list(found.commands) == world.acknowledged[found.image_index : found.index]
 
 
-def test_a_damaged_image_is_named(world: DiskWorld) -> None:
-    """The next owner has written one with everything; a byte of it is lost."""
+def test_a_damaged_snapshot_is_reported(world: DiskWorld) -> None:
+    """The next owner has written a snapshot of everything, and one of its sectors is then overwritten."""
     for node in world.nodes.values():
         node.start()
     world.run(20_000)

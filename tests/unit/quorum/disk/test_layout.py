@@ -1,4 +1,4 @@
-"""The bytes of the quorum disk: whole or refused, whatever was torn."""
+"""Tests of the on-disk format: a record is either intact or rejected, however it was torn."""
 
 from __future__ import annotations
 
@@ -61,29 +61,29 @@ commands = st.lists(st.binary(max_size=3 * SECTOR_BYTES), min_size=1, max_size=6
 
 
 @given(slots)
-def test_a_slot_comes_back(slot: NodeSlot) -> None:
+def test_slot_round_trip(slot: NodeSlot) -> None:
     sector = layout.encode_slot(slot, DISK)
     assert len(sector) == SECTOR_BYTES
     assert layout.decode_slot(sector, slot.node, DISK) == slot
 
 
 @given(slots, st.integers(0, SECTOR_BYTES - 1), st.integers(1, 255))
-def test_a_damaged_slot_says_nothing(slot: NodeSlot, at: int, change: int) -> None:
+def test_a_damaged_slot_is_ignored(slot: NodeSlot, at: int, change: int) -> None:
     sector = bytearray(layout.encode_slot(slot, DISK))
     sector[at] ^= change
     assert layout.decode_slot(bytes(sector), slot.node, DISK) is None
 
 
 @given(slots)
-def test_a_slot_of_another_disk_or_node_says_nothing(slot: NodeSlot) -> None:
-    """Such as one that was left from before the disk was prepared."""
+def test_a_slot_of_another_disk_or_node_is_ignored(slot: NodeSlot) -> None:
+    """Such a slot can be left over from before the disk was initialized."""
     sector = layout.encode_slot(slot, DISK)
     assert layout.decode_slot(sector, slot.node, DISK + 1) is None
     assert layout.decode_slot(sector, NodeId(slot.node % 255 + 1), DISK) is None
 
 
 @given(st.text(max_size=16), st.integers(0, 2**32), NUMBERS)
-def test_a_superblock_comes_back(name: str, sectors: int, number: int) -> None:
+def test_superblock_round_trip(name: str, sectors: int, number: int) -> None:
     name = name.replace("\0", "")
     block = Superblock(
         cluster="c" * 36, cluster_name=name, disk=number, sectors=sectors, prepared_ms=number, base_index=number
@@ -95,7 +95,7 @@ def test_a_superblock_comes_back(name: str, sectors: int, number: int) -> None:
         layout.decode_superblock(damaged)
 
 
-def test_what_is_no_superblock_is_none() -> None:
+def test_foreign_data_is_not_a_superblock() -> None:
     assert layout.decode_superblock(bytes(SECTOR_BYTES)) is None
     assert layout.decode_superblock(b"\xeb\x3c\x90mkfs" + bytes(SECTOR_BYTES)) is None
 
@@ -107,7 +107,7 @@ def test_a_device_that_is_too_small_is_refused() -> None:
 
 
 @given(commands, st.integers(0, 1_000), NUMBERS)
-def test_a_batch_comes_back(batch: list[bytes], position: int, index: int) -> None:
+def test_batch_round_trip(batch: list[bytes], position: int, index: int) -> None:
     data = layout.encode_batch(PLACE, position, index, batch)
     sectors = len(data) // SECTOR_BYTES
     assert sectors == layout.batch_sectors(batch)
@@ -119,8 +119,8 @@ def test_a_batch_comes_back(batch: list[bytes], position: int, index: int) -> No
 
 
 @given(commands, st.data())
-def test_a_torn_batch_is_no_batch(batch: list[bytes], data: st.DataObject) -> None:
-    """Any sector of it may be missing, or be of an earlier life of the area, or stand elsewhere."""
+def test_a_torn_batch_is_rejected(batch: list[bytes], data: st.DataObject) -> None:
+    """Any of its sectors may be missing, stale or from another position."""
     whole = layout.encode_batch(PLACE, 7, 41, batch)
     torn = data.draw(st.integers(0, len(whole) // SECTOR_BYTES - 1))
     old = replace(PLACE, epoch=4)
@@ -146,8 +146,8 @@ def test_the_longest_batch_fits() -> None:
     assert len(data) // SECTOR_BYTES == layout.BATCH_SECTORS_MAX
 
 
-def test_the_end_of_the_log_is_told_from_damage() -> None:
-    """A torn last batch is the end; anything behind it that was begun later is damage."""
+def test_the_end_of_the_log_is_distinguished_from_damage() -> None:
+    """A torn last batch is the end of the log. A later batch after it means damage."""
     first = layout.encode_batch(PLACE, 0, 41, [bytes(2 * SECTOR_BYTES)])
     torn = bytes(SECTOR_BYTES) + first[SECTOR_BYTES:]
     blank = bytes(3 * SECTOR_BYTES)
@@ -157,7 +157,7 @@ def test_the_end_of_the_log_is_told_from_damage() -> None:
         layout.check_end(torn + later, PLACE, 0)
 
 
-def test_less_than_the_owner_has_said_is_damage() -> None:
+def test_a_log_shorter_than_the_recorded_tail_is_damaged() -> None:
     told = replace(PLACE, tail=4)
     layout.check_end(b"", told, 4)
     with pytest.raises(LogDamaged, match="4 were durable"):

@@ -1,4 +1,4 @@
-"""The log on a quorum disk: stories, and many seeds of a rough world."""
+"""Tests of the quorum disk log: scripted scenarios and random faults."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ BOTH = pytest.mark.parametrize("reservations", [True, False], ids=["reservations
 
 
 def settled(world: DiskWorld, limit_ms: int = 10_000) -> int:
-    """Run until somebody owns the disk and every node that runs has all entries; says who owns it."""
+    """Run until the disk has an owner and every running node has all entries. Return the owner."""
     end = world.now_ms + limit_ms
     while world.now_ms < end:
         world.run(50)
@@ -56,8 +56,8 @@ def test_one_of_the_nodes_takes_an_empty_disk(reservations: bool) -> None:
 
 
 @BOTH
-def test_the_next_owner_goes_on_where_the_last_one_was(reservations: bool) -> None:
-    """Within a hold and a little more; what was acknowledged is there."""
+def test_the_next_owner_continues_the_log(reservations: bool) -> None:
+    """The takeover needs little more than one disk lease, and keeps all acknowledged entries."""
     world = DiskWorld(2, 2, reservations=reservations)
     first = settled(world)
     for number in range(20):
@@ -76,7 +76,7 @@ def test_the_next_owner_goes_on_where_the_last_one_was(reservations: bool) -> No
 
 
 @BOTH
-def test_an_owner_that_is_given_up_is_followed_at_once(reservations: bool) -> None:
+def test_a_released_disk_is_taken_over_at_once(reservations: bool) -> None:
     world = DiskWorld(3, 2, reservations=reservations)
     first = settled(world)
     world.nodes[first].act(lambda log: log.give_back(now_ms=world.now_ms))
@@ -88,8 +88,8 @@ def test_an_owner_that_is_given_up_is_followed_at_once(reservations: bool) -> No
 
 
 @BOTH
-def test_a_full_log_is_replaced_by_an_image(reservations: bool) -> None:
-    """Every node has everything, also one that was away and one that begins anew."""
+def test_a_full_log_is_compacted_into_a_snapshot(reservations: bool) -> None:
+    """Every node ends up with all entries, including one that was away and a new owner."""
     world = DiskWorld(4, 3, reservations=reservations, log_bytes_max=1)
     owner = settled(world)
     away = owner % 3 + 1
@@ -110,7 +110,7 @@ def test_a_full_log_is_replaced_by_an_image(reservations: bool) -> None:
 
 
 @BOTH
-def test_a_disk_that_stalls_for_less_than_a_hold_does_no_harm(reservations: bool) -> None:
+def test_a_disk_stall_shorter_than_the_disk_lease_is_harmless(reservations: bool) -> None:
     world = DiskWorld(5, 2, reservations=reservations)
     owner = settled(world)
     world.nodes[owner].stalled_until_ms = world.now_ms + TIMING.hold_ms // 2
@@ -121,8 +121,8 @@ def test_a_disk_that_stalls_for_less_than_a_hold_does_no_harm(reservations: bool
 
 
 @BOTH
-def test_a_disk_that_stalls_for_longer_costs_the_ownership(reservations: bool) -> None:
-    """What was asked meanwhile is unknown, and nobody takes it for committed; another node takes over."""
+def test_a_longer_disk_stall_ends_the_ownership(reservations: bool) -> None:
+    """Commands proposed during the stall are not acknowledged, and another node takes over."""
     world = DiskWorld(6, 2, reservations=reservations)
     owner = settled(world)
     world.nodes[owner].stalled_until_ms = world.now_ms + 3 * TIMING.hold_ms
@@ -136,8 +136,8 @@ def test_a_disk_that_stalls_for_longer_costs_the_ownership(reservations: bool) -
 
 
 @BOTH
-def test_a_node_alone_takes_its_disk_again(reservations: bool) -> None:
-    """After a stall, and after a restart; nobody else is there to do it."""
+def test_a_single_node_retakes_its_disk(reservations: bool) -> None:
+    """It does so after a stall and after a restart."""
     world = DiskWorld(12, 1, reservations=reservations)
     assert settled(world) == 1
     world.propose(1, b"before")
@@ -151,15 +151,15 @@ def test_a_node_alone_takes_its_disk_again(reservations: bool) -> None:
     world.nodes[1].start()
     start_ms = world.now_ms
     assert settled(world) == 1
-    # It waits until nothing of its earlier life can be on its way.
+    # It waits until no write of its previous process can be in flight.
     assert PREVIOUS_BOOT_WRITE_MS <= world.now_ms - start_ms < PREVIOUS_BOOT_WRITE_MS + 3 * TIMING.hold_ms
     assert world.acknowledged == [b"before"]
     world.check()
 
 
 @BOTH
-def test_a_node_that_has_run_for_long_takes_another_disk_at_once(reservations: bool) -> None:
-    """Its leases from the disk before do not last until an earlier life would have had its last words."""
+def test_a_long_running_node_takes_a_new_disk_at_once(reservations: bool) -> None:
+    """Its leases from the old disk would not last through the wait for a previous process's writes."""
     world = DiskWorld(12, 1, reservations=reservations)
     assert settled(world) == 1
     world.run(PREVIOUS_BOOT_WRITE_MS)
@@ -171,7 +171,7 @@ def test_a_node_that_has_run_for_long_takes_another_disk_at_once(reservations: b
 
 
 @BOTH
-def test_the_disk_lost_by_the_owner_alone(reservations: bool) -> None:
+def test_only_the_owner_loses_the_disk(reservations: bool) -> None:
     world = DiskWorld(7, 3, reservations=reservations)
     owner = settled(world)
     world.disconnected.add(owner)
@@ -186,7 +186,7 @@ def test_the_disk_lost_by_the_owner_alone(reservations: bool) -> None:
 
 
 @BOTH
-def test_the_disk_lost_by_all_and_back(reservations: bool) -> None:
+def test_all_nodes_lose_the_disk_and_get_it_back(reservations: bool) -> None:
     world = DiskWorld(8, 3, reservations=reservations)
     settled(world)
     world.disconnected |= {1, 2, 3}
@@ -199,7 +199,7 @@ def test_the_disk_lost_by_all_and_back(reservations: bool) -> None:
 
 @BOTH
 def test_the_better_connected_node_gets_the_disk(reservations: bool) -> None:
-    """Two nodes, the link between them cut: the owner without clients gives way, and does not fight for it."""
+    """With the link between two nodes cut, an owner without client networks yields and does not take the disk back."""
     world = DiskWorld(9, 2, reservations=reservations)
     owner = settled(world)
     other = 3 - owner
@@ -216,7 +216,7 @@ def test_the_better_connected_node_gets_the_disk(reservations: bool) -> None:
 
 
 @BOTH
-def test_an_owner_without_clients_stays_when_nobody_else_has_any(reservations: bool) -> None:
+def test_an_owner_without_clients_stays_if_no_other_node_has_any(reservations: bool) -> None:
     world = DiskWorld(10, 2, reservations=reservations)
     owner = settled(world)
     for node in world.nodes.values():
@@ -227,7 +227,7 @@ def test_an_owner_without_clients_stays_when_nobody_else_has_any(reservations: b
 
 
 def test_a_preempted_owner_is_refused_by_the_device() -> None:
-    """It stood still while it wrote; the device refuses the rest."""
+    """The owner froze while writing, and the device rejects its remaining writes."""
     world = DiskWorld(11, 2, reservations=True)
     owner = settled(world)
     world.nodes[owner].frozen_until_ms = world.now_ms + 5_000
@@ -241,12 +241,12 @@ def test_a_preempted_owner_is_refused_by_the_device() -> None:
 
 @BOTH
 @pytest.mark.parametrize("seed", range(3))
-def test_many_seeds(seed: int, reservations: bool) -> None:
+def test_random_faults(seed: int, reservations: bool) -> None:
     run_random_faults(seed, reservations=reservations)
 
 
 def run_random_faults(seed: int, *, reservations: bool) -> DiskWorld:
-    """Faults of all kinds for half a minute, then peace."""
+    """Inject all kinds of faults for half a minute, then heal everything."""
     world = DiskWorld(seed, 2 + seed % 4, reservations=reservations, log_bytes_max=1 if seed % 3 else 4096 * 1024)
     rng = world.random
     count = 0
@@ -295,8 +295,8 @@ def run_random_faults(seed: int, *, reservations: bool) -> DiskWorld:
     return world
 
 
-def test_an_old_word_never_takes_the_place_of_a_newer_one() -> None:
-    """A write of the slot is not answered in time, and takes effect when the node has long written newer ones."""
+def test_a_late_slot_write_never_replaces_a_newer_one() -> None:
+    """A slot write times out and takes effect long after the node has written newer ones."""
     world = DiskWorld(13, 2, reservations=False)
     owner = settled(world)
     late: list[Write] = []
@@ -314,7 +314,7 @@ def test_an_old_word_never_takes_the_place_of_a_newer_one() -> None:
     world.run(TIMING.renew_ms + 100)
     (write,) = late
     before = world.disk.sectors.get(write.sector)
-    # So many renewals that every copy but that one has been used again and again.
+    # Renew often enough that every other copy is reused many times.
     world.run(LATE_WRITE_MS - 2 * TIMING.renew_ms)
     assert settled(world) == owner
     assert world.disk.sectors.get(write.sector) == before
@@ -326,8 +326,8 @@ def test_an_old_word_never_takes_the_place_of_a_newer_one() -> None:
 
 
 @BOTH
-def test_a_damaged_log_is_given_up_only_when_somebody_says_so(reservations: bool) -> None:
-    """Nobody takes it over; then one node is told to go on with what it has, and all others become like it."""
+def test_a_damaged_log_is_reset_only_on_request(reservations: bool) -> None:
+    """No node takes it over until one is started with reset_log. All nodes then get that node's state."""
     world = DiskWorld(14, 3, reservations=reservations)
     owner = settled(world)
     for number in range(50):
@@ -341,7 +341,7 @@ def test_a_damaged_log_is_given_up_only_when_somebody_says_so(reservations: bool
     assert place is not None
     damaged = layout.area_start(world.block, place.area) + place.log_start + 20
     world.disk.sectors[damaged] = bytes(SECTOR_BYTES)
-    # What the node with the oldest state has is what goes on.
+    # The chosen node's state survives, however old it is.
     chosen = world.nodes[owner % 3 + 1]
     chosen.state.commands = chosen.state.commands[:10]
     for node in world.nodes.values():
@@ -364,8 +364,8 @@ def test_a_damaged_log_is_given_up_only_when_somebody_says_so(reservations: bool
 
 
 @pytest.mark.parametrize("after_ms", range(0, 500, 50))
-def test_a_hold_that_runs_keeps_its_end_when_holds_become_shorter(after_ms: int) -> None:
-    """The owner renews by the shorter timing and then stalls: others wait for what it held before all the same."""
+def test_a_disk_lease_keeps_its_expiry_when_the_timing_gets_faster(after_ms: int) -> None:
+    """The owner renews with the faster timing and then stalls. The others still wait for its earlier, longer lease."""
     slow, quick = disk_timing(LAN, 1_000), disk_timing(LAN, 100)
     world = DiskWorld(7, 2, reservations=False)
     for node in world.nodes.values():
@@ -378,10 +378,10 @@ def test_a_hold_that_runs_keeps_its_end_when_holds_become_shorter(after_ms: int)
     world.cut_link(1, 2)
     world.nodes[first].stalled_until_ms = world.now_ms + 3_000
     start_ms = world.now_ms
-    # The world itself sees that no two own the disk.
+    # The simulator itself asserts that there are never two owners.
     while (owner := world.owner()) is None or owner.id == first:
         world.run(1)
-        # A write of the stalled owner may arrive late, and the wait begins again then.
+        # A late write of the stalled owner restarts the wait.
         assert world.now_ms < start_ms + 2 * slow.hold_ms + 500
     world.check()
 
@@ -390,9 +390,11 @@ def test_a_hold_that_runs_keeps_its_end_when_holds_become_shorter(after_ms: int)
 
 
 @BOTH
-def test_nothing_comes_behind_the_last_entry(reservations: bool) -> None:
-    """The owner gives the disk free and says so on it; nobody owns it again, and all have the same entries, also a node
-    that was down meanwhile and finds the end alone."""
+def test_no_entry_follows_the_last_one(reservations: bool) -> None:
+    """The owner releases the disk and marks it as left, and no node owns it again.
+
+    All nodes have the same entries, including one that was down and reads the end on its own.
+    """
     world = DiskWorld(11, 3, reservations=reservations)
     owner = settled(world)
     away = owner % 3 + 1
@@ -421,8 +423,8 @@ def test_nothing_comes_behind_the_last_entry(reservations: bool) -> None:
 
 
 @BOTH
-def test_a_disk_that_was_prepared_anew_is_touched_by_nobody_who_knows_the_old_one(reservations: bool) -> None:
-    """It may hold the log of another cluster by now. An owner lets go at once."""
+def test_a_reinitialized_disk_is_not_written_by_nodes_of_the_old_cluster(reservations: bool) -> None:
+    """It may now hold another cluster's log. The owner gives it up at once."""
     world = DiskWorld(12, 2, reservations=reservations)
     settled(world)
     fresh = dataclasses.replace(world.block, disk=8)
@@ -431,7 +433,7 @@ def test_a_disk_that_was_prepared_anew_is_touched_by_nobody_who_knows_the_old_on
     world.disk.sectors.clear()
     world.disk.sectors.update(before)
     world.run(10_000)
-    # One write of an owner may have been on its way; whoever looked since has written nothing.
+    # One write of the owner may have been in flight. No node has written after reading the new superblock.
     written = set(world.disk.sectors) - set(before)
     assert len(written) <= 1
     assert world.owner() is None
@@ -443,8 +445,10 @@ def test_a_disk_that_was_prepared_anew_is_touched_by_nobody_who_knows_the_old_on
 @pytest.mark.parametrize(
     ("code", "most"), [("device-unsuitable", 11), ("quorum-damaged", 11), ("device-lost", 200)], ids=str
 )
-def test_a_disk_that_is_another_one_is_looked_at_now_and_then(code: str, most: int) -> None:
-    """Each look opens it anew, which costs a session; one that does not answer may be back at any moment."""
+def test_a_wrong_disk_is_polled_less_often(code: str, most: int) -> None:
+    """Each poll reopens it, which costs a session. An unresponsive disk is polled often, since it may return
+    any time.
+    """
     log = QuorumDiskLog(
         node=NodeId(1),
         boot=1,
@@ -469,8 +473,10 @@ def test_a_disk_that_is_another_one_is_looked_at_now_and_then(code: str, most: i
 
 
 @BOTH
-def test_a_node_that_lacks_the_beginning_says_who_has_it(reservations: bool) -> None:
-    """The log on an empty disk goes on where the log before it ended; who had not read that far cannot begin it."""
+def test_a_node_too_far_behind_to_start_the_log_names_the_remedy(reservations: bool) -> None:
+    """The log on an empty disk continues the previous log, so a node that has not read that to its end cannot
+    start it.
+    """
     world = DiskWorld(13, 2, reservations=reservations)
     world.block = dataclasses.replace(world.block, base_index=5)
     world.disk.sectors[0] = layout.encode_superblock(world.block)
@@ -486,8 +492,8 @@ def test_a_node_that_lacks_the_beginning_says_who_has_it(reservations: bool) -> 
 
 
 @BOTH
-def test_an_owner_whose_clock_stood_still_follows_its_successor(reservations: bool) -> None:
-    """After the pause of a virtual machine the hold seems to run, but the disk shows that the other is no rival."""
+def test_an_owner_whose_clock_was_paused_follows_its_successor(reservations: bool) -> None:
+    """After a virtual machine is paused its disk lease seems valid, but the disk shows a legitimate successor."""
     world = DiskWorld(3, 2, reservations=reservations)
     owner = world.nodes[settled(world)]
     other = next(node for node in world.nodes.values() if node is not owner)
