@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.monitor.handle import CommandResult
+from clussvc.resources.sdk.finished_command import FinishedCommand
 
 NO_CONNECTION = "Failed to get properties: Transport endpoint is not connected"
 PREFIX_WORDS = 5
@@ -93,13 +93,13 @@ class StandIn:
             pairs = (line.partition("=") for line in text.splitlines())
             self.units[name] = StandInUnit(name, {key.strip(): value.strip() for key, equals, value in pairs if equals})
 
-    def run(self, words: Sequence[str], limit_ms: int) -> CommandResult:
+    def run(self, words: Sequence[str], limit_ms: int) -> FinishedCommand:
         """What :class:`clussvc.resources.types.service.systemctl.Systemctl` is given to run commands with."""
         assert limit_ms > 0
         if "journalctl" in words:
-            return CommandResult(status=0, output="")
+            return FinishedCommand(status=0, output="")
         status, output = self.systemctl(*words[PREFIX_WORDS:])
-        return CommandResult(status=status, output=output)
+        return FinishedCommand(status=status, output=output)
 
     def systemctl(self, *words: str) -> tuple[int, str]:
         """Exit status and output."""

@@ -14,7 +14,7 @@ import signal
 import threading
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final, TypeVar
 from urllib.parse import quote
@@ -44,6 +44,7 @@ from clussvc.resources.monitor.process.cgroups import MonitorCgroups, ResourceOr
 from clussvc.resources.monitor.process.output_files import OutputFiles
 from clussvc.resources.monitor.process.spawner import ManagedProcess, Spawner, SpawnRequest
 from clussvc.resources.monitor.wait import poll_until_true
+from clussvc.resources.sdk.finished_command import FinishedCommand
 from clussvc.resources.sdk.property_bag import PropertyBag, plain_text
 from clussvc.resources.sdk.provider import Provider, provider_in, providers_in
 from clussvc.resources.types.base import Copies, LocalCopy, Process
@@ -60,14 +61,6 @@ T = TypeVar("T")
 
 _PENDING: Final = frozenset({CallKind.ONLINE, CallKind.OFFLINE})
 _STOPPING: Final = frozenset({CallKind.OFFLINE, CallKind.TERMINATE, CallKind.CLOSE})
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class CommandResult:
-    """Exit status and output of a finished command."""
-
-    status: int
-    output: str
 
 
 class HandleSink:
@@ -427,7 +420,7 @@ class ResourceHandle:
         group: str | int = "",
         limits: Mapping[str, int | str] | None = None,
         host_name: str = "",
-    ) -> CommandResult:
+    ) -> FinishedCommand:
         run_as = RunAs(user=user, group=group, limits=limits or {}, host_name=host_name)
         output, theirs = self._outputs.begin()
         try:
@@ -447,7 +440,7 @@ class ResourceHandle:
                 self._end_command(process)
             size = output.seek(0, os.SEEK_END)
             output.seek(max(0, size - OUTPUT_BYTES_MAX))
-            return CommandResult(status=status, output=output.read().decode(errors="replace").strip())
+            return FinishedCommand(status=status, output=output.read().decode(errors="replace").strip())
         finally:
             self._outputs.end(output)
 
