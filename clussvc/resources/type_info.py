@@ -21,7 +21,18 @@ from clussvc.model.resources.resource_type import (
 )
 from clussvc.model.wording import plain_wording
 
-__all__ = ["ExclusiveClaim", "PropertyInfo", "ResourceTypeInfo", "check_private", "complete_private", "declaration_of"]
+Claim = ExclusiveClaim
+"""The documented name of :class:`ExclusiveClaim`."""
+
+__all__ = [
+    "Claim",
+    "ExclusiveClaim",
+    "PropertyInfo",
+    "ResourceTypeInfo",
+    "check_private",
+    "complete_private",
+    "declaration_of",
+]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
