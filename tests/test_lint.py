@@ -42,7 +42,7 @@ def test_shellcheck_passes():
     scripts = [path for path in candidates if path.is_file() and re.match(rb"#!.*sh\n", path.read_bytes())]
 
     assert ROOT / "script/test" in scripts
-    assert_succeeds("shellcheck", "--external-sources", "script/lib.sh", *scripts)
+    assert_succeeds("shellcheck", "script/lib.sh", *scripts)
 
 
 def test_functions_are_shorter_than_60_lines():

@@ -33,7 +33,7 @@ def test_its_whole_life(machine):
     sh("cluster res A /create /group:G /type:'Generic Application' /separate /priv CommandLine='sleep 99'")
     before = machine.show("clussvc", "MainPID")
 
-    assert "runs on as it is" in sh("dpkg -i clussvc_1-2_*")
+    assert "still runs the old version" in sh("dpkg -i clussvc_1-2_*")
     assert machine.show("clussvc", "MainPID") == before
     monitors = sh("cluster res A /on /wait:30 >/dev/null; pgrep -af 'monitor_[m]ain'").splitlines()
     assert all("/1-1/" in each for each in monitors)
