@@ -74,7 +74,7 @@ def _failures(session: Session, group: Mapping[str, Any]) -> str:
     shown = session.call("Resource", "status")
     why = {row["name"]: row["detail"] for one in shown for row in (one, *one["instances"])}
     failed = [f"{name} ({why[name]})" if why.get(name) else name for name in group["failed"]]
-    return f"In group '{group['name']}' on {group['node']} failed: {', '.join(failed)}."
+    return f"Group '{group['name']}' on {group['node']} has failed resources: {', '.join(failed)}."
 
 
 def _sentence(group: Mapping[str, Any]) -> str:

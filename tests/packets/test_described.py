@@ -24,7 +24,7 @@ from clussvc.nlb.packets.reference_filter import Flows, decide
 from tests.packets.described import answer_of, frame_of
 from tests.packets.tables import table
 
-STORIES = sorted((Path(__file__).parent / "described").glob("*.yaml"))
+SCENARIOS = sorted((Path(__file__).parent / "described").glob("*.yaml"))
 
 
 def table_of(words: dict[str, Any]) -> FilterTable:
@@ -47,15 +47,15 @@ def table_of(words: dict[str, Any]) -> FilterTable:
 
 def read(path: Path) -> tuple[dict[str, Any], list[dict[str, Any]]]:
     """Return a scenario and its steps."""
-    story = yaml.safe_load(path.read_text())
-    assert set(story) == {"why", "given", "then"}, path
-    return story, story["then"]
+    scenario = yaml.safe_load(path.read_text())
+    assert set(scenario) == {"why", "given", "then"}, path
+    return scenario, scenario["then"]
 
 
-@pytest.mark.parametrize("path", STORIES, ids=[path.stem for path in STORIES])
+@pytest.mark.parametrize("path", SCENARIOS, ids=[path.stem for path in SCENARIOS])
 def test_reference_filter_and_core_decide_as_described(path: Path, rewrite: bool) -> None:
-    story, steps = read(path)
-    given = story["given"]
+    scenario, steps = read(path)
+    given = scenario["given"]
     now_ms = 0
     current = table_of(given)
     core, flows = NativeFilter(current), Flows()
@@ -88,10 +88,10 @@ def _write(path: Path, answers: list[str]) -> None:
     path.write_text("\n".join(lines) + "\n")
 
 
-@pytest.mark.parametrize("path", STORIES, ids=[path.stem for path in STORIES])
+@pytest.mark.parametrize("path", SCENARIOS, ids=[path.stem for path in SCENARIOS])
 def test_kernel_decides_as_described(path: Path, kernel_filter: XdpFilter) -> None:
-    story, steps = read(path)
-    given = story["given"]
+    scenario, steps = read(path)
+    given = scenario["given"]
     kernel_filter.load(table_of(given))
     counted = dict.fromkeys(Reason, 0)
     for step in steps:

@@ -18,27 +18,27 @@ SEEDS = 100
 FRAMES = 200
 
 
-def story(seed: int) -> tuple[NativeFilter, list[tuple[bytes, int, FrameDecision]]]:
+def random_run(seed: int) -> tuple[NativeFilter, list[tuple[bytes, int, FrameDecision]]]:
     """Return a native filter, and random frames with their times and the reference filter's decisions."""
     chance = random.Random(seed)
     table = random_table(chance)
     flows = Flows()
-    told = []
+    decisions = []
     now_ms = 0
     frames = Frames(chance)
     for _ in range(FRAMES):
         now_ms += chance.choice((0, 0, 0, 1, 10, 100, 600))
         frame = frames.next()
-        told.append((frame, now_ms, decide(table, flows, frame, now_ms)))
-    return NativeFilter(table), told
+        decisions.append((frame, now_ms, decide(table, flows, frame, now_ms)))
+    return NativeFilter(table), decisions
 
 
 def test_core_decides_like_the_reference_filter() -> None:
     """All fields must match over runs of 200 frames, in which flows open, close and expire. Every reason occurs."""
     reasons: Counter[Reason] = Counter()
     for seed in range(SEEDS):
-        core, told = story(seed)
-        for number, (frame, now_ms, expected) in enumerate(told):
+        core, decisions = random_run(seed)
+        for number, (frame, now_ms, expected) in enumerate(decisions):
             assert expected == core.decide(frame, now_ms), f"seed {seed}, frame {number}: {frame.hex()}"
             reasons[expected.reason] += 1
 
@@ -96,8 +96,10 @@ def test_the_hash_is_siphash() -> None:
     """Compares with Python's own SipHash-1-3 under a zero key, and with fixed values for the key 00 01 .. 0f."""
     program = "import sys; print(sys.hash_info.algorithm, *(hash(bytes(range(n))) & 2**64 - 1 for n in range(1, 40)))"
     environment = {**os.environ, "PYTHONHASHSEED": "0"}
-    said = subprocess.run([sys.executable, "-c", program], env=environment, capture_output=True, text=True, check=True)
-    algorithm, *values = said.stdout.split()
+    result = subprocess.run(
+        [sys.executable, "-c", program], env=environment, capture_output=True, text=True, check=True
+    )
+    algorithm, *values = result.stdout.split()
     if algorithm == "siphash13":
         assert [int(value) for value in values] == [siphash13(bytes(16), bytes(range(n))) for n in range(1, 40)]
 

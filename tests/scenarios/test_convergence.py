@@ -36,20 +36,20 @@ from clussvc.nlb.protocol.messages import (
 )
 from tests.unit.nlb.protocol.wire import Wire
 
-FOLDER = Path(__file__).parent / "convergence"
-NAMES = sorted(path.stem for path in FOLDER.glob("*.yaml"))
+DIRECTORY = Path(__file__).parent / "convergence"
+NAMES = sorted(path.stem for path in DIRECTORY.glob("*.yaml"))
 FILE_KEYS = {"why", "given", "event", "plan", "then"}
 RULE_STATES = {"enable": RuleState.ENABLED, "disable": RuleState.DISABLED, "drain": RuleState.DRAINING}
 DUPLICATE = 100
 """Added to a host id to form the key of a second machine with the same id."""
 
 
-class Story:
+class Scenario:
     """Runs one scenario on a simulated wire."""
 
-    def __init__(self, story: dict[str, Any]) -> None:
-        assert set(story) <= FILE_KEYS, set(story) - FILE_KEYS
-        given = story["given"]
+    def __init__(self, scenario: dict[str, Any]) -> None:
+        assert set(scenario) <= FILE_KEYS, set(scenario) - FILE_KEYS
+        given = scenario["given"]
         self.rules = self._rules(given["rules"])
         self.other = self._rules(given.get("other", given["rules"]))
         self.wire = Wire(*given["hosts"], rules=self.rules)
@@ -57,7 +57,7 @@ class Story:
         self.cut: set[int] = set()
         self.begin_ms = self.wire.now_ms
         self.notes_before = len(self.wire.notes)
-        self.wire.lost = lambda sender, receiver, said: (sender in self.cut) != (receiver in self.cut)
+        self.wire.lost = lambda sender, receiver, heartbeat: (sender in self.cut) != (receiver in self.cut)
 
     @staticmethod
     def _rules(texts: list[str]) -> tuple[Any, ...]:
@@ -93,25 +93,25 @@ class Story:
                     host=HostId(int(number)),
                     weights=(RuleNumber(scope=scope, number=int(weight)),),
                 )
-                wire.tell(int(number), ParametersChanged(cluster=wire.cluster, host=own))
+                wire.send(int(number), ParametersChanged(cluster=wire.cluster, host=own))
             case ["host", number, "learns", "the", "other", "rules"]:
                 cluster = replace(wire.cluster, rules=self.other)
                 own = HostParameters(node=f"n{number}", host=HostId(int(number)))
-                wire.tell(int(number), ParametersChanged(cluster=cluster, host=own))
+                wire.send(int(number), ParametersChanged(cluster=cluster, host=own))
             case ["host", number, "loses", "quorum"]:
-                wire.tell(int(number), QuorumChanged(held=False))
+                wire.send(int(number), QuorumChanged(held=False))
             case ["host", number, "has", "quorum"]:
-                wire.tell(int(number), QuorumChanged(held=True))
+                wire.send(int(number), QuorumChanged(held=True))
             case ["host", number, "has", "connections", "in", *buckets]:
                 self._connections(int(number), [int(bucket) for bucket in buckets])
             case ["resource", name, "is", "online", "on", *numbers]:
                 for host in wire.hosts:
                     names = frozenset({name} if str(host) in numbers else ())
-                    wire.tell(host, ResourcesOnline(names=names))
+                    wire.send(host, ResourcesOnline(names=names))
             case ["the", "cluster", "declares", number, "down"]:
                 up = frozenset(HostId(other) for other in wire.hosts if other != int(number))
                 for other in sorted(up):
-                    wire.tell(other, NodesUp(hosts=up))
+                    wire.send(other, NodesUp(hosts=up))
             case ["hosts", *numbers, "are", "cut", "off"]:
                 self.cut = {int(number) for number in numbers}
             case ["the", "segment", "is", "whole"]:
@@ -126,7 +126,7 @@ class Story:
         report = ConnectionsReported(
             number=table.number, total=len(buckets), buckets=(bits, *(0 for _ in table.slots[1:]))
         )
-        self.wire.tell(number, report)
+        self.wire.send(number, report)
 
     def plan(self) -> list[str]:
         """Return what the hosts logged."""
@@ -149,7 +149,7 @@ class Story:
             result[_name(number)] = "; ".join(words)
         return result
 
-    def laws(self) -> None:
+    def check_invariants(self) -> None:
         """Check that no two hosts serve the same bucket. This holds except during a partition and when it heals."""
         tables = [(number, table) for number, table in self.wire.tables.items() if table.active]
         for one, mine in tables:
@@ -166,24 +166,24 @@ def _name(number: int) -> str:
 
 def observe(words: dict[str, Any]) -> dict[str, Any]:
     """Run a scenario, and return the observed results."""
-    story = Story(words)
+    scenario = Scenario(words)
     for event in words["event"]:
-        story.happen(event)
-        if not story.cut and event != "the segment is whole":
-            story.laws()
-    return {"plan": story.plan(), "then": story.then()}
+        scenario.happen(event)
+        if not scenario.cut and event != "the segment is whole":
+            scenario.check_invariants()
+    return {"plan": scenario.plan(), "then": scenario.then()}
 
 
 @pytest.mark.parametrize("name", NAMES)
 def test_scenario(name: str, rewrite: bool) -> None:
-    path = FOLDER / f"{name}.yaml"
+    path = DIRECTORY / f"{name}.yaml"
     text = path.read_text()
-    story = yaml.safe_load(text)
-    observed = observe(story)
+    scenario = yaml.safe_load(text)
+    observed = observe(scenario)
     if rewrite:
         path.write_text(text.split("\nplan:")[0].rstrip("\n") + "\n" + written(observed))
         return
-    assert {key: story[key] for key in observed} == observed
+    assert {key: scenario[key] for key in observed} == observed
 
 
 def written(observed: dict[str, Any]) -> str:

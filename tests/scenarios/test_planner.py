@@ -65,8 +65,8 @@ from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.view import NodeUptime
 from clussvc.resources.types.catalogue import built_in_declarations
 
-FOLDER = Path(__file__).parent / "planner"
-NAMES = sorted(path.stem for path in FOLDER.glob("*.yaml"))
+DIRECTORY = Path(__file__).parent / "planner"
+NAMES = sorted(path.stem for path in DIRECTORY.glob("*.yaml"))
 DAY_MS = 1_767_225_600_000
 """2026-01-01 00:00 UTC."""
 HOUR_MS = 3_600_000
@@ -83,12 +83,12 @@ FILE_KEYS = {"why", "given", "now", "utc_offset_min", "event", "trials", "level"
 class World:
     """A configuration built from a scenario file, and changed only by ``apply``."""
 
-    def __init__(self, story: dict[str, Any]) -> None:
-        assert set(story) <= FILE_KEYS, set(story) - FILE_KEYS
-        hours, minutes = map(int, str(story.get("now", "12:00")).split(":"))
+    def __init__(self, scenario: dict[str, Any]) -> None:
+        assert set(scenario) <= FILE_KEYS, set(scenario) - FILE_KEYS
+        hours, minutes = map(int, str(scenario.get("now", "12:00")).split(":"))
         self.now_ms = DAY_MS + hours * HOUR_MS + minutes * 60_000
-        self._trials = story.get("trials", {})
-        given = story["given"]
+        self._trials = scenario.get("trials", {})
+        given = scenario["given"]
         self._count = 0
         networks = [
             network_of(place, name, words) for place, (name, words) in enumerate(given.get("networks", {}).items())
@@ -100,8 +100,8 @@ class World:
         self.config = Config(
             cluster=ClusterId("c"),
             name="C",
-            level=story.get("level", 0),
-            utc_offset_min=story.get("utc_offset_min", 0),
+            level=scenario.get("level", 0),
+            utc_offset_min=scenario.get("utc_offset_min", 0),
             next_node_id=len(nodes) + 1,
             nodes={node.id: node for node in nodes},
             networks={network.id: network for network in networks},
@@ -274,13 +274,15 @@ def happen(world: World, event: str) -> None:
         case [name, "is", "being", "stopped"]:
             world.do(StopNode(node=world.node(name)))
         case [name, "loses", network]:
-            tell(world, name, network, trouble="the link eth1 is down")
+            report_interface(world, name, network, trouble="the link eth1 is down")
         case [name, "regains", network]:
-            tell(world, name, network)
+            report_interface(world, name, network)
         case [name, "misses", "everybody", "on", network]:
-            tell(world, name, network, misses=tuple(each.name for each in config.nodes.values() if each.name != name))
+            report_interface(
+                world, name, network, misses=tuple(each.name for each in config.nodes.values() if each.name != name)
+            )
         case [name, "misses", other, "on", network]:
-            tell(world, name, network, misses=(other,))
+            report_interface(world, name, network, misses=(other,))
         case [name, "moves"]:
             world.do(MoveGroup(group=GroupId(name), to=None, cause=MoveCause.ADMIN, because="ada moved it"))
         case [name, "moves", "to", node]:
@@ -308,7 +310,7 @@ def happen(world: World, event: str) -> None:
             raise AssertionError(f"unknown event: {event}")
 
 
-def tell(world: World, name: str, network: str, *, trouble: str = "", misses: tuple[str, ...] = ()) -> None:
+def report_interface(world: World, name: str, network: str, *, trouble: str = "", misses: tuple[str, ...] = ()) -> None:
     """Report a node's interface on one network, and repeat its previous reports for the others."""
     node = world.config.nodes[world.node(name)]
     known = world.config.network_named(network)
@@ -357,10 +359,10 @@ def told(config: Config, planned: Plan) -> Iterator[tuple[str, str]]:
         yield f"look again at {hours:02}:{minutes:02}{seconds}", "a group waits for that moment"
 
 
-def observe(story: dict[str, Any]) -> dict[str, Any]:
+def observe(scenario: dict[str, Any]) -> dict[str, Any]:
     """Run a scenario, check the invariants that hold in every scenario, and return the observed results."""
-    world = World(story)
-    for event in story.get("event", []):
+    world = World(scenario)
+    for event in scenario.get("event", []):
         happen(world, event)
     planned = world.plan()
     lines = list(told(world.config, planned))
@@ -381,14 +383,14 @@ def observe(story: dict[str, Any]) -> dict[str, Any]:
 
 @pytest.mark.parametrize("name", NAMES)
 def test_scenario(name: str, rewrite: bool) -> None:
-    path = FOLDER / f"{name}.yaml"
+    path = DIRECTORY / f"{name}.yaml"
     text = path.read_text()
-    story = yaml.safe_load(text)
-    observed = observe(story)
+    scenario = yaml.safe_load(text)
+    observed = observe(scenario)
     if rewrite:
         path.write_text(text.split("\nplan:")[0].rstrip("\n") + "\n" + written(observed))
         return
-    assert {key: story[key] for key in observed} == observed
+    assert {key: scenario[key] for key in observed} == observed
 
 
 def written(observed: dict[str, Any]) -> str:

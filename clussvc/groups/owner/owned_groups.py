@@ -225,12 +225,12 @@ class OwnedGroups:
         instances = {group.id for group in owned if group.instance_of is not None}
         for leader in config.resources.values() if instances and config.types else ():
             # Skip Leadership resources that have never promoted a replica.
-            for copy in replicas_of(config, leader) if leader.term else ():
-                if copy.group in instances:
-                    told = self._replica_contexts[copy.id] = replica_context(config, copy)
-                    if told != before.get(copy.id):
-                        self._respecified.append(copy.id)
-                        self._dirty.add(copy.group)
+            for replica in replicas_of(config, leader) if leader.term else ():
+                if replica.group in instances:
+                    told = self._replica_contexts[replica.id] = replica_context(config, replica)
+                    if told != before.get(replica.id):
+                        self._respecified.append(replica.id)
+                        self._dirty.add(replica.group)
 
     def _note_migrations(self, config: Config) -> None:
         """Notify both ends when a live migration starts or ends.

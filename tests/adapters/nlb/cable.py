@@ -82,7 +82,7 @@ class SnoopingCable(Cable):
         self.ip("link", "add", "eth0", "address", HERE_MAC, "type", "veth", "peer", "name", "port", "netns", str(there))
         self.ip("link", "set", "port", "master", "eth0", "up", on=self.there)
 
-    def add_card(self, name: str) -> None:
+    def add_interface(self, name: str) -> None:
         """Connect another interface of the host to the same switch."""
         there = self.there.call(threading.get_native_id)
         self.ip("link", "add", name, "type", "veth", "peer", "name", f"port-{name}", "netns", str(there))
@@ -103,14 +103,14 @@ class SnoopingCable(Cable):
 
     def lets_through(self, group: str) -> bool:
         """Return whether a packet for an IPv6 multicast group reaches the host."""
-        heard = self.here.call(socket.socket, socket.AF_PACKET, socket.SOCK_RAW, socket.htons(0x86DD))
-        said = self.there.call(socket.socket, socket.AF_INET6, socket.SOCK_DGRAM)
-        with heard, said:
-            heard.settimeout(0.2)
+        receiver = self.here.call(socket.socket, socket.AF_PACKET, socket.SOCK_RAW, socket.htons(0x86DD))
+        sender = self.there.call(socket.socket, socket.AF_INET6, socket.SOCK_DGRAM)
+        with receiver, sender:
+            receiver.settimeout(0.2)
             mark = os.urandom(16)
-            said.sendto(mark, (group, 9, 0, self.there.call(socket.if_nametoindex, "eth0")))
+            sender.sendto(mark, (group, 9, 0, self.there.call(socket.if_nametoindex, "eth0")))
             try:
-                while mark not in heard.recv(2048):
+                while mark not in receiver.recv(2048):
                     continue
             except TimeoutError:
                 return False

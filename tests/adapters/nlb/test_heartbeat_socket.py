@@ -84,14 +84,14 @@ def test_socket_receives_only_heartbeats(spaces: list[str]) -> None:
         for payload in (b"something else" * 9, b"", signature[:3]):
             stranger.send(frame(BROADCAST_MAC, source, payload))
         stranger.send(frame(BROADCAST_MAC, source, signature + b"the last"))
-        heard: list[tuple[bytes, str]] = []
+        received: list[tuple[bytes, str]] = []
 
         def listen() -> bool:
-            heard.extend(wire.receive())
-            return bool(heard)
+            received.extend(wire.receive())
+            return bool(received)
 
         wait_until(listen, "a frame arrives")
-        assert [(payload.rstrip(b"\0"), mac) for payload, mac in heard] == [
+        assert [(payload.rstrip(b"\0"), mac) for payload, mac in received] == [
             (signature + b"the last", "02:09:09:09:09:09")
         ]
 

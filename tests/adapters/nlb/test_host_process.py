@@ -62,7 +62,7 @@ def facts(**private: Any) -> dict[str, Any]:
 
 def prepare(
     cable: Cable,
-    folder: Path,
+    directory: Path,
     mode: str = "unicast",
     *,
     igmp_version: int = 2,
@@ -74,7 +74,7 @@ def prepare(
 
     def hold() -> None:
         link = nic.find_link(interface, address.address)
-        sysctl.acquire_settings(folder, interface, sysctl.settings_for(link, links(), cluster))
+        sysctl.acquire_settings(directory, interface, sysctl.settings_for(link, links(), cluster))
 
     cable.here.call(hold)
 
@@ -82,14 +82,14 @@ def prepare(
 class Process:
     """A host process at one end of the cable."""
 
-    def __init__(self, cable: Cable, folder: Path, interface: str = "eth0", resource: ResourceId = RESOURCE) -> None:
-        self.cable, self.folder, self.resource = cable, folder, resource
-        (folder / "monitor").mkdir(exist_ok=True)
-        self.log = (folder / f"log-{resource}").open("wb")
+    def __init__(self, cable: Cable, directory: Path, interface: str = "eth0", resource: ResourceId = RESOURCE) -> None:
+        self.cable, self.directory, self.resource = cable, directory, resource
+        (directory / "monitor").mkdir(exist_ok=True)
+        self.log = (directory / f"log-{resource}").open("wb")
         self.popen: subprocess.Popen[bytes] = cable.here.call(
             subprocess.Popen,
             [sys.executable, "-m", "clussvc.balancer.main", "--resource", resource, "--interface", interface],
-            env={**os.environ, "CLUSSVC_RUN": str(folder / "monitor")},
+            env={**os.environ, "CLUSSVC_RUN": str(directory / "monitor")},
             stdout=self.log,
             stderr=self.log,
             start_new_session=True,  # As under a monitor. Otherwise other tests' services starve it of CPU.
@@ -98,20 +98,20 @@ class Process:
 
     def listens(self) -> bool:
         try:
-            HostConnection(self.folder, self.resource).close()
+            HostConnection(self.directory, self.resource).close()
         except ClusterError:
             return False
         return True
 
-    def ask(self, **question: Any) -> dict[str, Any]:
-        connection = HostConnection(self.folder, self.resource)
+    def ask(self, **request: Any) -> dict[str, Any]:
+        connection = HostConnection(self.directory, self.resource)
         try:
-            return connection.request(question)
+            return connection.request(request)
         finally:
             connection.close()
 
-    def tell(self, said: dict[str, Any]) -> dict[str, Any]:
-        return self.ask(**said)
+    def send(self, request: dict[str, Any]) -> dict[str, Any]:
+        return self.ask(**request)
 
     def end(self) -> None:
         self.popen.kill()
@@ -151,10 +151,10 @@ REFUSED = (
 
 
 def test_invalid_facts_are_refused_until_valid_ones_arrive(process: Process) -> None:
-    for told, says in REFUSED:
-        assert says in process.tell(told)["refused"]
-        assert says in process.ask(ask="health")["waits_for"]
-    assert process.tell(facts()) == {"ok": True}
+    for sent, expected in REFUSED:
+        assert expected in process.send(sent)["refused"]
+        assert expected in process.ask(ask="health")["waits_for"]
+    assert process.send(facts()) == {"ok": True}
     wait_until(lambda: process.ask(ask="health")["ready"], "the host is not ready")
 
 
@@ -164,12 +164,12 @@ def test_malformed_requests_are_refused(process: Process, tmp_path: Path) -> Non
         connection._socket.sendall(line)
         assert "refused" in json.loads(connection._socket.recv(1000))
         connection.close()
-    assert process.tell(facts()) == {"ok": True}
+    assert process.send(facts()) == {"ok": True}
 
 
 def test_single_host_converges_and_refuses_bad_input(process: Process) -> None:
     """It becomes the default host, answers queries, counts forged and malformed frames, and keeps its mode."""
-    process.tell(facts())
+    process.send(facts())
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
 
     explained = process.ask(ask="explain", protocol="tcp", client="192.0.2.2:4000", server="192.0.2.10:80", flags="syn")
@@ -193,12 +193,12 @@ def test_single_host_converges_and_refuses_bad_input(process: Process) -> None:
     wait_until(lambda: sum(process.ask(ask="status")["refused_frames"].values()) >= 3, "they are not counted")
     assert [1] == [host["id"] for host in process.ask(ask="status")["hosts"]]
 
-    assert "next brought online" in process.tell(facts(OperationMode="multicast"))["refused"]
+    assert "next brought online" in process.send(facts(OperationMode="multicast"))["refused"]
     health = process.ask(ask="health")
     assert "next brought online" in health["parameters_trouble"]
     # The host continues unchanged, which is not a failure.
     assert (True, "") == (health["ready"], health["trouble"])
-    assert process.tell(facts()) == {"ok": True}
+    assert process.send(facts()) == {"ok": True}
     notes = process.ask(ask="notes", after=0)["notes"]
     assert 5 == notes[0]["id"]
     assert [] == process.ask(ask="notes", after=notes[-1]["number"])["notes"]
@@ -207,7 +207,7 @@ def test_single_host_converges_and_refuses_bad_input(process: Process) -> None:
 def test_addresses_and_rules_can_change_while_running(process: Process) -> None:
     """A rule and its address may be removed in one change, even while hosts still filter by the previous rules."""
     more = [f"192.0.2.{number}/24" for number in range(100, 163)]
-    process.tell(facts(VirtualIPAddresses=more, PortRules=["192.0.2.162 80 TCP Multiple", "All 80 TCP Multiple"]))
+    process.send(facts(VirtualIPAddresses=more, PortRules=["192.0.2.162 80 TCP Multiple", "All 80 TCP Multiple"]))
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
     for private in (
         facts(),
@@ -215,7 +215,7 @@ def test_addresses_and_rules_can_change_while_running(process: Process) -> None:
         facts(VirtualIPAddresses=more, PortRules=[f"192.0.2.{number} 80 TCP Single" for number in range(100, 132)]),
         facts(),
     ):
-        assert {"ok": True} == process.tell(private)
+        assert {"ok": True} == process.send(private)
         wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
         rules = process.ask(ask="status")["rules"]
         assert len(private["private"]["PortRules"]) == len(rules)
@@ -224,7 +224,7 @@ def test_addresses_and_rules_can_change_while_running(process: Process) -> None:
 
 def test_possibly_isolated_host_waits_for_client_traffic(process: Process) -> None:
     """Another host is online but sends no heartbeats. This host takes no traffic until a client frame arrives."""
-    process.tell(facts() | {"sharing": ["NODE1", "NODE2"]})
+    process.send(facts() | {"sharing": ["NODE1", "NODE2"]})
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "stopped", "it founds a cluster")
     assert "no heartbeats from host 2, which should be online" in process.ask(ask="status")["hosts"][0]["because"]
     server = process.cable.here.call(socket.create_server, ("192.0.2.10", 80))
@@ -234,20 +234,22 @@ def test_possibly_isolated_host_waits_for_client_traffic(process: Process) -> No
         each.close()
 
     # A host that an administrator has stopped is not expected.
-    process.tell(facts(HostStates=["NODE1 stop"]) | {"sharing": ["NODE1", "NODE2"]})
+    process.send(facts(HostStates=["NODE1 stop"]) | {"sharing": ["NODE1", "NODE2"]})
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "stopped", "it does not stop")
-    process.tell(facts(HostStates=["NODE2 stop"]) | {"sharing": ["NODE1", "NODE2"]})
+    process.send(facts(HostStates=["NODE2 stop"]) | {"sharing": ["NODE1", "NODE2"]})
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it waits for a stopped host")
 
 
 def test_desired_states_in_the_facts_are_applied(process: Process) -> None:
-    process.tell(facts())
-    for wish, state in (("stop", "stopped"), ("start", "default"), ("suspend", "suspended"), ("start", "default")):
-        process.tell(facts(HostStates=[f"NODE1 {wish}"]))
-        wait_until(lambda state=state: process.ask(ask="status")["hosts"][0]["state"] == state, f"{wish}: not {state}")  # type: ignore[misc]
-    process.tell(facts(HostStates=['NODE1 disable "All 80-80 TCP"']))
+    process.send(facts())
+    for command, state in (("stop", "stopped"), ("start", "default"), ("suspend", "suspended"), ("start", "default")):
+        process.send(facts(HostStates=[f"NODE1 {command}"]))
+        wait_until(
+            lambda state=state: process.ask(ask="status")["hosts"][0]["state"] == state, f"{command}: not {state}"
+        )  # type: ignore[misc]
+    process.send(facts(HostStates=['NODE1 disable "All 80-80 TCP"']))
     assert process.ask(ask="status")["rules"][0]["state"] == "disabled"
-    process.tell(facts(PortRules=["All 80 TCP Multiple None resource=Web"]))
+    process.send(facts(PortRules=["All 80 TCP Multiple None resource=Web"]))
     rule = process.ask(ask="status")["rules"][0]
     assert rule["state"] == "draining"
     assert "'Web'" in rule["because"]
@@ -261,18 +263,18 @@ def test_a_rule_follows_the_probe_of_its_server(process: Process) -> None:
         found: dict[str, Any] = process.ask(ask="status")["rules"][0]
         return found
 
-    process.tell(probed)
+    process.send(probed)
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
     wait_until(lambda: "the connection is refused" in rule()["because"], "the probe does not fail")
     assert ("draining", 0) == (rule()["state"], rule()["weight"])
     (finding,) = process.ask(ask="status")["findings"]
     assert "'All 80-80 TCP': the probe http:/health of port 80 fails on NODE1 (the connection is refused)" in finding
 
-    health = process.folder / "health"
+    health = process.directory / "health"
     health.touch()
     server = process.cable.here.call(
         subprocess.Popen,
-        [sys.executable, "-m", "http.server", "80", "--bind", "192.0.2.10", "--directory", str(process.folder)],
+        [sys.executable, "-m", "http.server", "80", "--bind", "192.0.2.10", "--directory", str(process.directory)],
         stderr=subprocess.DEVNULL,
     )
     try:
@@ -284,39 +286,39 @@ def test_a_rule_follows_the_probe_of_its_server(process: Process) -> None:
         # A served rule stays served while its new probe runs for the first time.
         health.touch()
         wait_until(lambda: rule()["state"] == "enabled", "the server is not found again")
-        process.tell(facts(PortRules=["All 80 TCP Multiple None probe=tcp interval=100"]))
+        process.send(facts(PortRules=["All 80 TCP Multiple None probe=tcp interval=100"]))
         assert "enabled" == rule()["state"]
     finally:
         server.kill()
         server.wait()
     wait_until(lambda: rule()["state"] == "draining", "a dead server is not noticed")
-    told = [note["text"] for note in process.ask(ask="notes", after=0)["notes"] if "probe" in note["text"]]
+    sent = [note["text"] for note in process.ask(ask="notes", after=0)["notes"] if "probe" in note["text"]]
     assert [
         "Port rule 'All 80-80 TCP' is served again: its probe succeeds.",
         "Port rule 'All 80-80 TCP' takes no new clients here: its probe fails (the status is 404).",
         "Port rule 'All 80-80 TCP' is served again: its probe succeeds.",
         "Port rule 'All 80-80 TCP' takes no new clients here: its probe fails (the connection is refused).",
-    ] == told
-    process.tell(facts())
+    ] == sent
+    process.send(facts())
     assert "enabled" == rule()["state"]
 
 
 def test_host_drains_before_going_offline_if_drain_seconds_is_set(process: Process) -> None:
     """Facts that arrive meanwhile do not start it again."""
-    process.tell(facts())
+    process.send(facts())
     wait_until(lambda: process.ask(ask="health")["ready"], "the host is not ready")
     assert process.ask(ask="drain") == {"limit_s": 0}
     assert process.ask(ask="status")["hosts"][0]["state"] == "default"
-    process.tell(facts(DrainSeconds=30))
+    process.send(facts(DrainSeconds=30))
     assert process.ask(ask="drain") == {"limit_s": 30}
-    process.tell(facts(DrainSeconds=30, HostStates=["NODE1 start"]))
+    process.send(facts(DrainSeconds=30, HostStates=["NODE1 start"]))
     wait_until(lambda: process.ask(ask="health")["drained"], "the host does not drain")
     assert process.ask(ask="status")["hosts"][0]["state"] == "stopped"
 
 
 def test_drain_waits_for_an_open_connection(process: Process) -> None:
     """The neighbour opens a real connection through the filter just before the drain starts."""
-    process.tell(facts(DrainSeconds=30, TCPConnectionTimeout=1))
+    process.send(facts(DrainSeconds=30, TCPConnectionTimeout=1))
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
     server = process.cable.here.call(socket.create_server, ("192.0.2.10", 80))
     client = process.cable.there.call(socket.create_connection, ("192.0.2.10", 80), 10)
@@ -344,7 +346,7 @@ def test_native_mode_serves_real_connections(mode: str, tmp_path: Path) -> None:
         prepare(cable, tmp_path, mode)
         process = Process(cable, tmp_path)
         try:
-            assert process.tell(facts(FilterMode="native", OperationMode=mode)) == {"ok": True}
+            assert process.send(facts(FilterMode="native", OperationMode=mode)) == {"ok": True}
             wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
             assert " xdp " in cable.ip("link", "show", "eth0")
             server = cable.here.call(socket.create_server, ("192.0.2.10", 80))
@@ -359,7 +361,7 @@ def test_native_mode_serves_real_connections(mode: str, tmp_path: Path) -> None:
             packets = process.ask(ask="status")["packets"]
             assert packets["by_reason"]["bucket-owner"] >= 1
             assert packets["by_rule"]["All 80-80 TCP"]["accepted"] >= 3
-            assert "FilterMode" in process.tell(facts(OperationMode=mode))["refused"]
+            assert "FilterMode" in process.send(facts(OperationMode=mode))["refused"]
         finally:
             process.end()
 
@@ -372,9 +374,9 @@ def test_host_joins_its_group_in_every_igmp_version(version: int, asked_in: int,
         prepare(cable, tmp_path, "igmp", igmp_version=version)
         process = Process(cable, tmp_path)
         try:
-            process.tell(facts(OperationMode="igmp", IGMPVersion=version))
+            process.send(facts(OperationMode="igmp", IGMPVersion=version))
             wait_until(lambda: ["port"] == cable.members("239.255.2.10"), "the switch does not learn the member")
-            heard = cable.here.call(
+            captured = cable.here.call(
                 subprocess.run,
                 [
                     *("tshark", "-i", "eth0", "-f", "igmp and src host 192.0.2.1", "-c", "1", "-a", "duration:15"),
@@ -384,7 +386,7 @@ def test_host_joins_its_group_in_every_igmp_version(version: int, asked_in: int,
                 text=True,
                 timeout=60,
             )
-            assert [str(version), kind, "239.255.2.10"] == heard.stdout.split(), heard.stderr
+            assert [str(version), kind, "239.255.2.10"] == captured.stdout.split(), captured.stderr
         finally:
             process.end()
 
@@ -396,7 +398,7 @@ def test_snooping_switch_forwards_solicitations_for_virtual_addresses(tmp_path: 
         wait_until(lambda: not cable.lets_through("ff02::1:ff00:99"), "the switch sends to all")
         process = Process(cable, tmp_path)
         try:
-            process.tell(facts(VirtualIPAddresses=["2001:db8::10/64"]))
+            process.send(facts(VirtualIPAddresses=["2001:db8::10/64"]))
             wait_until(lambda: cable.lets_through("ff02::1:ff00:10"), "the switch does not learn the member")
             assert ["port"] == cable.members("ff02::1:ff00:10")
         finally:
@@ -408,8 +410,8 @@ def test_interface_added_later_does_not_answer_for_the_cluster(tmp_path: Path) -
         prepare(cable, tmp_path)
         process = Process(cable, tmp_path)
         try:
-            process.tell(facts())
-            cable.add_card("eth1")
+            process.send(facts())
+            cable.add_interface("eth1")
             wait_until(lambda: cable.who_answers("192.0.2.10") == {"02:bf:c0:00:02:0a"}, "another card answers")
         finally:
             process.end()
@@ -425,9 +427,9 @@ def test_clusters_on_stacked_interfaces_come_online_in_any_order(tmp_path: Path)
         upper = Process(cable, tmp_path, "above", ResourceId("upper"))
         lower = Process(cable, tmp_path, "eth0", ResourceId("lower"))
         try:
-            assert {"ok": True} == upper.tell(facts(ClusterIPAddress="192.0.2.20", OperationMode="multicast"))
+            assert {"ok": True} == upper.send(facts(ClusterIPAddress="192.0.2.20", OperationMode="multicast"))
             prepare(cable, tmp_path)
-            assert {"ok": True} == lower.tell(facts())
+            assert {"ok": True} == lower.send(facts())
             for process, name, vip in ((upper, "above", "192.0.2.20"), (lower, "eth0", "192.0.2.10")):
                 wait_until(lambda process=process: process.ask(ask="health")["ready"], "a host is not ready")
                 assert "xdpgeneric" in cable.ip("link", "show", name)
@@ -448,7 +450,7 @@ def test_host_that_stepped_aside_reattaches_after_a_timeout(tmp_path: Path) -> N
         cable.ip("link", "set", "above", "up")
         process = Process(cable, tmp_path, "above")
         try:
-            process.tell(facts(OperationMode="multicast"))
+            process.send(facts(OperationMode="multicast"))
             below = cable.here.call(socket.if_nametoindex, "eth0")
             connection = HostConnection(tmp_path, RESOURCE)
             assert {"aside": False} == connection.request({"ask": "step_aside", "below": 1})
@@ -479,19 +481,19 @@ def test_macvlan_interface_is_refused_in_unicast_mode(cable: Cable) -> None:
 
 def test_native_mode_is_refused_on_veth(process: Process) -> None:
     """A veth pair accepts the filter but then loses the accepted frames. Generic mode works."""
-    refused = process.tell(facts(FilterMode="native"))["refused"]
+    refused = process.send(facts(FilterMode="native"))["refused"]
 
     assert "eth0 is a virtual Ethernet pair" in refused
     assert "FilterMode=generic" in process.ask(ask="health")["waits_for"]
     assert "xdp" not in process.cable.ip("link", "show", "eth0")
-    assert process.tell(facts(FilterMode="generic")) == {"ok": True}
+    assert process.send(facts(FilterMode="generic")) == {"ok": True}
     assert "xdpgeneric" in process.cable.ip("link", "show", "eth0")
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
 def test_nothing_is_left_behind(process: Process, number: signal.Signals) -> None:
     """The filter and memberships end with the process. The virtual address is removed at once, or expires."""
-    process.tell(facts())
+    process.send(facts())
     wait_until(lambda: process.ask(ask="health")["ready"], "the host is not ready")
     assert "xdp" in process.cable.ip("link", "show", "eth0")
     assert "192.0.2.10/32" in process.cable.ip("address", "show", "dev", "lo")

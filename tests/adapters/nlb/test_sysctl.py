@@ -32,9 +32,9 @@ VIP = "192.0.2.10"
 class Host:
     """A machine that has the virtual address and two interfaces on one segment."""
 
-    def __init__(self, cable: SnoopingCable, folder: Path) -> None:
-        self.cable, self.folder = cable, folder
-        cable.add_card("eth1")
+    def __init__(self, cable: SnoopingCable, directory: Path) -> None:
+        self.cable, self.directory = cable, directory
+        cable.add_interface("eth1")
         cable.here.call(nic.renew_addresses, [IPv4Address(VIP)])
 
     def hold(self, holder: str = "farm", interface: str = "eth0", mode: str = "unicast") -> None:
@@ -45,13 +45,13 @@ class Host:
 
         def change() -> None:
             link = nic.find_link(interface, IPv4Address(VIP))
-            sysctl.acquire_settings(self.folder, holder, sysctl.settings_for(link, links(), cluster))
+            sysctl.acquire_settings(self.directory, holder, sysctl.settings_for(link, links(), cluster))
 
         self.cable.here.call(change)
 
-    def let_go(self, holder: str = "farm") -> None:
+    def release(self, holder: str = "farm") -> None:
         """Release the settings, as the resource type does when it goes offline or is cleaned up."""
-        self.cable.here.call(sysctl.release_settings, self.folder, holder)
+        self.cable.here.call(sysctl.release_settings, self.directory, holder)
 
     def sysctl(self, interface: str, value: str = "", name: str = "ipv4.conf.{}.arp_ignore") -> str:
         """Return a setting's value, after setting it if ``value`` is given."""
@@ -75,19 +75,19 @@ def test_no_interface_answers_arp_for_a_virtual_address(host: Host) -> None:
     assert set() == host.cable.who_answers(VIP)
     # Other addresses are unaffected: the second interface still answers for the first.
     assert host.cable.who_answers("192.0.2.1")
-    host.let_go()
+    host.release()
     assert ("0", "0") == (host.sysctl("eth0"), host.sysctl("eth1"))
-    assert not (host.folder / sysctl.LEDGER_FILE).exists()
+    assert not (host.directory / sysctl.LEDGER_FILE).exists()
 
 
 def test_last_holder_restores_a_setting(host: Host) -> None:
     """Two clusters use different interfaces of one machine. Releasing twice is harmless."""
     host.hold("farm", "eth0")
     host.hold("side", "eth1")
-    host.let_go("farm")
-    host.let_go("farm")
+    host.release("farm")
+    host.release("farm")
     assert set() == host.cable.who_answers(VIP)
-    host.let_go("side")
+    host.release("side")
     assert ("0", "0") == (host.sysctl("eth0"), host.sysctl("eth1"))
 
 
@@ -97,7 +97,7 @@ def test_administrators_settings_are_kept(host: Host) -> None:
     host.hold()
     assert host.sysctl("eth1") == "2"
     host.sysctl("eth0", "8")
-    host.let_go()
+    host.release()
     assert ("8", "2") == (host.sysctl("eth0"), host.sysctl("eth1"))
 
 
@@ -106,14 +106,14 @@ def test_removed_interface_is_dropped_from_the_ledger(host: Host) -> None:
     host.hold()
     host.cable.ip("link", "delete", "eth1")
     host.hold()
-    assert "eth1" not in (host.folder / sysctl.LEDGER_FILE).read_text()
-    host.let_go()
+    assert "eth1" not in (host.directory / sysctl.LEDGER_FILE).read_text()
+    host.release()
 
 
 def test_a_crash_is_cleaned_up(host: Host) -> None:
     """Cleanup uses the resource's undo record, from this release or from one that had no ledger."""
     host.hold()
-    record = {"holder": "farm", "folder": str(host.folder), "vips": [VIP]}
+    record = {"holder": "farm", "folder": str(host.directory), "vips": [VIP]}
     host.cable.here.call(NetworkLoadBalancing.clean, record)
     assert ("0", "0") == (host.sysctl("eth0"), host.sysctl("eth1"))
     assert VIP not in host.cable.ip("address", "show", "dev", "lo")
@@ -126,9 +126,9 @@ def test_a_crash_is_cleaned_up(host: Host) -> None:
 @pytest.mark.parametrize("said", ["", "{", '{"boot": "another", "settings": {"x": 1}}'])
 def test_damaged_or_stale_ledger_is_ignored(host: Host, said: str) -> None:
     """The settings in a ledger from another boot are gone."""
-    (host.folder / sysctl.LEDGER_FILE).write_text(said)
+    (host.directory / sysctl.LEDGER_FILE).write_text(said)
     host.hold()
-    host.let_go()
+    host.release()
     assert host.sysctl("eth0") == "0"
 
 
@@ -137,5 +137,5 @@ def test_multicast_frames_do_not_enter_through_another_interface(host: Host) -> 
     name = "ipv4.conf.{}.drop_unicast_in_l2_multicast"
     host.hold(mode="multicast")
     assert ("1", "1") == (host.sysctl("eth0", name=name), host.sysctl("eth1", name=name))
-    host.let_go()
+    host.release()
     assert ("0", "0") == (host.sysctl("eth0", name=name), host.sysctl("eth1", name=name))

@@ -24,7 +24,7 @@ def after(**changes):
     return replace(RUNNING, groups={SQL: replace(RUNNING.groups[SQL], **changes)})
 
 
-def told(node, *configs):
+def migrations_on(node, *configs):
     found = {}
     for config in configs:
         found = migrations(config, node, config.resources_by_group(), found)
@@ -32,8 +32,8 @@ def told(node, *configs):
 
 
 def test_only_source_and_target_of_a_planned_move_take_part():
-    assert [told(node, after(move=to(N2))) for node in (N1, N2, N3)] == [[(6, False)], [(6, True)], []]
-    assert told(N2, after(move=to(N2, MoveCause.RESOURCE_FAILURE))) == []
+    assert [migrations_on(node, after(move=to(N2))) for node in (N1, N2, N3)] == [[(6, False)], [(6, True)], []]
+    assert migrations_on(N2, after(move=to(N2, MoveCause.RESOURCE_FAILURE))) == []
 
 
 @pytest.mark.parametrize(
@@ -49,7 +49,7 @@ def test_only_source_and_target_of_a_planned_move_take_part():
     ids=["released", "assigned", "assigned to another", "another owner between", "sent elsewhere", "deleted"],
 )
 def test_incoming_migration_is_valid_only_for_the_next_epoch(then, kept):
-    assert told(N2, after(move=to(N2)), then) == ([(6, True)] if kept else [])
+    assert migrations_on(N2, after(move=to(N2)), then) == ([(6, True)] if kept else [])
 
 
 def test_a_move_without_a_target_gets_one_before_the_release():

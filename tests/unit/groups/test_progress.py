@@ -27,7 +27,7 @@ VIEW = LiveView(
 DONE, PENDING, FAILED = Stage.DONE, Stage.PENDING, Stage.FAILED
 ONLINE, MOVE, OFFLINE = Operation.GROUP_ONLINE, Operation.GROUP_MOVE, Operation.GROUP_OFFLINE
 TO_TWO = Move(to=NodeId(2), cause=MoveCause.ADMIN, because="ann moved it")
-WISH = FailoverRequest(resource=ResourceId("APP"), because="APP failed too often", at_ms=0)
+REQUEST = FailoverRequest(resource=ResourceId("APP"), because="APP failed too often", at_ms=0)
 
 
 def app(state="Online", **fields):
@@ -58,7 +58,7 @@ def app(state="Online", **fields):
             "Group 'SQL' on NODE1 has failed resources: APP (x).",
         ),
         (
-            group("SQL", 1, failover=WISH),
+            group("SQL", 1, failover=REQUEST),
             [app("Failed")],
             MOVE,
             PENDING,
@@ -91,16 +91,16 @@ def test_groups(sql, its, operation, stage, why):
 
 def test_a_parallel_group_is_done_when_every_instance_is():
     """An instance that no node can take is not waited for."""
-    pattern = group("WEB", group_type="Parallel")
-    one = group("WEB#1", 1, instance_of=pattern.id, instance=1)
-    two = group("WEB#2", 2, instance_of=pattern.id, instance=2)
-    waiting = group("WEB#3", instance_of=pattern.id, instance=3)
-    things = [node(1), node(2), pattern, one, two, waiting]
+    base = group("WEB", group_type="Parallel")
+    one = group("WEB#1", 1, instance_of=base.id, instance=1)
+    two = group("WEB#2", 2, instance_of=base.id, instance=2)
+    waiting = group("WEB#3", instance_of=base.id, instance=3)
+    things = [node(1), node(2), base, one, two, waiting]
     sites = [resource(f"SITE#{n}", f"WEB#{n}", instance_of=ResourceId("SITE")) for n in (1, 2)]
     starting = resource("SITE#2", "WEB#2", instance_of=ResourceId("SITE"), state=ResourceState.ONLINE_PENDING)
 
-    assert of_group(cluster(*things, *sites), VIEW, pattern, ONLINE).stage is DONE
-    assert of_group(cluster(*things, sites[0], starting), VIEW, pattern, ONLINE).stage is PENDING
+    assert of_group(cluster(*things, *sites), VIEW, base, ONLINE).stage is DONE
+    assert of_group(cluster(*things, sites[0], starting), VIEW, base, ONLINE).stage is PENDING
 
 
 @pytest.mark.parametrize(
@@ -115,7 +115,7 @@ def test_a_parallel_group_is_done_when_every_instance_is():
 )
 def test_resources(state, moving, online, offline):
     one = app(state)
-    config = cluster(group("SQL", 1, failover=WISH if moving else None), one)
+    config = cluster(group("SQL", 1, failover=REQUEST if moving else None), one)
 
     assert of_resource(config, VIEW, one, Operation.RESOURCE_ONLINE).stage is online
     assert of_resource(config, VIEW, one, Operation.RESOURCE_OFFLINE).stage is offline
@@ -125,9 +125,9 @@ def test_progress_uses_the_owners_last_failure_if_no_detail_is_stored():
     one = app("Failed")
     seen = LocalResourceView(restarts_in_period=1, last_failure="no licence")
     config = cluster(group("SQL", 1), one)
-    told = of_resource(config, replace(VIEW, resources={one.id: seen}), one, Operation.RESOURCE_ONLINE)
+    progress = of_resource(config, replace(VIEW, resources={one.id: seen}), one, Operation.RESOURCE_ONLINE)
 
-    assert told.why == "Resource 'APP' on NODE1 is Failed (no licence)."
+    assert progress.why == "Resource 'APP' on NODE1 is Failed (no licence)."
 
 
 @pytest.mark.parametrize(

@@ -29,10 +29,10 @@ def test_providers_are_listed_once_nearest_first() -> None:
         resource("other", "WEB"),
     )
 
-    told = providers_of(config, top, N1)
+    specs = providers_of(config, top, N1)
 
-    assert ["left", "right", "ip"] == [each.name for each in told]
-    assert "192.0.2.9" == told[-1].private["Address"]
+    assert ["left", "right", "ip"] == [each.name for each in specs]
+    assert "192.0.2.9" == specs[-1].private["Address"]
 
 
 def test_ip_address_lookup_also_finds_ipv6_addresses() -> None:

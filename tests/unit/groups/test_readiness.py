@@ -30,8 +30,8 @@ def test_unready_node_is_the_last_choice():
     owners, answer = owner_after(doubting(HEALTHY, N2, N3), N1)
     assert owners == {"SQL": "NODE3"}, "a group that may not start is better off than one that nobody has"
     assert answer.doubts == ("SQL: NODE3 is not ready for APP: there is no program sqld.",)
-    said = [each.words for each in explain_group(doubting(HEALTHY, N3), SQL, now_ms=NOW_MS).candidates]
-    assert any("NODE3 can take it as a last resort: NODE3 is not ready for APP" in words for words in said), said
+    result = [each.words for each in explain_group(doubting(HEALTHY, N3), SQL, now_ms=NOW_MS).candidates]
+    assert any("NODE3 can take it as a last resort: NODE3 is not ready for APP" in words for words in result), result
 
 
 def test_healthy_cluster_tolerates_a_node_failure():
@@ -42,15 +42,15 @@ def test_healthy_cluster_tolerates_a_node_failure():
 def test_problems_name_the_node_whose_failure_is_not_tolerated():
     """The three problems are no majority, no possible owner, and no ready node."""
     two = cluster(node(1), node(2), node(3, up=False), group("SQL", 1), resource("APP", "SQL"))
-    said = tolerates_node_failure(two, now_ms=NOW_MS)
-    assert not said.safe and [line[:13] for line in said.because] == ["Without NODE1", "Without NODE2"]
+    result = tolerates_node_failure(two, now_ms=NOW_MS)
+    assert not result.safe and [line[:13] for line in result.because] == ["Without NODE1", "Without NODE2"]
 
     bound = cluster(group("SQL", 1), resource("APP", "SQL", possible_owners=(N1,)))
-    said = tolerates_node_failure(bound, now_ms=NOW_MS)
-    assert len(said.because) == 1 and said.because[0].startswith("Without NODE1, no node could take SQL: "), said
+    result = tolerates_node_failure(bound, now_ms=NOW_MS)
+    assert len(result.because) == 1 and result.because[0].startswith("Without NODE1, no node could take SQL: "), result
 
-    said = tolerates_node_failure(doubting(HEALTHY, N2, N3), now_ms=NOW_MS)
-    assert len(said.because) == 1 and "NODE3 is not ready for APP" in said.because[0], said
+    result = tolerates_node_failure(doubting(HEALTHY, N2, N3), now_ms=NOW_MS)
+    assert len(result.because) == 1 and "NODE3 is not ready for APP" in result.because[0], result
 
 
 def test_offline_group_is_not_a_single_point_of_failure():
@@ -69,15 +69,15 @@ def test_result_is_cached_while_the_configuration_is_unchanged(monkeypatch):
         return {N1: ()}
 
     monkeypatch.setattr("clussvc.groups.reporting.resilience.node_failure_problems", losses)
-    outlook, other = ResilienceCache(lambda: now_s), doubting(HEALTHY, N2)
+    cache, other = ResilienceCache(lambda: now_s), doubting(HEALTHY, N2)
     for config in (HEALTHY, HEALTHY, other):
-        assert outlook.tolerates_node_failure(config, now_ms=NOW_MS).safe
+        assert cache.tolerates_node_failure(config, now_ms=NOW_MS).safe
     assert asked == [HEALTHY, other]
 
     now_s, takes_s = VALID_S, 10 * QUICK_S
-    outlook.node_failure_problems(other, now_ms=NOW_MS)
-    outlook.node_failure_problems(HEALTHY, now_ms=NOW_MS)
+    cache.node_failure_problems(other, now_ms=NOW_MS)
+    cache.node_failure_problems(HEALTHY, now_ms=NOW_MS)
     assert asked == [HEALTHY, other, other], "it took long"
     now_s += 1_000
-    outlook.node_failure_problems(HEALTHY, now_ms=NOW_MS)
+    cache.node_failure_problems(HEALTHY, now_ms=NOW_MS)
     assert asked == [HEALTHY, other, other, HEALTHY]

@@ -45,16 +45,16 @@ def test_running_resource_always_has_a_provider_and_the_group_is_released(bench,
             bench.move()
         if under_way and (turn >= 70 or chance.random() < 0.7):
             name = chance.choice(sorted(under_way))
-            told = (bench.online if under_way.pop(name) == "online" else bench.offline)(name)
+            commands = (bench.online if under_way.pop(name) == "online" else bench.offline)(name)
         elif name not in under_way and chance.random() < 0.5:
-            told = bench.fails(name)
+            commands = bench.fails(name)
         else:
             bench.change(name, persistent_state=chance.random() < 0.7)
-            told = bench.step()
-        for verb, name in map(str.split, told):
+            commands = bench.step()
+        for verb, name in map(str.split, commands):
             under_way[name] = verb
             if (verb, name) in (("online", "app"), ("offline", "a"), ("offline", "b")):
-                assert bench.machine.locals["app"].stopped or ResourceState.ONLINE in map(bench.state, "ab")
+                assert bench.sequencer.locals["app"].stopped or ResourceState.ONLINE in map(bench.state, "ab")
     assert bench.released()
 
 

@@ -30,14 +30,14 @@ class Bench:
         self.now_ms = 1_000
         self.group = Group(id=SQL, name="SQL", owner=N1, epoch=EPOCH, released=False, persistent_state=True)
         self.resources = {str(each.id): each for each in resources}
-        self.machine = Sequencer(group=SQL, epoch=EPOCH)
+        self.sequencer = Sequencer(group=SQL, epoch=EPOCH)
         self.not_ready: set[str] = set()
         self.reasons: dict[str, StateChangeReason] = {}
         self.last = Step()
 
     def step(self) -> list[str]:
         """Run one step, and return its commands in order."""
-        step = self.machine.step(
+        step = self.sequencer.step(
             self.group, list(self.resources.values()), self.now_ms, ready=lambda one: one not in self.not_ready
         )
         told: list[str] = []
@@ -58,7 +58,7 @@ class Bench:
         report = ResourceReported(
             resource=ResourceId(name), epoch=epoch, state=state, detail="it broke", terminated=terminated
         )
-        self.machine.handle_report(report, self.resources.get(name), self.now_ms)
+        self.sequencer.handle_report(report, self.resources.get(name), self.now_ms)
         return self.step()
 
     def online(self, *names: str) -> list[str]:
@@ -82,14 +82,14 @@ class Bench:
 
     def told(self, name: str) -> ResourceState:
         """Return the state that is reported to the cluster."""
-        return self.machine.locals[ResourceId(name)].reported_state[0]
+        return self.sequencer.locals[ResourceId(name)].reported_state[0]
 
     def answered(self, name: str) -> None:
         """Simulate that the coordinator has received the failover request."""
-        self.machine.locals[ResourceId(name)].wants_failover = ""
+        self.sequencer.locals[ResourceId(name)].wants_failover = ""
 
     def state(self, name: str) -> ResourceState:
-        return self.machine.locals[ResourceId(name)].state
+        return self.sequencer.locals[ResourceId(name)].state
 
 
 def one(name: str, *needs: str, **fields: object) -> Resource:
@@ -225,7 +225,7 @@ def test_provider_failure_stops_all_dependents_first_and_restarts_in_order() -> 
 
 def test_provider_whose_monitor_died_restarts_only_after_its_dependents_stop() -> None:
     bench = chain()
-    bench.machine.monitor_died(bench.resources["ip"], "its monitor died", bench.now_ms)
+    bench.sequencer.monitor_died(bench.resources["ip"], "its monitor died", bench.now_ms)
 
     assert ["terminate app"] == bench.step()
     assert [] == bench.offline("ip")
@@ -251,7 +251,7 @@ def test_start_failure_counts_towards_the_restart_threshold() -> None:
     assert ["terminate ip"] == bench.fails("ip")
     assert [] == bench.offline("ip")
     assert ResourceState.FAILED is bench.state("ip")
-    assert [ResourceId("ip")] == [wish.resource for wish in bench.last.failover_requests]
+    assert [ResourceId("ip")] == [request.resource for request in bench.last.failover_requests]
 
 
 def test_restarts_outside_the_restart_period_do_not_count() -> None:
@@ -351,12 +351,12 @@ def test_clean_stop_resets_the_restart_backoff() -> None:
     """A server that was killed occasionally, and moved in between, does not wait half a minute for its next restart."""
     bench = Bench(one("ip", restart_threshold=9))
     bench.step()
-    streak = bench.machine.locals[ResourceId("ip")].streak
+    streak = bench.sequencer.locals[ResourceId("ip")].streak
     streak.failures, streak.last_ms = 7, bench.now_ms
     bench.online("ip")
     bench.move()
     assert ["offline ip"] == bench.step()
-    bench.machine = Sequencer(group=SQL, epoch=EPOCH, streaks={ResourceId("ip"): streak})
+    bench.sequencer = Sequencer(group=SQL, epoch=EPOCH, streaks={ResourceId("ip"): streak})
     bench.group = replace(bench.group, move=None)
     bench.step()
     bench.fails("ip")
@@ -387,7 +387,7 @@ def test_exhausted_resource_is_retried_automatically() -> None:
     for pause_ms in (15_000, 30_000, 60_000):
         bench.fails("ip")
         bench.offline("ip")
-        assert [ResourceId("ip")] == [wish.resource for wish in bench.last.failover_requests]
+        assert [ResourceId("ip")] == [request.resource for request in bench.last.failover_requests]
         bench.answered("ip")
         assert [] == bench.step()
         assert bench.now_ms + pause_ms == bench.last.next_ms
@@ -401,8 +401,8 @@ def test_no_retry_while_a_failover_request_is_pending() -> None:
     bench.step()
     bench.fails("ip")
     bench.offline("ip")
-    wish = FailoverRequest(resource=ResourceId("ip"), because="it failed", at_ms=0)
-    bench.group = replace(bench.group, failover=wish)
+    request = FailoverRequest(resource=ResourceId("ip"), because="it failed", at_ms=0)
+    bench.group = replace(bench.group, failover=request)
     bench.answered("ip")
     bench.now_ms += 60_000
     assert [] == bench.step()
@@ -429,7 +429,7 @@ def test_changed_property_ends_the_retry_delay() -> None:
 def test_restart_backoff_carries_over_from_earlier_epochs() -> None:
     streaks = {ResourceId("ip"): RestartBackoff(failures=4, last_ms=900)}
     bench = Bench(one("ip"))
-    bench.machine = Sequencer(group=SQL, epoch=EPOCH, streaks=streaks)
+    bench.sequencer = Sequencer(group=SQL, epoch=EPOCH, streaks=streaks)
     assert ["online ip"] == bench.step(), "the first trial of an epoch does not wait"
     bench.fails("ip")
     assert [] == bench.offline("ip")
@@ -552,7 +552,7 @@ def test_a_resource_deleted_while_it_runs_is_terminated() -> None:
     assert not bench.released()
     assert [] == bench.report("ip", ResourceState.OFFLINE)
     assert bench.released()
-    assert {} == bench.machine.locals
+    assert {} == bench.sequencer.locals
 
 
 # --- property test ----------------------------------------------------------------------------------------------------
@@ -594,7 +594,7 @@ def settle(bench: Bench) -> None:
 
 def happen(bench: Bench, name: str, event: str) -> None:
     """Apply one random event to a resource."""
-    local = bench.machine.locals.get(ResourceId(name))
+    local = bench.sequencer.locals.get(ResourceId(name))
     if event in ("want", "unwant"):
         bench.change(name, persistent_state=event == "want")
     elif local is not None and event == "answer" and (local.terminating or local.state is not ResourceState.ONLINE):
@@ -611,7 +611,7 @@ def happen(bench: Bench, name: str, event: str) -> None:
 
 def answer(bench: Bench, name: str, state: ResourceState, *, terminated: bool = False) -> None:
     report = ResourceReported(resource=ResourceId(name), epoch=EPOCH, state=state, terminated=terminated)
-    bench.machine.handle_report(report, bench.resources[name], bench.now_ms)
+    bench.sequencer.handle_report(report, bench.resources[name], bench.now_ms)
 
 
 def checked(bench: Bench) -> None:
@@ -622,7 +622,7 @@ def checked(bench: Bench) -> None:
             assert all(bench.state(each) is ResourceState.ONLINE for each in bench.resources[name].depends_on)
         for each in bench.resources.values():
             if name in each.depends_on:
-                assert bench.machine.locals[each.id].stopped, (told, each.name)
+                assert bench.sequencer.locals[each.id].stopped, (told, each.name)
 
 
 # --- stop failures ----------------------------------------------------------------------------------------------------

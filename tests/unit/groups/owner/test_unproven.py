@@ -38,7 +38,7 @@ def test_a_resource_added_to_a_running_group_fails_alone(mark, needs):
     add(bench, *needs, unproven=mark)
     bench.fails("new")
     assert not fails_over(bench)
-    assert "never run with its current properties" in bench.machine.locals["new"].detail
+    assert "never run with its current properties" in bench.sequencer.locals["new"].detail
     assert bench.state("server") is ResourceState.ONLINE
 
 
@@ -58,7 +58,7 @@ def test_a_program_that_exits_at_once_has_not_started(after_ms, exited, moves):
     bench.online("new")
     bench.now_ms += after_ms
     report = ResourceReported(resource="new", epoch=EPOCH, state=ResourceState.FAILED, exited=exited)
-    bench.machine.handle_report(report, bench.resources["new"], bench.now_ms)
+    bench.sequencer.handle_report(report, bench.resources["new"], bench.now_ms)
     bench.step()
     assert fails_over(bench) == moves
     assert bench.last.proven == ({"new": 5} if moves else {})

@@ -15,7 +15,7 @@ HOUR_MS = 3_600_000
 
 
 @pytest.mark.parametrize(
-    ("delay_s", "trial", "left"),
+    ("delay_s", "uptime", "left"),
     [
         (10, NodeUptime(up_ms=0), 10_000),
         (10, NodeUptime(up_ms=9_999, losses=1), 1),
@@ -29,9 +29,9 @@ HOUR_MS = 3_600_000
         (10, NodeUptime(up_ms=0, newcomer=True), 0),
     ],
 )
-def test_delay_quadruples_with_each_failure_up_to_an_hour(delay_s: int, trial: NodeUptime, left: int) -> None:
+def test_delay_quadruples_with_each_failure_up_to_an_hour(delay_s: int, uptime: NodeUptime, left: int) -> None:
     """A node that is up for the first time has no delay."""
-    assert left == failback_wait_ms(trial, delay_s)
+    assert left == failback_wait_ms(uptime, delay_s)
 
 
 class Follower:
@@ -40,34 +40,34 @@ class Follower:
     def __init__(self) -> None:
         self.now_ms = 1_000
         self.node = node(1, incarnation=3)
-        self.probation = UptimeTracker()
+        self.tracker = UptimeTracker()
         self.after(0)
 
     def after(self, ms: int, **fields: object) -> None:
         """Advance the clock, and change these fields of the node."""
         self.now_ms += ms
         self.node = replace(self.node, **fields)  # type: ignore[arg-type]
-        self.probation.update(self.config, self.now_ms)
+        self.tracker.update(self.config, self.now_ms)
 
     @property
     def config(self) -> Config:
         return cluster(self.node, node(2))
 
     @property
-    def trial(self) -> NodeUptime | None:
-        return self.probation.uptimes(self.config, self.now_ms).get(N1)
+    def uptime(self) -> NodeUptime | None:
+        return self.tracker.uptimes(self.config, self.now_ms).get(N1)
 
 
 def test_consecutive_failures_are_counted() -> None:
     """A failure that shows only as a new incarnation counts too. A node that is down has no uptime."""
     follower = Follower()
     follower.after(500, up=False)
-    assert follower.trial is None
+    assert follower.uptime is None
     follower.after(100, up=True, incarnation=4)
     follower.after(300, incarnation=5)
     follower.after(200, description="something else was changed")
 
-    assert NodeUptime(up_ms=200, losses=2) == follower.trial
+    assert NodeUptime(up_ms=200, losses=2) == follower.uptime
 
 
 def test_failure_count_resets_after_an_hour_of_uptime() -> None:
@@ -76,7 +76,7 @@ def test_failure_count_resets_after_an_hour_of_uptime() -> None:
     follower.after(1, incarnation=5)
     follower.after(HOUR_MS, incarnation=6)
 
-    assert NodeUptime(up_ms=0, losses=1) == follower.trial
+    assert NodeUptime(up_ms=0, losses=1) == follower.uptime
 
 
 def test_clean_stop_is_not_a_failure() -> None:
@@ -85,16 +85,16 @@ def test_clean_stop_is_not_a_failure() -> None:
     follower.after(1, stopping=False, up=False)
     follower.after(1, up=True, incarnation=4)
 
-    assert NodeUptime(up_ms=0, losses=0) == follower.trial
+    assert NodeUptime(up_ms=0, losses=0) == follower.uptime
 
 
 def test_first_incarnation_is_a_newcomer() -> None:
-    probation = UptimeTracker()
-    probation.update(cluster(node(1, up=False, joining=True, incarnation=0)), 5)
+    tracker = UptimeTracker()
+    tracker.update(cluster(node(1, up=False, joining=True, incarnation=0)), 5)
     formed = cluster(node(1, incarnation=1))
-    probation.update(formed, 7)
+    tracker.update(formed, 7)
 
-    assert {N1: NodeUptime(up_ms=3, newcomer=True)} == probation.uptimes(formed, 10)
+    assert {N1: NodeUptime(up_ms=3, newcomer=True)} == tracker.uptimes(formed, 10)
 
 
 @pytest.mark.parametrize("up", [True, False])
@@ -104,4 +104,4 @@ def test_uncommitted_admission_counts_as_newly_up(*, up: bool) -> None:
     follower.after(500, up=up)
     expected = cluster(replace(follower.node, up=True, incarnation=4))
 
-    assert {N1: NodeUptime(up_ms=0, losses=1)} == follower.probation.uptimes(expected, follower.now_ms)
+    assert {N1: NodeUptime(up_ms=0, losses=1)} == follower.tracker.uptimes(expected, follower.now_ms)

@@ -67,11 +67,11 @@ def test_failover_time_from_a_fast_clock_counts_for_at_most_one_period(
 def test_failover_delay_grows_and_is_long_beyond_the_threshold(
     threshold: int, used: int, said: str, due_ms: int | None
 ) -> None:
-    ruling = failover_allowance(group("SQL", 1, failover_threshold=threshold, failovers=(NOW_MS,) * used), NOW_MS)
+    allowance = failover_allowance(group("SQL", 1, failover_threshold=threshold, failovers=(NOW_MS,) * used), NOW_MS)
 
-    assert f"{said} failovers used in the last 6 h" == ruling.because
-    assert (due_ms is None, used >= threshold) == (ruling.due_ms is None, ruling.threshold_reached)
-    assert due_ms is None or NOW_MS + due_ms == ruling.due_ms
+    assert f"{said} failovers used in the last 6 h" == allowance.because
+    assert (due_ms is None, used >= threshold) == (allowance.due_ms is None, allowance.threshold_reached)
+    assert due_ms is None or NOW_MS + due_ms == allowance.due_ms
 
 
 def test_failover_delay_is_measured_from_the_last_failover() -> None:
@@ -99,7 +99,7 @@ def test_next_window_opening_is_within_the_next_day(offset_min: int, start_h: in
     assert not failback_window_open(sql, local_hour(config, at_ms - 1))
 
 
-def home(config: Config) -> str | None:
+def failback_target(config: Config) -> str | None:
     """Return the name of the node that the group would fail back to."""
     found = failback(
         config,
@@ -112,7 +112,7 @@ def home(config: Config) -> str | None:
 
 
 def test_group_fails_back_when_all_conditions_are_met() -> None:
-    assert home(cluster(group("SQL", 2, 1, 2, auto_failback=True, homecoming=True))) == "NODE1"
+    assert failback_target(cluster(group("SQL", 2, 1, 2, auto_failback=True, homecoming=True))) == "NODE1"
 
 
 @pytest.mark.parametrize(
@@ -132,15 +132,18 @@ def test_group_fails_back_when_all_conditions_are_met() -> None:
 def test_no_failback_if_one_condition_is_missing(fields: dict[str, object]) -> None:
     sql = {"preferred_owners": (N1, N2), "auto_failback": True, "homecoming": True, **fields}
 
-    assert home(cluster(group("SQL", 2, **sql))) is None
+    assert failback_target(cluster(group("SQL", 2, **sql))) is None
 
 
 @pytest.mark.parametrize("fields", [{"up": False}, {"paused": True}, {"stopping": True}])
 def test_no_failback_to_a_node_that_is_down_paused_or_stopping(fields: dict[str, bool]) -> None:
-    assert home(cluster(node(1, **fields), node(2), group("SQL", 2, 1, auto_failback=True, homecoming=True))) is None
+    assert (
+        failback_target(cluster(node(1, **fields), node(2), group("SQL", 2, 1, auto_failback=True, homecoming=True)))
+        is None
+    )
 
 
 def test_no_failback_to_a_preferred_owner_that_is_not_a_possible_owner() -> None:
     sql = group("SQL", 2, 1, auto_failback=True, homecoming=True)
 
-    assert home(cluster(sql, resource("APP", "SQL", 2, 3))) is None
+    assert failback_target(cluster(sql, resource("APP", "SQL", 2, 3))) is None

@@ -34,9 +34,9 @@ def test_manual_move_works_in_maintenance_mode():
 
 
 def test_no_failover_or_failback_in_maintenance_mode():
-    wish = FailoverRequest(resource=CLUSTER.resource_named("APP").id, because="failed", at_ms=NOW_MS)
+    request = FailoverRequest(resource=CLUSTER.resource_named("APP").id, because="failed", at_ms=NOW_MS)
     for fields, instead in (
-        ({"failover": wish}, [DenyFailover]),
+        ({"failover": request}, [DenyFailover]),
         ({"owner": N2, "auto_failback": True, "homecoming": True}, []),
     ):
         groups = {**CLUSTER.groups, SQL: replace(CLUSTER.groups[SQL], **fields)}

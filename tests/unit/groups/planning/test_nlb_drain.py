@@ -47,8 +47,8 @@ def test_a_draining_host_stops_before_its_server_whatever_the_dependencies(farm_
 
 def farm(level: int) -> Config:
     """Return a cluster in which a parallel group with a host and a server is online on all three nodes."""
-    pattern = replace(group("FARM", None), group_type=PARALLEL_TYPE)
-    config = cluster(pattern, replace(resource("LB", "FARM"), type=TYPE_NAME, private=PRIVATE), resource("Web", "FARM"))
+    base = replace(group("FARM", None), group_type=PARALLEL_TYPE)
+    config = cluster(base, replace(resource("LB", "FARM"), type=TYPE_NAME, private=PRIVATE), resource("Web", "FARM"))
     config = with_instances(replace(config, level=level))[0]
     config = made(config, drain(config, config.nodes[N1]).update)
     config = made(config, resume(config, config.nodes[N1]))

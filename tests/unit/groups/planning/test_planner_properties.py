@@ -82,8 +82,8 @@ def groups(draw: st.DrawFn, number: int) -> Group:
         to = draw(st.none() | numbers)
         made = replace(made, move=Move(to=NodeId(to) if to else None, cause=draw(causes), because="it was decided"))
     elif not made.released and draw(st.booleans()):
-        wish = FailoverRequest(resource=ResourceId(f"R{number}"), because=f"R{number} failed", at_ms=NOW_MS)
-        made = replace(made, failover=wish)
+        request = FailoverRequest(resource=ResourceId(f"R{number}"), because=f"R{number} failed", at_ms=NOW_MS)
+        made = replace(made, failover=request)
     return made
 
 

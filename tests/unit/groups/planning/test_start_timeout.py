@@ -22,10 +22,10 @@ def waiting(**of_group: object) -> Config:
 
 def overdue(config: Config) -> bool:
     """Return whether the group is overdue after the timeout, and check that it is not overdue earlier."""
-    beginnings = StartTimeouts()
-    early = [beginnings.overdue(config, now_ms) for now_ms in range(0, START_TIMEOUT_MS, POLL_MS)]
+    timeouts = StartTimeouts()
+    early = [timeouts.overdue(config, now_ms) for now_ms in range(0, START_TIMEOUT_MS, POLL_MS)]
     assert not any(early)
-    return SQL in beginnings.overdue(config, START_TIMEOUT_MS + POLL_MS)
+    return SQL in timeouts.overdue(config, START_TIMEOUT_MS + POLL_MS)
 
 
 def test_unstarted_group_is_overdue_after_the_timeout() -> None:
@@ -55,11 +55,11 @@ def test_group_that_has_started_or_need_not_start_is_not_overdue(config: Config)
 
 
 def test_timeout_restarts_with_each_owner() -> None:
-    beginnings, config = StartTimeouts(), waiting()
-    beginnings.overdue(config, 0)
+    timeouts, config = StartTimeouts(), waiting()
+    timeouts.overdue(config, 0)
     moved = replace(config, groups={SQL: replace(config.groups[SQL], owner=N2, epoch=2)})
 
-    assert beginnings.overdue(moved, START_TIMEOUT_MS + POLL_MS) == ()
+    assert timeouts.overdue(moved, START_TIMEOUT_MS + POLL_MS) == ()
 
 
 def test_overdue_group_moves_to_the_next_healthy_node_as_a_failover() -> None:

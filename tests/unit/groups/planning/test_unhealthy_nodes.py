@@ -37,10 +37,10 @@ def test_released_group_goes_to_the_next_healthy_node() -> None:
 
 
 def test_move_to_an_unhealthy_node_is_redirected() -> None:
-    wish = Move(to=N2, cause=MoveCause.ADMIN, because="an administrator moved it")
+    request = Move(to=N2, cause=MoveCause.ADMIN, because="an administrator moved it")
 
-    assert targets(planned(released(move=wish))) == [N2]
-    assert targets(planned(released(move=wish), N2)) == [N3]
+    assert targets(planned(released(move=request))) == [N2]
+    assert targets(planned(released(move=request), N2)) == [N3]
 
 
 def test_group_is_blocked_while_no_node_is_healthy() -> None:
@@ -51,8 +51,8 @@ def test_group_is_blocked_while_no_node_is_healthy() -> None:
 
 
 def test_failback_waits_until_the_preferred_node_is_healthy() -> None:
-    home = group("SQL", 1, 2, 1, auto_failback=True, homecoming=True)
-    config = cluster(node(1), node(2), home, resource("APP", "SQL"))
+    failback_target = group("SQL", 1, 2, 1, auto_failback=True, homecoming=True)
+    config = cluster(node(1), node(2), failback_target, resource("APP", "SQL"))
 
     assert targets(planned(config)) == [N2]
     assert targets(planned(config, N2)) == []

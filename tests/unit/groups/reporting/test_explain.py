@@ -124,10 +124,10 @@ def test_halted_group_shows_its_retry_time() -> None:
 
 
 def test_pending_failover_request_is_shown() -> None:
-    wish = FailoverRequest(resource=APP, because="APP failed", at_ms=NOW_MS)
+    request = FailoverRequest(resource=APP, because="APP failed", at_ms=NOW_MS)
 
-    assert "A failover was requested: APP failed." in explained(cluster(group("SQL", 1, failover=wish))).policies
-    waits = group("SQL", 1, failover=wish, failovers=(NOW_MS - 600, NOW_MS - 500))
+    assert "A failover was requested: APP failed." in explained(cluster(group("SQL", 1, failover=request))).policies
+    waits = group("SQL", 1, failover=request, failovers=(NOW_MS - 600, NOW_MS - 500))
     assert "A failover was requested: APP failed; it is delayed for 2 s." in explained(cluster(waits)).policies
 
 

@@ -32,10 +32,10 @@ SECRET = b"s" * 32
 class Host:
     """A fake host process that records its requests."""
 
-    def __init__(self, folder: Path, resource: ResourceId) -> None:
-        self.heard: list[dict[str, Any]] = []
+    def __init__(self, directory: Path, resource: ResourceId) -> None:
+        self.received: list[dict[str, Any]] = []
         self.refuses = ""
-        self._listening = control_socket.listen(folder, control_socket.socket_name(resource))
+        self._listening = control_socket.listen(directory, control_socket.socket_name(resource))
         self._listening.setblocking(True)
         self._connections: list[socket.socket] = []
         self._threads: list[threading.Thread] = []
@@ -56,10 +56,10 @@ class Host:
         # The connection may be closed in the middle of a reply.
         with contextlib.suppress(OSError), connection, connection.makefile("rwb") as lines:
             for line in lines:
-                said = json.loads(line)
-                if said.get("ask") not in ("notes", "outbox"):
-                    self.heard.append(said)
-                answer = {"refused": self.refuses} if self.refuses else {"heard": len(self.heard)}
+                request = json.loads(line)
+                if request.get("ask") not in ("notes", "outbox"):
+                    self.received.append(request)
+                answer = {"refused": self.refuses} if self.refuses else {"heard": len(self.received)}
                 lines.write(json.dumps(answer).encode() + b"\n")
                 lines.flush()
 
@@ -158,17 +158,19 @@ def test_facts_are_pushed_at_once_and_after_each_change(
 ) -> None:
     """A node failure is pushed exactly once, and a new process gets the facts again."""
     host = Host(tmp_path, here(access))
-    wait_until(lambda: host.heard, "the host has been told nothing")
-    assert 64 == len(host.heard[0]["key"])
-    told = len(host.heard)
+    wait_until(lambda: host.received, "the host has been told nothing")
+    assert 64 == len(host.received[0]["key"])
+    count = len(host.received)
     access.kill("NODE3")
-    wait_until(lambda: host.heard[-1]["up"] == ["NODE1", "NODE2"], "the death has not been told")
-    assert len(host.heard) == told + 1
+    wait_until(lambda: host.received[-1]["up"] == ["NODE1", "NODE2"], "the death has not been told")
+    assert len(host.received) == count + 1
 
     host.end()
     again = Host(tmp_path, here(access))
     access.kill("NODE2")
-    wait_until(lambda: again.heard and again.heard[-1]["up"] == ["NODE1"], "the next process has been told nothing")
+    wait_until(
+        lambda: again.received and again.received[-1]["up"] == ["NODE1"], "the next process has been told nothing"
+    )
     again.end()
 
 
@@ -188,23 +190,23 @@ def test_refused_facts_are_pushed_again_while_the_host_starts(
     report(ResourceState.ONLINE_PENDING)
     host = Host(tmp_path, resource)
     host.refuses = "the link is down"
-    wait_until(lambda: len(host.heard) >= 3, "it is told once only")
+    wait_until(lambda: len(host.received) >= 3, "it is told once only")
     host.refuses = ""
-    told = len(host.heard)
-    wait_until(lambda: len(host.heard) > told, "it is not told again")
+    count = len(host.received)
+    wait_until(lambda: len(host.received) > count, "it is not told again")
     host.end()
 
 
 def test_requests_are_forwarded_to_the_host(access: FakeAccess, balancers: NlbHostManager, tmp_path: Path) -> None:
     """Either the parallel group's resource or its instance may be named. Without a process the request fails."""
-    pattern = access.config().resource_named("NLB")
-    assert pattern is not None
+    base = access.config().resource_named("NLB")
+    assert base is not None
     with pytest.raises(ClusterError) as problem:
-        balancers.ask(pattern.id, {"ask": "status"})
+        balancers.ask(base.id, {"ask": "status"})
     assert "balancer-not-here" == problem.value.code
 
     host = Host(tmp_path, here(access))
-    assert "heard" in balancers.ask(pattern.id, {"ask": "status"})
+    assert "heard" in balancers.ask(base.id, {"ask": "status"})
     assert "heard" in balancers.ask(here(access), {"ask": "status"})
     host.end()
 

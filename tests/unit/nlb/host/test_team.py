@@ -27,26 +27,26 @@ TABLE = OwnershipTable(
 )
 
 
-class Mate:
+class FakeMember:
     """A fake team member, and the real client that polls it."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, directory: Path) -> None:
         self.now = 10_000
         self.news = 0
         self.selector = selectors.DefaultSelector()
         self._listening: socket.socket | None = None
         self._connection: socket.socket | None = None
-        self._folder = folder
+        self._directory = directory
         self.partner = TeamMember(
-            ResourceId("mate"), master=True, directory=folder, selector=self.selector, on_change=self._heard
+            ResourceId("mate"), master=True, directory=directory, selector=self.selector, on_change=self._changed
         )
 
-    def _heard(self) -> None:
+    def _changed(self) -> None:
         self.news += 1
 
     def begin(self) -> None:
         """Start listening."""
-        self._listening = control_socket.listen(self._folder, control_socket.socket_name(ResourceId("mate")))
+        self._listening = control_socket.listen(self._directory, control_socket.socket_name(ResourceId("mate")))
 
     def turn(self, answer: bytes | None) -> None:
         """Advance by one poll interval, and send this reply, if any."""
@@ -69,7 +69,7 @@ class Mate:
         self.selector.close()
 
 
-def said(able: bool, table: OwnershipTable | None = None) -> bytes:
+def reply(able: bool, table: OwnershipTable | None = None) -> bytes:
     answer: dict[str, Any] = {"able": able, "table": write_table(table)}
     return json.dumps(answer).encode() + b"\n"
 
@@ -83,31 +83,31 @@ def test_table_round_trips_through_json() -> None:
 
 def test_member_is_ready_only_while_it_reports_ready(tmp_path: Path) -> None:
     """It is not ready before it listens or after it stops answering. Only changed replies trigger the callback."""
-    mate = Mate(tmp_path)
-    mate.turn(None)
-    assert not mate.partner.is_ready(mate.now)
-    mate.begin()
-    mate.turn(said(True, TABLE))
-    mate.turn(said(True, TABLE))
-    assert mate.partner.is_ready(mate.now)
-    assert TABLE == mate.partner.table(mate.now)
-    assert 1 == mate.news
-    mate.turn(said(False))
-    assert not mate.partner.is_ready(mate.now)
-    mate.turn(said(True))
-    assert mate.partner.is_ready(mate.now)
+    member = FakeMember(tmp_path)
+    member.turn(None)
+    assert not member.partner.is_ready(member.now)
+    member.begin()
+    member.turn(reply(True, TABLE))
+    member.turn(reply(True, TABLE))
+    assert member.partner.is_ready(member.now)
+    assert TABLE == member.partner.table(member.now)
+    assert 1 == member.news
+    member.turn(reply(False))
+    assert not member.partner.is_ready(member.now)
+    member.turn(reply(True))
+    assert member.partner.is_ready(member.now)
     for _ in range(SILENCE_MS // POLL_INTERVAL_MS + 1):
-        mate.turn(None)
-    assert not mate.partner.is_ready(mate.now)
-    assert None is mate.partner.table(mate.now)
-    mate.end()
+        member.turn(None)
+    assert not member.partner.is_ready(member.now)
+    assert None is member.partner.table(member.now)
+    member.end()
 
 
 def test_malformed_reply_is_ignored(tmp_path: Path) -> None:
-    mate = Mate(tmp_path)
-    mate.begin()
-    mate.turn(b"nonsense\n[1]\n")
-    assert not mate.partner.is_ready(mate.now)
-    mate.turn(said(True))
-    assert mate.partner.is_ready(mate.now)
-    mate.end()
+    member = FakeMember(tmp_path)
+    member.begin()
+    member.turn(b"nonsense\n[1]\n")
+    assert not member.partner.is_ready(member.now)
+    member.turn(reply(True))
+    assert member.partner.is_ready(member.now)
+    member.end()

@@ -124,18 +124,18 @@ def test_exactly_one_live_host_takes_any_frame(seed: int, weights: dict[HostId, 
     frames = Frames(chance)
     for _ in range(40):
         frame = frames.next()
-        said = {host: decide(table, Flows(), frame, 0) for host, table in hosts.tables.items() if host in weights}
-        reasons = {each.reason for each in said.values()}
-        takers = [host for host, each in said.items() if each.verdict is FrameVerdict.ACCEPT]
+        decisions = {host: decide(table, Flows(), frame, 0) for host, table in hosts.tables.items() if host in weights}
+        reasons = {each.reason for each in decisions.values()}
+        takers = [host for host, each in decisions.items() if each.verdict is FrameVerdict.ACCEPT]
         if reasons & EVERYWHERE:
             assert len(reasons) == 1 and len(takers) == len(weights)
-        elif any(each.verdict is FrameVerdict.PASS for each in said.values()):
+        elif any(each.verdict is FrameVerdict.PASS for each in decisions.values()):
             assert len(reasons) == 1
         elif reasons & NOBODY:
             assert len(reasons) == 1 and not takers
         else:
             assert len(takers) == 1, frame.hex()
-        placed = {(each.rule, each.bucket, each.owner) for each in said.values()}
+        placed = {(each.rule, each.bucket, each.owner) for each in decisions.values()}
         assert len(placed) == 1
 
 

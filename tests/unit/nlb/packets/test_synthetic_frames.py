@@ -12,10 +12,10 @@ MAC = bytes.fromhex("02bfc000020a")
 
 
 def test_tcp_frame_has_addresses_ports_and_flags() -> None:
-    question = parse_query("TCP", "198.51.100.7:40001", "192.0.2.10:80", "SYN")
+    query = parse_query("TCP", "198.51.100.7:40001", "192.0.2.10:80", "SYN")
 
-    assert isinstance(question, PacketQuery)
-    frame = question.frame(MAC)
+    assert isinstance(query, PacketQuery)
+    frame = query.frame(MAC)
     assert (MAC, b"\x08\x00", 6) == (frame[:6], frame[12:14], frame[23])
     assert (ip_address("198.51.100.7").packed, ip_address("192.0.2.10").packed) == (frame[26:30], frame[30:34])
     assert (40001, 80, 2) == (int.from_bytes(frame[34:36], "big"), int.from_bytes(frame[36:38], "big"), frame[47])
@@ -24,10 +24,10 @@ def test_tcp_frame_has_addresses_ports_and_flags() -> None:
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_header_length_matches_for_every_protocol_and_family(protocol: str) -> None:
     for client, server in (("198.51.100.7:1", "192.0.2.10:2"), ("[2001:db8::7]:1", "[2001:db8::10]:2")):
-        question = parse_query(protocol, client, server, "")
-        assert isinstance(question, PacketQuery)
-        frame = question.frame(MAC)
-        if question.server.version == 4:
+        query = parse_query(protocol, client, server, "")
+        assert isinstance(query, PacketQuery)
+        frame = query.frame(MAC)
+        if query.server.version == 4:
             assert len(frame) == 14 + int.from_bytes(frame[16:18], "big")
         else:
             assert len(frame) == 14 + 40 + int.from_bytes(frame[18:20], "big")

@@ -28,8 +28,8 @@ def farm() -> Wire:
     """Return three hosts that have just started and can send each other claims."""
     wire = Wire(*HOSTS)
     for number in HOSTS:
-        wire.tell(number, HostsConfigured(hosts=frozenset(map(HostId, HOSTS))))
-        wire.tell(number, HostsOnline(hosts=frozenset(map(HostId, HOSTS))))
+        wire.send(number, HostsConfigured(hosts=frozenset(map(HostId, HOSTS))))
+        wire.send(number, HostsOnline(hosts=frozenset(map(HostId, HOSTS))))
     return wire
 
 
@@ -39,7 +39,7 @@ def serve(wire: Wire, for_ms: int, clients_reach: tuple[int, ...] = HOSTS) -> tu
         wire.run(50)
         for number in clients_reach:
             if number in wire.hosts and wire.hosts[number].needs_client_polling:
-                wire.tell(number, ClientTrafficSeen())
+                wire.send(number, ClientTrafficSeen())
         for bucket in range(60):
             takers = [
                 host for host, table in wire.tables.items() if table.active and table.slots[1].owners[bucket] == host
@@ -62,7 +62,7 @@ def test_one_side_serves_while_heartbeats_are_lost(name: str) -> None:
     lost, shares = LOSSES[name]
     wire = farm()
     assert (20, 20, 20) == serve(wire, 1_000)
-    wire.lost = lambda sender, receiver, said: lost(sender, receiver)
+    wire.lost = lambda sender, receiver, heartbeat: lost(sender, receiver)
 
     assert shares == serve(wire, 1_500)
     assert shares == serve(wire, 3_000)
@@ -85,7 +85,7 @@ def test_side_with_client_traffic_serves() -> None:
     """It beats a larger side, even if the clients appear there only later."""
     wire = farm()
     serve(wire, 1_000)
-    wire.lost = lambda sender, receiver, said: 3 in (sender, receiver)
+    wire.lost = lambda sender, receiver, heartbeat: 3 in (sender, receiver)
     assert (30, 30, 0) == serve(wire, 4_000, clients_reach=())
     assert (0, 0, 60) == serve(wire, 3_000, clients_reach=(3,))
 
@@ -94,7 +94,7 @@ def test_a_host_whose_server_is_down_gives_way_to_a_standby() -> None:
     wire = farm()
     wire.lost = lambda *_: True
     serve(wire, 2_000)
-    wire.tell(1, ResourcesOnline(names=frozenset()))
+    wire.send(1, ResourcesOnline(names=frozenset()))
     assert (0, 60, 0) == serve(wire, 4_000)
 
 
@@ -102,8 +102,8 @@ def test_dead_or_disconnected_host_is_replaced_within_the_detection_time() -> No
     """Host 3 has lost its link and grants the claim. Host 2 is dead and unreachable."""
     wire = farm()
     serve(wire, 1_000)
-    wire.lost = lambda sender, receiver, said: sender == 3
-    wire.tell(3, LinkChanged(up=False))
+    wire.lost = lambda sender, receiver, heartbeat: sender == 3
+    wire.send(3, LinkChanged(up=False))
     assert (30, 30, 0) == serve(wire, 550)
     wire.remove(2)
     assert (60, 0, 0) == serve(wire, 550)

@@ -172,24 +172,24 @@ def test_authenticated_heartbeat_with_impossible_values_is_refused(wrong: Member
 
 @given(name=st.text(st.characters(codec="ascii", categories=("L", "N", "P")), max_size=64))
 def test_host_name_round_trips(name: str) -> None:
-    said = HostName(host=HostId(2), cluster=CLUSTER, dip=IPv4Address("192.0.2.2"), name=name, boot=5, seq=6)
+    message = HostName(host=HostId(2), cluster=CLUSTER, dip=IPv4Address("192.0.2.2"), name=name, boot=5, seq=6)
 
-    assert said == decode_extended(encode_name(said, KEY), KEY, CLUSTER)
+    assert message == decode_extended(encode_name(message, KEY), KEY, CLUSTER)
 
 
 @pytest.mark.parametrize("buckets", [60, BUCKETS_LARGE, 4_096])
 def test_maps_round_trip_in_several_frames(buckets: int) -> None:
     owners = next_map(empty_map(buckets), {HostId(1): 50, HostId(2): 20})
     bits = {slot: own_bits(owners, HostId(1 + slot % 2)) for slot in range(SLOTS)}
-    said = MapPart(host=HostId(2), cluster=CLUSTER, dip=IPv4Address(0), boot=5, seq=6, buckets=buckets, bits=bits)
-    heard: dict[int, int] = {}
-    for payload in encode_maps(said, KEY):
+    message = MapPart(host=HostId(2), cluster=CLUSTER, dip=IPv4Address(0), boot=5, seq=6, buckets=buckets, bits=bits)
+    received: dict[int, int] = {}
+    for payload in encode_maps(message, KEY):
         assert len(payload) <= 1_500
         part = decode_extended(payload, KEY, CLUSTER)
         assert isinstance(part, MapPart)
-        heard |= part.bits
+        received |= part.bits
 
-    assert heard == bits
+    assert received == bits
 
 
 @given(at=st.integers(0, 2_000), bit=st.integers(0, 7), which=st.booleans())
@@ -290,16 +290,16 @@ def test_the_analyser_reads_extended_heartbeats(tmp_path: Path) -> None:
 
 
 @given(HEARTBEATS)
-def test_compact_format_carries_all_that_receivers_use(said: MembershipHeartbeat) -> None:
+def test_compact_format_carries_all_that_receivers_use(message: MembershipHeartbeat) -> None:
     """It fits the smallest MTU, and is refused if it is modified or truncated."""
     used = {
-        name: slot_words(getattr(said, name)[: said.rules], getattr(said, name)[DEFAULT_SLOT])
+        name: slot_words(getattr(message, name)[: message.rules], getattr(message, name)[DEFAULT_SLOT])
         for name in ("codes", "current", "idle", "weights")
     }
-    payload = encode_compact(said, KEY)
+    payload = encode_compact(message, KEY)
 
     assert len(payload) <= 793
-    assert replace(said, new=slot_words((), 0), ready=slot_words((), 0), **used) == decode_any(payload, KEY, CLUSTER)
+    assert replace(message, new=slot_words((), 0), ready=slot_words((), 0), **used) == decode_any(payload, KEY, CLUSTER)
     assert FrameRefusal.FORGED is decode_any(payload[:30] + bytes([payload[30] ^ 1]) + payload[31:], KEY, CLUSTER)
     assert FrameRefusal.LENGTH is decode_any(payload[:-1], KEY, CLUSTER)
 

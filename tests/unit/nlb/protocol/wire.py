@@ -61,9 +61,9 @@ class Wire:
             cluster=cluster or self.cluster, host=host, host_code=code or number, boot=self.now_ms, quorum=True
         )
         self.hosts[key or number] = machine
-        self.tell(key or number, ResourcesOnline(names=frozenset({"web"})))
+        self.send(key or number, ResourcesOnline(names=frozenset({"web"})))
 
-    def tell(self, number: int, event: NlbEvent) -> None:
+    def send(self, number: int, event: NlbEvent) -> None:
         """Send an event to one host, and deliver everything that follows from it."""
         self.perform(number, self.hosts[number].handle(event, self.now_ms))
         self._deliver()
@@ -114,7 +114,7 @@ class Wire:
             if next_ms is None or next_ms > end_ms:
                 break
             self.now_ms = max(self.now_ms, next_ms)
-            self.tell(number, NlbTick())
+            self.send(number, NlbTick())
         self.now_ms = end_ms
 
     def remove(self, number: int) -> None:
@@ -156,7 +156,7 @@ class Wire:
         """Return the state of the second rule on a host."""
         return self.tables[number].slots[1].passing.value
 
-    def said(self, event_id: int) -> list[str]:
+    def messages(self, event_id: int) -> list[str]:
         """Return the messages with this event number."""
         return [note.message for _, note in self.notes if note.event_id == event_id]
 
