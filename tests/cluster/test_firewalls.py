@@ -146,7 +146,7 @@ def test_one_side_offline_takes_the_other_along(pair: Pair) -> None:
     before = pair.passed(pair.lab[2])
     assert pair.answers() == {"answered": 100}
     assert pair.passed(pair.lab[2]) == before
-    assert "it takes nothing" in pair.farm.nlb_output("diagnose", "OUT", on=pair.lab[2])
+    assert "takes no traffic until all are" in pair.farm.nlb_output("diagnose", "OUT", on=pair.lab[2])
     pair.cluster.command("res", instance, "/online", "/wait:30")
     eventually(
         lambda: pair.answers() == {"answered": 100} and pair.passed(pair.lab[2]) > before, "both walls share again"
