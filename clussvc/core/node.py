@@ -1,49 +1,40 @@
-"""NodeCore: the roof of the ground floor. What happened goes in, what should happen comes out.
+"""NodeCore: all decisions of one node, as a state machine that turns events into actions.
 
-``handle(event, now_ms, wall_ms) -> actions`` is the whole interface. The core knows no clock, thread, socket or file;
-the assembly performs its actions in order and brings the results back as events. The same core runs in the service and
-in the simulator.
+``handle(event, now_ms, wall_ms) -> actions`` drives it. The core has no clock, thread, socket or file. The service
+performs the actions in order and feeds the results back as events, and the simulator runs the same code.
 
-The phases of a node stand in :mod:`clussvc.membership.admission`. Invariants:
+This module dispatches events, starts and ends incarnations, and fixes the order in which the parts run:
 
-* resources are started only in MEMBER, only under an assignment to this node read from the log, and only while the
-  lease runs; the lease is checked before every event, on the time of that moment;
-* a NodeUp counts only if the lease has run without a gap since this node asked for it: between the question and the
-  answer nobody can then have declared the node down, so what it reads in the log afterwards is not outdated by a death
-  that it has not read yet;
-* the node asks only when every monitor has confirmed that nothing of an earlier incarnation is left.
+================  ======================================================================
+``context``       shared state and the queue of actions
+``quorum``        the quorum lease, the quorum disk and the witness
+``peers``         peer addresses, networks and interface reports
+``resources``     resource monitors, their reports and the owned groups
+``health``        node health and link diagnosis
+``heartbeats``    the heartbeat payload and changes of the timing profile
+``coordination``  the log leader's regroup, placement and fencing
+``commands``      checks of administrators' commands against live state
+``shutdown``      the graceful stop
+================  ======================================================================
+
+The phases of a node are defined in :mod:`clussvc.membership.admission`. Invariants:
+
+* Resources are started only in MEMBER, under an assignment read from the log, and while the lease is valid. The lease
+  is checked against the current time before every event.
+* A NodeUp counts only if the lease has had no gap since this node requested it. The node then cannot have been declared
+  down in between, so what it reads from the log afterwards is not superseded by a NodeDown that it has yet to read.
+* The node requests admission only after every monitor has confirmed that nothing from an earlier incarnation is left.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import replace
 from typing import assert_never
 
-from clussvc.core.actions import (
-    Action,
-    AddLogMember,
-    FenceNode,
-    FenceSelf,
-    ForgetLeader,
-    LogRecord,
-    PeerAddress,
-    PingNetworks,
-    PrepareLastWill,
-    Propose,
-    ReleaseQuorumDisk,
-    RemoveLogMember,
-    Reply,
-    SeekQuorumDisk,
-    SendQuorumChange,
-    SetPeers,
-    StopService,
-    SwitchLog,
-    UseQuorum,
-    UseTiming,
-    UseWitnessDecision,
-    WatchWitness,
-)
+from clussvc.core.actions import Action, FenceSelf, PeerAddress, PrepareLastWill, Propose, Reply, SwitchLog, UseTiming
+from clussvc.core.commands import CommandChecks
+from clussvc.core.context import NodeContext
+from clussvc.core.coordination import CoordinatorRole
 from clussvc.core.events import (
     CommandArrived,
     Committed,
@@ -66,117 +57,44 @@ from clussvc.core.events import (
     Tick,
     WitnessChecked,
 )
-from clussvc.global_update.format_versions import allowed_at_level, author_at_level
-from clussvc.global_update.notice_queue import NoticeQueue
-from clussvc.global_update.proposals import Decided, Dropped, ProposalResult, ProposalTracker
-from clussvc.global_update.updates import (
-    Batch,
-    ConfirmNodeDown,
-    CreateCluster,
-    FencingFailed,
-    MoveGroup,
-    NodeDown,
-    NodeFenced,
-    ReportInterfaces,
-    ReportNodeFault,
-    RequestFailover,
-    SaveCheckpoint,
-    SetClusterProperties,
-    SetLevel,
-    SetQuorum,
-    SetResourceProperties,
-    StopNode,
-    Update,
-)
-from clussvc.groups.owner.failure_queue import FailureQueue
-from clussvc.groups.owner.owned_groups import OwnedGroups
+from clussvc.core.health import HealthSupervisor
+from clussvc.core.heartbeats import HeartbeatControl
+from clussvc.core.peers import PeerNetwork
+from clussvc.core.quorum import QuorumState
+from clussvc.core.resources import STATE_REPORT, LocalResources
+from clussvc.core.shutdown import StopSequence
+from clussvc.global_update.format_versions import author_at_level
+from clussvc.global_update.proposals import Decided, Dropped, ProposalResult
+from clussvc.global_update.updates import CreateCluster
 from clussvc.groups.owner.restart_state import LEASE_LEFT_MS, RestartState, why_unsupported
-from clussvc.groups.planning.coordinator import Coordination, coordinate
-from clussvc.groups.planning.failback_delay import UptimeTracker
-from clussvc.groups.planning.maintenance_timers import MaintenanceTimers
-from clussvc.groups.planning.replanning import ReplanTrigger
-from clussvc.groups.planning.start_timeout import StartTimeouts
-from clussvc.membership.admission import Admission
-from clussvc.membership.failure_quorum import FailureQuorum
-from clussvc.membership.fencing import FenceCoordinator, declare_waiting_down
-from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.membership.heartbeat_sender import HeartbeatPayload, HeartbeatSender, short_lease_ms
-from clussvc.membership.interface_reports import InterfaceReporter
-from clussvc.membership.link_diagnosis import LinkDiagnosis, LogLag, NodeLabel, diagnose_self, unhealthy_nodes
+from clussvc.membership.heartbeat_sender import short_lease_ms
 from clussvc.membership.log_leader import LogLeader
-from clussvc.membership.node_health import HealthProbe, LogContact, NodeHealth, SurvivorQuorum
-from clussvc.membership.peer_addresses import Endpoint, PeerAddresses
-from clussvc.membership.rate_limit import RateLimiter
-from clussvc.membership.regroup import why_level_cannot_rise, why_log_cannot_switch
-from clussvc.membership.timing_trial import TimingTrial
+from clussvc.membership.node_health import HealthProbe
+from clussvc.membership.peer_addresses import Endpoint
 from clussvc.model import reports
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId
-from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.monitor_messages import (
-    BringOnline,
-    CommandRefused,
-    CrashCleanupFinished,
-    DeadmanFired,
-    EventReported,
-    EverythingTerminated,
-    MonitorDied,
-    MonitorStarted,
-    PropertyChanged,
-    ReloadFailed,
-    ReplicaStatusReported,
-    ResourceLogged,
-    ResourceReported,
-    SyncSetRequested,
-    WarningChanged,
-)
 from clussvc.model.quorum import Quorum
-from clussvc.model.records import Record
-from clussvc.model.reports import Report, Severity
-from clussvc.model.settings import PROFILES, Timing, disk_timing
-from clussvc.model.states import HealthFault, NodePhase
+from clussvc.model.reports import Severity
+from clussvc.model.settings import Timing
+from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView, PeerView
-from clussvc.model.witness import Witness
-from clussvc.quorum.device_access import QuorumAccess
 from clussvc.quorum.disk.messages import DiskChecked, DiskLeaseRenewed, DiskLost, DiskRewritten, YieldDisk
-from clussvc.quorum.disk_ownership import DiskOwnership
-from clussvc.quorum.lease import QuorumLease
-from clussvc.quorum.majority import votes_needed
-from clussvc.quorum.virtual_voter import is_virtual_voter, voter_sets
-from clussvc.quorum.witness import WitnessAnswered, WitnessClient
-from clussvc.resources.checkpoints import is_checkpoint
+from clussvc.quorum.switch import why_log_cannot_switch
+from clussvc.quorum.witness import WitnessAnswered
 from clussvc.resources.monitor_pool import DEFAULT_MONITOR
-from clussvc.resources.monitor_session import MonitorSession, log_record_of
-from clussvc.resources.property_changes import PropertyChanges
-from clussvc.resources.replicas.sync_set_proposals import SyncSetProposals
-
-MEMBER_CHANGE_PAUSE_MS = 500
-"""Pause between attempts to let a node take part in the log; right after its start it may not be connected yet."""
-
-VIRTUAL_VOTER_PAUSE_MS = 50
-"""The same for a member without a machine, which is always there."""
-
-TERMINATE_TIMEOUT_MS = 10_000
-"""How long terminating what is left may take while the service stops."""
-
-QUORUM_CHANGE_PAUSE_MS = 500
-"""A node that takes part in a log which was left is told so no more often."""
-
-MEMBER_LIST_PAUSE_MS = 5_000
-"""The same for one that the log does not reach."""
-
-LEAVE_TIMEOUT_MS = 3_000
-"""How long a stopping node waits for the others to take note; without that they find out by its silence."""
 
 
 class NodeCore:
-    """All decisions of one node.
+    """The decisions of one node.
 
-    ``boot`` grows with every start of the process on this machine. ``quorum`` is that of the log that this node takes
-    part in; None: a majority. ``found`` is the first update of a new cluster, proposed as long as the log is empty; its
-    request id becomes the identifier of the cluster. ``leftovers`` names the monitors of an earlier life of the service
-    that may have left something running; ``abilities`` is what was seen of the node's disk before this. ``home`` is
-    where this node listens by its node file, for the log to say the same.
+    * ``boot`` increases with every start of the service on this machine.
+    * ``quorum`` is the quorum whose replicated log this node uses. None means a majority.
+    * ``found`` is the first update of a new cluster, proposed while the log is empty. Its request id becomes the
+      cluster id.
+    * ``leftovers`` names the monitors of a previous service process that may have left resources running.
+    * ``probe`` is the initial result of probing the node's disk.
+    * ``endpoint`` is this node's endpoint from its configuration file, which the core records in the log.
     """
 
     def __init__(
@@ -195,105 +113,71 @@ class NodeCore:
         probe: HealthProbe | None = None,
         endpoint: Endpoint | None = None,
     ) -> None:
-        self._found = found
-        self._node, self._boot = node, boot
-        self._now_ms, self._wall_ms = now_ms, 0
-        self._out: list[Action] = []
-        self._pauses = RateLimiter()
-
-        self._timing, self._quorum = timing, quorum or Quorum()
-        self._config, self._index = config, index
-        self._voters = config.voters if config else frozenset()
-        self._table = HeartbeatTable(node=node, timing=timing)
-        self._mandate = QuorumLease(
-            node, self._quorum, suspect_ms=self._suspect_ms, drift_ppm=timing.drift_ppm, now_ms=now_ms
+        context = self._context = NodeContext(
+            node=node, boot=boot, timing=timing, index=index, config=config, leftovers=bool(leftovers), now_ms=now_ms
         )
-        self._contest: tuple[bool, int] = (False, 1)
-        self._witness, self._access = WitnessClient(node, now_ms), QuorumAccess(node)
-        self._watched_witness: Witness | None = None
-        self._witness_trouble: str | None = None
-
-        self._peers, self._peers_said = dict(peers), False
-        self._table.set_peers(self._peers, now_ms)
-        self._internal = config.internal_positions if config else None
-        self._ping_targets: Mapping[int, tuple[str, ...]] = {}
-        self._network_healed = self._report_due = False
-        self._interfaces = InterfaceReporter(node)
-        self._whereabouts = PeerAddresses(node, endpoint)
-        self._fitness = NodeHealth(node, probe)
-        self._contact = LogContact(leader=None, leads=False, index=index)
-        self._probation, self._timing_trial, self._holds = UptimeTracker(), TimingTrial(), MaintenanceTimers()
-        if config is not None:
-            self._know_incarnations(config)
-            self._use_networks(config)
-
-        self._admission = Admission(leftovers=bool(leftovers), now_ms=now_ms)
-        self._vouching = HeartbeatSender(now_ms)
-        self._monitoring = MonitorSession(leftovers, now_ms)
-        self._failures = FailureQueue()
-        self._ownership = OwnedGroups(node, self._failures, self._monitoring.isolated)
-        self._mind_monitors()
-
-        self._leader = LogLeader()
-        self._replanning = ReplanTrigger()
-        self._troubles, self._lag, self._beginnings = LinkDiagnosis(), LogLag(), StartTimeouts()
-        self._fencing, self._proposals = FenceCoordinator(), ProposalTracker(node, boot)
-        self._properties, self._copies, self._notices = PropertyChanges(), SyncSetProposals(node), NoticeQueue(node)
+        self._quorum = QuorumState(context, quorum or Quorum())
+        self._network = PeerNetwork(context, peers, endpoint)
+        self._resources = LocalResources(context, leftovers)
+        self._health = HealthSupervisor(context, self._quorum, self._network, probe)
+        self._heartbeats = HeartbeatControl(context, self._quorum, self._health)
+        self._coordinator = CoordinatorRole(context, self._quorum, self._health, self._heartbeats, found)
+        self._checks = CommandChecks(context, self._health, self._heartbeats)
+        self._stop = StopSequence(context, self._quorum, self._resources)
 
     # --- the interface ----------------------------------------------------------------------------------------------
 
     def handle(self, event: Event, *, now_ms: int, wall_ms: int) -> tuple[Action, ...]:
-        """Take in one event at this moment and say what to do.
+        """Handle one event and return the actions to perform.
 
-        ``now_ms`` is the node's boot-time clock and must not go back; ``wall_ms`` is for people and histories only.
+        ``now_ms`` is the node's boot-time clock and must never decrease. ``wall_ms`` is only for display and histories.
         """
-        assert now_ms >= self._now_ms, (now_ms, self._now_ms)
-        paused_ms = now_ms - self._now_ms
-        self._now_ms, self._wall_ms = now_ms, wall_ms
-        if paused_ms > self._timing.release_budget_ms:
-            # This process was stopped meanwhile; the monitors' answer may be waiting behind this event. They have
-            # deadmen of their own, so nothing is lost by hearing them first.
-            self._admission.paused(now_ms + self._timing.release_budget_ms)
-        if self.phase is NodePhase.STOPPED:
+        context = self._context
+        assert now_ms >= context.now_ms, (now_ms, context.now_ms)
+        paused_ms = now_ms - context.now_ms
+        context.now_ms, context.wall_ms = now_ms, wall_ms
+        if paused_ms > context.timing.release_budget_ms:
+            # The process was paused, and the monitors' replies may be queued behind this event. They have their own
+            # deadman timers, so it is safe to handle those replies before self-fencing.
+            context.admission.paused(now_ms + context.timing.release_budget_ms)
+        if context.phase is NodePhase.STOPPED:
             return ()
         if isinstance(event, HeartbeatsReceived):
-            # They may have waited for this turn; what each brings is weighed at the moment at which it arrived.
-            self._hear(event)
+            self._receive_heartbeats(event)
         self._check_lease(now_ms)
         self._check_deadmen()
-        self._take(event)
-        self._settle_mandate()
-        self._mind_monitors()
-        self._mind_fitness()
+        self._dispatch(event)
+        if self._quorum.lease.try_settle(context.table, context.timing, now_ms, active=context.admission.active):
+            # Without the majority's leases the node may have no quorum left.
+            self._check_lease(now_ms)
+        self._resources.update_monitors()
+        if why := self._health.evaluate():
+            self._release(why)
         self._check_membership()
         self._advance()
-        out, self._out = self._out, []
-        return tuple(out)
+        actions, context.actions = context.actions, []
+        return tuple(actions)
 
     @property
     def deadline_ms(self) -> int:
-        """When the next Tick is due at the latest."""
-        earliest_ms = self._vouching.next_ms
-        if self.phase in (NodePhase.ASKING, NodePhase.MEMBER, NodePhase.STOPPING):
-            until_ms = self._quorum_until_ms()
-            if until_ms > self._now_ms:
-                # The tick must come when the lease is over, not on its last millisecond.
-                short_ms = until_ms - short_lease_ms(self._timing)
-                earliest_ms = min(earliest_ms, short_ms if short_ms > self._now_ms else until_ms + 1)
-        # A time that nobody looks at in this phase would be in the past for ever.
-        retry_ms = self._ownership.next_ms if self.phase is NodePhase.MEMBER else None
-        suspects_ms = None
-        if self._hold is not None and not self._hold.owns and not self._contest[0]:
-            suspects_ms = self._hold.suspects_at_ms(self._table)
-            suspects_ms = suspects_ms if suspects_ms > self._now_ms else None
+        """The latest time for the next Tick."""
+        context, phase, sender = self._context, self.phase, self._heartbeats.sender
+        earliest_ms = sender.next_ms
+        if phase in (NodePhase.ASKING, NodePhase.MEMBER, NodePhase.STOPPING):
+            until_ms = self._quorum.until_ms()
+            if until_ms > context.now_ms:
+                # The tick must come after the lease has expired, not in its last millisecond.
+                short_ms = until_ms - short_lease_ms(context.timing)
+                earliest_ms = min(earliest_ms, short_ms if short_ms > context.now_ms else until_ms + 1)
         times = (
-            self._admission.until_ms,
-            retry_ms,
-            suspects_ms,
-            self._admission.farewell_ms,
-            self._vouching.next_probe_ms,
-            self._witness.next_ms,
-            self._proposals.next_ms,
+            context.admission.until_ms,
+            # Ignore the retry deadline outside MEMBER: nothing would clear it, and the loop would spin.
+            self._resources.groups.next_ms if phase is NodePhase.MEMBER else None,
+            self._quorum.seek_at_ms,
+            self._stop.deadline_ms,
+            sender.next_probe_ms,
+            self._quorum.witness.next_ms,
+            context.proposals.next_ms,
         )
         for at_ms in times:
             if at_ms is not None and at_ms < earliest_ms:
@@ -302,1201 +186,388 @@ class NodeCore:
 
     @property
     def config(self) -> Config | None:
-        """The newest configuration read from the log."""
-        return self._config
+        """The newest configuration read from the replicated log."""
+        return self._context.config
 
     @property
     def index(self) -> int:
         """The log index of the configuration."""
-        return self._index
+        return self._context.index
 
     @property
     def holds_nothing(self) -> bool:
-        """Every monitor has confirmed that nothing is left of what ran on this node."""
-        return self._monitoring.clean and not self._monitoring.may_run
+        """Whether every monitor has confirmed that no resource is left on this node."""
+        return self._resources.holds_nothing
 
     @property
     def phase(self) -> NodePhase:
-        """What the node is to itself."""
-        return self._admission.phase
+        """This node's phase as it sees itself."""
+        return self._context.admission.phase
 
     def view(self, now_ms: int) -> LiveView:
-        """What this node knows besides the configuration."""
-        until_ms = self._quorum_until_ms(now_ms)
+        """Return this node's live state, which is not part of the configuration."""
+        context, quorum, config = self._context, self._quorum, self._context.config
+        until_ms = quorum.until_ms(now_ms)
         return LiveView(
-            node=self._node,
-            phase=self.phase,
-            incarnation=self._admission.incarnation,
+            node=context.node,
+            phase=context.phase,
+            incarnation=context.admission.incarnation,
             holds_quorum=until_ms > now_ms,
             quorum_lease_ms=max(0, until_ms - now_ms),
-            votes_held=self._votes_held(now_ms),
-            votes_needed=self._votes_needed,
-            coordinator=self._leader.node,
-            index=self._index,
+            votes_held=quorum.votes_held(now_ms),
+            votes_needed=quorum.votes_needed,
+            coordinator=context.leader.node,
+            index=context.index,
             peers={
                 peer: PeerView(
-                    silent_ms=self._table.silent_ms(peer, now_ms),
-                    lease_ms=max(0, self._lease_from_ms(peer) - now_ms),
-                    trouble=self._troubles.problems.get(peer, ""),
+                    silent_ms=context.table.silent_ms(peer, now_ms),
+                    lease_ms=max(0, quorum.lease_from_ms(peer) - now_ms),
+                    trouble=self._health.diagnosis.problems.get(peer, ""),
                 )
-                for peer in self._peers
+                for peer in self._network.peers
             },
-            resources=self._ownership.views(now_ms),
-            witness_trouble=self._witness_trouble,
-            disk_trouble=self._access.disk_trouble,
-            trials=self._probation.uptimes(self._config, now_ms) if self._config is not None else {},
-            note=self._situation,
+            resources=self._resources.groups.views(now_ms),
+            witness_trouble=quorum.witness_trouble,
+            disk_trouble=quorum.access.disk_trouble,
+            trials=self._coordinator.uptime.uptimes(config, now_ms) if config is not None else {},
+            note=self._describe_phase(),
         )
 
-    def _lease_from_ms(self, peer: NodeId) -> int:
-        by_majority = self._hold is None or self._mandate.by_majority
-        return self._table.lease_until_ms(peer) if by_majority else self._table.granted_by_ms(peer)
+    def _describe_phase(self) -> str:
+        """Describe why the node is in its phase and what it is waiting for."""
+        context, access = self._context, self._quorum.access
+        missing = "a majority" if self._quorum.disk is None else "the quorum disk or its owner"
+        missing = missing if context.config is not None else "the configuration of the cluster"
+        problems = self._health.diagnosis.summary() if context.phase is not NodePhase.MEMBER else ""
+        if context.phase is NodePhase.ASKING and access.disk_trouble:
+            problems = "; ".join(filter(None, (problems, access.disk_advice(context.name))))
+        return context.admission.describe(self._resources.monitors.unready(context.config), missing, problems)
 
-    # --- a restart in place (docs/decisions/restart-in-place.md) ----------------------------------------------------
+    # --- in-place restart (docs/decisions/restart-in-place.md) ------------------------------------------------------
 
     def restart_state(self, now_ms: int) -> RestartState | str:
-        """What a core needs to go on in place of this one, which is given no event any more; or why not now.
-        Asking again and again makes the leases as long as they get."""
-        config, resources, monitors = self._config, self._ownership.export_state(), self._monitoring.save()
-        if config is None or self.phase is not NodePhase.MEMBER or self._admission.stop_wanted:
+        """Return the state from which a new core can replace this one, or the reason why that is not possible now.
+
+        Once it has returned a state, this core must get no more events. Repeated calls extend the leases to their
+        maximum.
+        """
+        context, config, resources = self._context, self._context.config, self._resources
+        groups, monitors = resources.groups.export_state(), resources.monitors.save()
+        if config is None or context.phase is not NodePhase.MEMBER or context.admission.stop_wanted:
             return "it is no member, or is being stopped"
+        version = self._heartbeats.announced_version
         unsettled = why_log_cannot_switch(
-            config, self._table, node=self._node, announced_version=self._version_said, to_majority=False, now_ms=now_ms
+            config, context.table, node=context.node, announced_version=version, to_majority=False, now_ms=now_ms
         )
-        if why := why_unsupported(config) or unsettled or self._ails:
+        if why := why_unsupported(config) or unsettled or self._health.diagnosis.summary():
             return why
-        # What resources have said is proposed in the same turn, so nothing of it waits beside these.
-        if resources is None or not self._monitoring.clean or not self._proposals.idle or self._report_due:
+        # Whatever resources report is proposed while handling the same event, so these conditions cover it too.
+        if groups is None or not resources.monitors.clean or not context.proposals.idle or resources.report_due:
             return "something is under way there"
-        until_ms = min(self._quorum_until_ms(), *(each.fed_until_ms for each in monitors.states))
-        if not self._vouching.refresh_leases(self._timing, now_ms) or until_ms < now_ms + LEASE_LEFT_MS:
+        until_ms = min(self._quorum.until_ms(), *(each.fed_until_ms for each in monitors.states))
+        if not self._heartbeats.sender.refresh_leases(context.timing, now_ms) or until_ms < now_ms + LEASE_LEFT_MS:
             return "its lease is too short"
         return RestartState(
-            index=self._index,
-            incarnation=self._admission.incarnation,
-            questions=self._admission.request_count,
-            proposals=self._proposals.counter,
-            leases_until_ms={peer: self._table.lease_until_ms(peer) for peer in self._peers},
+            index=context.index,
+            incarnation=context.admission.incarnation,
+            questions=context.admission.request_count,
+            proposals=context.proposals.counter,
+            leases_until_ms={peer: context.table.lease_until_ms(peer) for peer in self._network.peers},
             monitors=monitors,
-            resources=resources,
+            resources=groups,
         )
 
-    def resume(self, estate: RestartState) -> None:
-        """Before the first event, in a core of the same boot."""
-        assert estate.index == self._index, (estate.index, self._index)
-        self._table.resume(estate.leases_until_ms)
-        self._monitoring.resume(estate.monitors)
-        self._admission.request_count, self._proposals.counter = estate.questions, estate.proposals
-        self._admission.cleaned()
-        self._enter_membership(estate.incarnation)
-        self._ownership.import_state(estate.resources)
+    def resume(self, state: RestartState) -> None:
+        """Continue from the state of the previous core of the same boot. Call this before the first event."""
+        context = self._context
+        assert state.index == context.index, (state.index, context.index)
+        context.table.resume(state.leases_until_ms)
+        self._resources.monitors.resume(state.monitors)
+        context.admission.request_count, context.proposals.counter = state.questions, state.proposals
+        context.admission.cleaned()
+        self._enter_membership(state.incarnation)
+        self._resources.groups.import_state(state.resources)
 
     # --- events -----------------------------------------------------------------------------------------------------
 
-    def _take(self, event: Event) -> None:
+    def _dispatch(self, event: Event) -> None:
         match event:
             case Tick() | HeartbeatsReceived():
                 pass
             case Committed():
                 self._committed(event)
-            case ConfigInstalled():
-                self._installed(event)
-            case QuorumChangeReceived():
+            case ConfigInstalled() | QuorumChangeReceived():
                 self._installed(event)
             case PeerOnOldLog():
-                self._peer_behind(event.node)
+                self._network.send_quorum_change(event.node, self._quorum.settings.generation)
             case FromLog():
-                if event.generation == self._quorum.generation:
-                    self._take(event.event)
+                if event.generation == self._quorum.settings.generation:
+                    self._dispatch(event.event)
             case LeadershipChanged():
-                self._leader.node, self._leader.here = event.leader, event.leads
-                self._leader.members = event.members
-                self._replanning.reset()
-            case ProposalFailed(fate=ProposalFailure.UNENCODABLE):
-                self._conclude(self._proposals.unencodable(event.request, event.detail, self._now_ms))
+                leader = self._context.leader
+                leader.node, leader.here, leader.members = event.leader, event.leads, event.members
+                self._coordinator.replan()
             case ProposalFailed():
-                certain = event.fate is ProposalFailure.NOT_APPLIED
-                self._conclude(
-                    self._proposals.failed(
-                        event.request, event.detail, certain=certain, node=self._name, now_ms=self._now_ms
-                    )
-                )
+                self._proposal_failed(event)
             case MonitorReported():
-                self._monitor_said(event)
+                if why := self._resources.handle_report(event):
+                    self._release(why)
             case ResourcesReported():
-                for report in event.reports:
-                    self._ownership.handle_report(report, self._now_ms)
-                self._report_due = True
+                self._resources.handle_resource_reports(event)
             case CommandArrived():
                 self._command_arrived(event)
             case FenceFinished():
-                self._fencing.record_result(event.ticket, off=event.off, detail=event.detail, now_ms=self._now_ms)
+                self._coordinator.fence_finished(event)
             case InterfacesChanged():
-                self._interfaces.update(dict(event.links), event.heard)
+                self._network.interfaces_changed(event)
             case HealthProbed():
-                self._fitness.probe = event.probe
+                self._health.own.probe = event.probe
             case PeerMoved():
-                self._whereabouts.moved(event.node, event.endpoint)
-                if self._config is not None:
-                    self._find_peers(self._config)
+                self._network.peer_moved(event)
             case WitnessAnswered():
-                decision = self._witness.record_answer(event, self._now_ms)
-                if decision is not None:
-                    self._out.append(UseWitnessDecision(decision=decision))
+                self._quorum.witness_answered(event)
             case WitnessChecked():
-                self._see_witness(event.trouble)
+                self._quorum.witness_checked(event.trouble)
             case StopRequested():
-                self._stop_requested()
+                if why := self._stop.request():
+                    self._release(why)
             case DiskLeaseRenewed() | DiskLost() | YieldDisk():
-                self._disk_says(event)
+                self._disk_ownership_changed(event)
             case DiskChecked() | DiskRewritten():
-                self._disk_checked(event)
+                self._quorum.disk_checked(event)
             case _:
                 assert_never(event)
 
+    def _receive_heartbeats(self, event: HeartbeatsReceived) -> None:
+        """Apply each heartbeat as of its arrival time, since it may have been queued."""
+        context, disk = self._context, self._quorum.disk
+        for received in event.heard:
+            assert received.received_ms <= context.now_ms, (received, context.now_ms)
+            self._check_lease(received.received_ms)
+            silent_ms = context.table.silent_ms(received.heartbeat.sender, received.received_ms)
+            if disk is not None:
+                disk.record_heartbeat(received)
+            alive = context.table.record(received) and received.heartbeat.phase is not NodePhase.STOPPED
+            if alive and silent_ms is not None and silent_ms > context.timing.lease_ms:
+                self._resources.network_healed = True
+
+    def _disk_ownership_changed(self, event: DiskLeaseRenewed | DiskLost | YieldDisk) -> None:
+        if self._quorum.disk is None:
+            return
+        if self._quorum.ownership_changed(event):
+            self._coordinator.replan()
+        # An owner that yields or has lost the disk has no quorum from this moment on.
+        self._check_lease(self._context.now_ms)
+
+    # --- the replicated log -----------------------------------------------------------------------------------------
+
     def _committed(self, event: Committed) -> None:
-        if event.index > self._index:
-            self._index = event.index
-            self._follow(event.config)
-        self._conclude(self._proposals.answered(event.proposal.request, event.refusal, self._now_ms))
+        context = self._context
+        if event.index > context.index:
+            context.index = event.index
+            self._apply_config(event.config)
+        self._conclude(context.proposals.answered(event.proposal.request, event.refusal, context.now_ms))
 
     def _installed(self, event: ConfigInstalled | QuorumChangeReceived) -> None:
-        if event.index <= self._index:
+        context, config, generation = self._context, event.config, self._quorum.settings.generation
+        if event.index <= context.index:
             return
-        news = isinstance(event, QuorumChangeReceived)
-        if news and event.config.quorum.generation <= self._quorum.generation:
-            self._meet_later_nodes(event.config)
+        if isinstance(event, QuorumChangeReceived) and config.quorum.generation <= generation:
+            # The leader may have joined after this node last read the log, so only its address is missing.
+            same_log = config.quorum.generation == generation
+            if same_log and context.phase is NodePhase.ASKING and context.leader.node is None:
+                self._network.update_peers(config)
             return
-        self._index = event.index
-        generation = self._quorum.generation
-        self._follow(event.config, beginning=event.initial_snapshot if isinstance(event, QuorumChangeReceived) else b"")
-        if generation != self._quorum.generation:
-            self._proposals.log_replaced_unread()
-        known = event.config.recent
-        for request in (
-            *self._proposals.commands,
-            self._failures.request,
-            *self._properties.requests,
-            *self._copies.requests,
-            *filter(None, [self._notices.request]),
-        ):
-            if request is not None and request in known:
-                self._conclude(self._proposals.answered(request, known[request], self._now_ms))
-        self._proposals.clear_own()
+        context.index = event.index
+        self._apply_config(config, event.initial_snapshot if isinstance(event, QuorumChangeReceived) else b"")
+        if generation != self._quorum.settings.generation:
+            context.proposals.log_replaced_unread()
+        for request in (*context.proposals.commands, *self._resources.open_requests):
+            if request in config.recent:
+                self._conclude(context.proposals.answered(request, config.recent[request], context.now_ms))
+        context.proposals.clear_own()
 
-    def _follow(self, config: Config, *, beginning: bytes = b"") -> None:
-        said = self._version_said
-        before = self._config
-        if config.quorum.generation > self._quorum.generation:
-            self._change_log(config, beginning)
-        self._config, self._voters = config, config.voters
-        if config.timing != self._timing:
-            if config.timing.faster_than(self._timing):
-                # Leases that were counted by the slower timing run on, and the deadmen by them. This node does not say
-                # that it acts by the faster one before they have ended.
-                bridge_ms = self._mandate.bridge_until_ms + self._timing.silence_ms() - self._timing.lease_ms
-                until_ms = max(self._now_ms + self._timing.silence_ms(), bridge_ms)
-                self._vouching.pin_version(said, until_ms)
-            elif config.timing.heartbeat_interval_ms > self._timing.heartbeat_interval_ms:
-                # Short leases still run, here and on nodes that read this later, and would end before a slow heartbeat.
-                self._vouching.pin_interval(self._timing.heartbeat_interval_ms, self._now_ms + config.timing.lease_ms)
-            self._timing_trial.timing_changed(self._timing, config.timing, self._now_ms)
-            self._timing = config.timing
-            self._table.set_timing(config.timing)
-            if self._hold is not None:
-                self._hold.suspect_ms = self._suspect_ms
-            self._out.append(UseTiming(timing=config.timing))
-        if config.quorum != self._quorum and config.quorum.generation == self._quorum.generation:
-            self._quorum = config.quorum
-            self._out.append(UseQuorum(quorum=config.quorum))
-        self._whereabouts.apply_config(before, config)
-        self._find_peers(config)
-        if before is None or before.nodes is not config.nodes or before.networks is not config.networks:
-            self._use_networks(config)
-        self._know_incarnations(config)
-        if self._admission.active:
-            self._ownership.update_config(config)
-            self._report_due = True
+    def _apply_config(self, config: Config, initial_snapshot: bytes = b"") -> None:
+        context = self._context
+        before, announced_version = context.config, self._heartbeats.announced_version
+        if config.quorum.generation > self._quorum.settings.generation:
+            self._switch_log(config, initial_snapshot)
+        context.config, context.voters = config, config.voters
+        if config.timing != context.timing:
+            self._heartbeats.timing_changes(context.timing, config.timing, announced_version)
+            context.timing = config.timing
+            context.table.set_timing(config.timing)
+            self._quorum.timing_changed()
+            context.actions.append(UseTiming(timing=config.timing))
+        self._quorum.apply_settings(config.quorum)
+        self._network.apply_config(before, config)
+        self._coordinator.apply_config(config)
+        if context.admission.active:
+            self._resources.apply_config(config)
 
-    def _find_peers(self, config: Config) -> None:
-        peers = {}
-        for node in config.nodes.values():
-            if node.id != self._node:
-                addresses, port = self._whereabouts.address_of(node)
-                peers[node.id] = PeerAddress(name=node.name, addresses=addresses, port=port)
-        if peers != self._peers:
-            self._peers, self._peers_said = peers, False
-            self._table.set_peers(peers, self._now_ms)
-
-    def _meet_later_nodes(self, config: Config) -> None:
-        """Whoever came to the cluster after this node may lead the log by now, of which this node has read nothing yet;
-        it can be reached only when its addresses are known."""
-        same_log = config.quorum.generation == self._quorum.generation
-        if same_log and self.phase is NodePhase.ASKING and self._leader.node is None:
-            self._find_peers(config)
-
-    def _change_log(self, config: Config, beginning: bytes) -> None:
-        """The quorum has another log: leave the present one, and act by the new quorum
-        (docs/decisions/change-of-quorum.md)."""
-        acts = self._admission.active
-        led, self._quorum = self._leader.here, config.quorum
-        self._mandate.change(
-            config.quorum,
-            self._table,
-            active=acts,
-            former=self._timing,
-            suspect_ms=disk_timing(PROFILES[config.timing.profile], config.quorum.hold_ms).suspect_ms,
-            now_ms=self._now_ms,
-            first=led,
+    def _switch_log(self, config: Config, initial_snapshot: bytes) -> None:
+        """Leave the current log for that of the new quorum (docs/decisions/change-of-quorum.md)."""
+        context = self._context
+        self._quorum.switch(config)
+        # An admission request made under the old quorum must not be granted under the new one.
+        context.admission.cancel_request()
+        context.leader = LogLeader()
+        self._coordinator.replan()
+        context.actions.append(
+            SwitchLog(quorum=config.quorum, index=context.index, config=config, initial_snapshot=initial_snapshot)
         )
-        # What was asked under the former quorum must not be answered under this one.
-        self._admission.cancel_request()
-        self._leader = LogLeader()
-        self._replanning.reset()
-        self._contest = (False, 1)
-        self._access.disk_trouble = None
-        self._out.append(SwitchLog(quorum=config.quorum, index=self._index, config=config, initial_snapshot=beginning))
-        self._proposals.log_replaced(self._now_ms)
-        self._report_due = True
+        context.proposals.log_replaced(context.now_ms)
+        self._resources.report_due = True
 
-    def _peer_behind(self, node: NodeId) -> None:
-        """A node has been down, or cut off, while the quorum has changed."""
-        config = self._config
-        if config is None or config.quorum.generation != self._quorum.generation or node not in config.nodes:
+    def _proposal_failed(self, event: ProposalFailed) -> None:
+        context, proposals = self._context, self._context.proposals
+        if event.fate is ProposalFailure.UNENCODABLE:
+            self._conclude(proposals.unencodable(event.request, event.detail, context.now_ms))
             return
-        if self._pauses.allow(("news", node), self._now_ms, pause_ms=QUORUM_CHANGE_PAUSE_MS):
-            self._out.append(SendQuorumChange(node=node, index=self._index, config=config))
+        certain = event.fate is ProposalFailure.NOT_APPLIED
+        self._conclude(
+            proposals.failed(event.request, event.detail, certain=certain, node=context.name, now_ms=context.now_ms)
+        )
 
-    def _use_networks(self, config: Config) -> None:
-        """Send heartbeats on the internal networks alone. This only ever ends sending or begins it: a lease is what was
-        heard, wherever it was."""
-        if config.internal_positions != self._internal:
-            self._internal, self._peers_said = config.internal_positions, False
-        me = config.nodes.get(self._node)
-        targets = {
-            network.position: network.ping_targets
-            for network in config.all_networks
-            if network.client and network.ping_targets and me is not None and network.position < len(me.addresses)
-        }
-        if targets != self._ping_targets:
-            self._ping_targets = targets
-            self._out.append(PingNetworks(targets=targets))
-
-    def _know_incarnations(self, config: Config) -> None:
-        self._probation.update(config, self._now_ms)
-        self._holds.update(config, self._now_ms)
-        for node in config.nodes.values():
-            if node.id != self._node:
-                self._table.record_incarnation(node.id, node.incarnation, self._now_ms)
-
-    def _conclude(self, fates: Iterable[ProposalResult]) -> None:
-        """What follows from what became of proposals and commands."""
-        for fate in fates:
-            match fate:
+    def _conclude(self, results: Iterable[ProposalResult]) -> None:
+        """Pass the results of proposals and commands to the parts that are waiting for them."""
+        context = self._context
+        for result in results:
+            match result:
                 case Decided():
-                    self._failures.settled(fate.request, recorded=fate.refusal is None)
-                    self._properties_settled(fate.request, fate.refusal)
-                    self._notices.settled(fate.request)
-                    if self._config is not None:
-                        self._out += self._copies.settled(fate.request, fate.refusal, self._config)
-                    if fate.purpose == "addresses" and fate.refusal is not None and self._config is not None:
-                        self._whereabouts.refused(self._config)
-                        why = fate.refusal.message
-                        message = f"The addresses in the node file of {self._name} cannot be used: {why}"
-                        self._say("node.addresses-refused", message, 0, Severity.ERROR)
-                    self._report_due = self._report_due or fate.purpose == "report"
+                    self._resources.request_decided(result.request, result.refusal)
+                    if result.purpose == "addresses" and result.refusal is not None and context.config is not None:
+                        self._network.addresses_refused(context.config, result.refusal)
+                    self._resources.report_due |= result.purpose == STATE_REPORT
                 case Dropped():
-                    self._replanning.reset()
-                    self._report_due = self._report_due or fate.purpose == "report"
+                    self._coordinator.replan()
+                    self._resources.report_due |= result.purpose == STATE_REPORT
                 case Reply() | Propose():
-                    self._out.append(fate)
+                    context.actions.append(result)
                 case _:
-                    assert_never(fate)
+                    assert_never(result)
 
     def _command_arrived(self, event: CommandArrived) -> None:
-        why = self._why_not_acting()
-        heard = (
-            self._confirmed_but_heard(event.update)
-            or self._cut_too_early(event.update)
-            or self._beyond_level(event.update)
-            or self._moves_in_vain(event.update)
-        )
-        if heard is not None:
-            self._out.append(Reply(request=event.request, refusal=heard))
-        elif why:
-            self._out.append(Reply(request=event.request, refusal=reports.no_quorum(self._name, why)))
-        else:
-            author = author_at_level(self._config, event.author)
-            handed = self._proposals.command(
-                event.request, event.update, author=author, now_ms=self._now_ms, wall_ms=self._wall_ms
+        context = self._context
+        refusal = self._checks.refusal(event.update)
+        if refusal is None and not context.admission.active:
+            refusal = reports.no_quorum(context.name, f"{self._describe_phase()}; {self._why_inactive()}")
+        if refusal is not None:
+            context.actions.append(Reply(request=event.request, refusal=refusal))
+            return
+        author = author_at_level(context.config, event.author)
+        context.actions.append(
+            context.proposals.command(
+                event.request, event.update, author=author, now_ms=context.now_ms, wall_ms=context.wall_ms
             )
-            self._out.append(handed)
-
-    def _moves_in_vain(self, update: Update) -> Report | None:
-        """Whether a group is to go to a node that cannot act: it would be stopped where it runs, and go elsewhere."""
-        if not isinstance(update, MoveGroup) or update.to is None or self._config is None:
-            return None
-        ailment = self._fitness.fault(self._timing, self._now_ms)
-        cannot = unhealthy_nodes(
-            self._config, self._node, self._table, self._fitness.probe, self._lag, ailment, self._now_ms
         )
-        why, target = cannot.get(update.to), self._config.nodes.get(update.to)
-        return reports.node_is_unhealthy(target.name, why) if why and target is not None and target.up else None
 
-    def _confirmed_but_heard(self, update: Update) -> Report | None:
-        """Nobody can confirm that a node is down while it is heard: its groups would run twice."""
-        if not isinstance(update, ConfirmNodeDown) or self._config is None:
-            return None
-        known = self._config.nodes.get(update.node)
-        if known is not None and not known.up:
-            # It has just been stopped, say, and its last heartbeat is young; there is nothing left to confirm.
-            return None
-        silent_ms = 0 if update.node == self._node else self._table.silent_ms(update.node, self._now_ms)
-        if silent_ms is None or silent_ms > self._timing.lease_ms:
-            return None
-        return reports.node_is_up(self._config.node_name(update.node), "it cannot be confirmed to be down")
+    def _why_inactive(self) -> str:
+        held, needed = self._quorum.votes_held(self._context.now_ms), self._quorum.votes_needed
+        if held >= needed:
+            return "it is not admitted yet"
+        if self._quorum.disk is not None:
+            return "it neither owns the quorum disk nor hears its owner"
+        return f"it has {held} of {needed} votes needed"
 
-    def _cut_too_early(self, update: Update) -> Report | None:
-        """Whether the log must not be changed at this moment, by what this node hears."""
-        if not isinstance(update, SetQuorum) or update.quorum is None or self._config is None:
-            return None
-        why = why_log_cannot_switch(
-            self._config,
-            self._table,
-            node=self._node,
-            announced_version=self._version_said,
-            to_majority=update.quorum.replicated,
-            now_ms=self._now_ms,
-        )
-        if not why:
-            return None
-        return reports.quorum_cannot_become(self._config.quorum.kind.value, update.quorum.kind.value, why)
-
-    def _beyond_level(self, update: Update) -> Report | None:
-        """Whether some node could not read the update, or the level that it asks for."""
-        if self._config is None:
-            return None
-        if not allowed_at_level(self._config, update):
-            return reports.needs_level(LEVEL_MAX, self._config.level)
-        if not isinstance(update, SetLevel):
-            return None
-        why = why_level_cannot_rise(self._config, self._table, update.level, node=self._node, now_ms=self._now_ms)
-        return reports.cannot_raise_level(why) if why else None
-
-    def _why_not_acting(self) -> str:
-        if self._admission.active:
-            return ""
-        held, wanted = self._votes_held(self._now_ms), self._votes_needed
-        if held >= wanted:
-            return f"{self._situation}; it is not admitted yet"
-        if self._hold is not None:
-            return f"{self._situation}; it neither owns the quorum disk nor hears its owner"
-        return f"{self._situation}; it has {held} of {wanted} votes needed"
-
-    @property
-    def _situation(self) -> str:
-        """How the node came into its phase, and what it waits for there."""
-        lacks = "a majority" if self._hold is None else "the quorum disk or its owner"
-        lacks = lacks if self._config is not None else "the configuration of the cluster"
-        ails = self._ails if self.phase is not NodePhase.MEMBER else ""
-        if self.phase is NodePhase.ASKING and self._access.disk_trouble:
-            ails = "; ".join(filter(None, (ails, self._access.disk_advice(self._name))))
-        return self._admission.describe(self._monitoring.unready(self._config), lacks, ails)
-
-    def _stop_requested(self) -> None:
-        if self._admission.stop_wanted:
-            return
-        self._admission.stop_wanted = True
-        if self.phase is NodePhase.MEMBER:
-            self._admission.leave(self._now_ms)
-        elif self.phase is NodePhase.ASKING:
-            self._release("the service was asked to stop")
-        # Else what is left is being terminated already, under the deadline that it had.
-
-    # --- monitors ---------------------------------------------------------------------------------------------------
-
-    def _mind_monitors(self) -> None:
-        """Have the monitors that the resources ask for, and no others."""
-        if self._config is not None and self.phase is not NodePhase.STOPPING:
-            self._monitoring.update_config(self._config, self._now_ms)
-            self._out += self._monitoring.stop_idle(self._ownership)
-
-    def _monitor_said(self, event: MonitorReported) -> None:
-        report = event.report
-        match report:
-            case MonitorStarted():
-                member = self.phase is NodePhase.MEMBER
-                self._out.append(self._monitoring.handle_started(event.monitor, self._now_ms, member=member))
-            case EverythingTerminated():
-                self._everything_terminated(event.monitor, report)
-            case CrashCleanupFinished():
-                self._remains_undone(event.monitor, report)
-            case MonitorDied():
-                self._monitor_died(event.monitor, report)
-            case DeadmanFired():
-                self._deadman_fired(event.monitor)
-            case CommandRefused(ending=True) if self._admission.active:
-                # The word of the deadman itself follows when everything has ended.
-                self._deadman_fired(event.monitor)
-            case ResourceReported():
-                self._ownership.handle_report(report, self._now_ms)
-                self._report_due = True
-            case CommandRefused():
-                self._ownership.handle_refusal(report, self._now_ms)
-                self._report_due = True
-            case PropertyChanged():
-                self._property_changed(report)
-            case SyncSetRequested():
-                self._copies.add_request(event.monitor, report)
-            case ReplicaStatusReported():
-                self._copies.add_status(report)
-            case WarningChanged() | EventReported() | ReloadFailed():
-                if self._config is not None:
-                    self._notices.add(report, self._config)
-            case ResourceLogged():
-                record = log_record_of(report, self._config, self._name)
-                self._out += [LogRecord(record=record)] if record is not None else []
-            case _:
-                assert_never(report)
-
-    def _deadman_fired(self, name: str) -> None:
-        """A monitor ends everything on its own; it starts nothing before it knows that this node knows."""
-        if self._admission.active:
-            self._release("a resource monitor's deadman ended everything")
-            return
-        self._out += self._monitoring.terminate_everything("its deadman has ended everything", only=name)
-
-    def _everything_terminated(self, name: str, report: EverythingTerminated) -> None:
-        if not self._monitoring.handle_terminated(name, report, self._now_ms):
-            return
-        if report.left:
-            self._out.append(
-                FenceSelf(why=f"these resources could not be terminated: {', '.join(map(str, report.left))}")
-            )
-            # They are tried again; until then nothing that the monitor ran counts as stopped (rule R1).
-            return
-        if self._monitoring.take_crash_flag(name) and self._admission.active:
-            self._ownership.monitor_cleaned(name, report.undoing, self._now_ms)
-            self._report_due = True
-        self._ownership.mark_all_dirty()
-
-    def _remains_undone(self, name: str, report: CrashCleanupFinished) -> None:
-        if self._monitoring.handle_cleaned_up(name, report) and self._admission.active:
-            self._ownership.cleanup_finished(report.resource, report.trouble, self._now_ms)
-            self._report_due = True
-
-    def _monitor_died(self, name: str, report: MonitorDied) -> None:
-        death = self._monitoring.handle_died(name, report, self._config, self._now_ms)
-        if death is None:
-            return
-        if self._admission.active:
-            self._ownership.monitor_died(name, death.why, self._now_ms)
-            self._report_due = True
-        message = f"{death.why[0].upper()}{death.why[1:]}; another one is started."
-        self._say("monitor.died", message, 1146, Severity.ERROR)
-        did = "kept all others in it from running" if report.held else "was at work each time when it ended"
-        for resource in death.isolated:
-            message = (
-                f"Resource {resource.name!r} gets a resource monitor of its own on {self._name},"
-                f" since it {did}; the others share the default one as before."
-            )
-            self._say("monitor.isolated", message, 0, Severity.WARNING)
-
-    def _property_changed(self, report: PropertyChanged) -> None:
-        if self._config is None or report.resource not in self._config.resources:
-            return
-        if not self._properties.add(report):
-            owner = self._config.resources[report.resource].name
-            message = f"Property {report.name} of resource {owner} was not stored: too many changes wait already."
-            self._say("property.lost", message, 0, Severity.ERROR)
-
-    def _send_properties(self) -> None:
-        """Propose what resources have set themselves, until the log takes or refuses it."""
-        assert self._config is not None
-        for resource in self._properties.resources():
-            key = f"properties {resource}"
-            if resource not in self._config.resources:
-                self._properties.forget(resource)
-            elif not self._proposals.is_busy(key):
-                wish = self._properties.next(resource)
-                update: Update
-                if self._config.level and is_checkpoint(wish.name, resource):
-                    update = SaveCheckpoint(checkpoint=wish.name, node=self._node, content=str(wish.value))
-                else:
-                    because = f"the resource itself set it on {self._name}"
-                    update = SetResourceProperties(resource=resource, private={wish.name: wish.value}, because=because)
-                self._properties.proposed(wish, self._propose(key, update, request=wish.request))
-
-    def _send_notices(self) -> None:
-        """Propose the oldest warning, event or failed reload of a resource, until the log has answered it."""
-        if (update := self._notices.first) is not None:
-            self._notices.request = self._propose("notice", update, request=self._notices.request)
-
-    def _send_copies(self) -> None:
-        """Propose what leaders of copies have told, until the log has answered it."""
-        assert self._config is not None
-        for resource, update, request in self._copies.pending_updates(self._config):
-            key = f"copies {resource}"
-            if not self._proposals.is_busy(key) and allowed_at_level(self._config, update):
-                self._copies.proposed(resource, self._propose(key, update, request=request))
-        for news in self._copies.status_updates(self._config):
-            if allowed_at_level(self._config, news):
-                self._propose(f"standings {news.resource}", news)
-
-    def _properties_settled(self, request: RequestId, refusal: Report | None) -> None:
-        wish = self._properties.settled(request)
-        if wish is not None and refusal is not None:
-            message = f"What a resource set itself was not stored: {refusal.message}"
-            self._say("property.lost", message, 0, Severity.ERROR)
-            if self._config is not None and is_checkpoint(wish.name, wish.resource):
-                self._notices.add(EventReported(resource=wish.resource, text=refusal.message, error=True), self._config)
-
-    # --- lease and phases (rules R2 and R4) -------------------------------------------------------------------------
-
-    def _quorum_until_ms(self, now_ms: int | None = None) -> int:
-        at_ms = self._now_ms if now_ms is None else now_ms
-        return max(self._mandate.until_ms(self._table, each, at_ms) for each in self._electorates)
-
-    @property
-    def _electorates(self) -> tuple[frozenset[NodeId], ...]:
-        """A majority of any of these counts; any two such majorities share a voter (docs/decisions/tie-breakers.md)."""
-        return self._witness.voter_sets(self._config, self._voters)
-
-    def _settle_mandate(self) -> None:
-        acts = self._admission.active
-        if self._mandate.try_settle(self._table, self._timing, self._now_ms, active=acts):
-            # Without what a majority gave it may have nothing left.
-            self._check_lease(self._now_ms)
-
-    def _hear(self, event: HeartbeatsReceived) -> None:
-        for heard in event.heard:
-            assert heard.received_ms <= self._now_ms, (heard, self._now_ms)
-            self._check_lease(heard.received_ms)
-            silent_ms = self._table.silent_ms(heard.heartbeat.sender, heard.received_ms)
-            if self._hold is not None:
-                self._hold.record_heartbeat(heard)
-            lives = self._table.record(heard) and heard.heartbeat.phase is not NodePhase.STOPPED
-            if lives and silent_ms is not None and silent_ms > self._timing.lease_ms:
-                self._network_healed = True
+    # --- incarnations (rules R2 and R4) -----------------------------------------------------------------------------
 
     def _check_lease(self, at_ms: int) -> None:
-        """Before anything else: did the lease that was known until then still run?"""
-        holds = self._quorum_until_ms(at_ms) > at_ms
-        if self._admission.active and not holds:
-            self._release(self._why_lost)
-        elif not holds:
-            # What was asked before the gap must not be answered after it.
-            self._admission.cancel_request()
-
-    @property
-    def _why_lost(self) -> str:
-        if self._hold is None:
-            return "quorum was lost: no majority of the voters is known to have heard this node lately"
-        if self._hold.yields_to is not None:
-            other = self._config.node_name(self._hold.yields_to) if self._config else "another node"
-            if self._hold.has_rival:
-                return f"{other} owns the quorum disk too, so the two nodes use different copies of it"
-            return f"it gives the quorum disk to {other}, which reaches clients while this node does not"
-        if self._hold.lost_because:
-            return f"the quorum disk was lost: {self._hold.lost_because}"
-        return "quorum was lost: the owner of the quorum disk is not known to have heard this node lately"
-
-    def _votes_held(self, now_ms: int) -> int:
-        if self._hold is not None:
-            return int(self._quorum_until_ms(now_ms) > now_ms)
-        return self._table.votes_held(self._electorates[-1], now_ms)
-
-    @property
-    def _votes_needed(self) -> int:
-        return 1 if self._hold is not None else votes_needed(len(self._electorates[-1]))
-
-    def _jury(self) -> FailureQuorum:
-        jury, left = self._mandate.failure_quorum(self._voters), self._electorates[-1]
-        return jury if self._hold is not None or left == self._voters else replace(jury, reduced_voters=left)
-
-    @property
-    def _hold(self) -> DiskOwnership | None:
-        return self._mandate.disk
-
-    @property
-    def _suspect_ms(self) -> int:
-        return disk_timing(PROFILES[self._timing.profile], self._quorum.hold_ms).suspect_ms
-
-    def _disk_says(self, event: DiskLeaseRenewed | DiskLost | YieldDisk) -> None:
-        if self._hold is None:
+        """Handle quorum loss: release all resources if the lease known so far had expired by ``at_ms``."""
+        if self._quorum.until_ms(at_ms) > at_ms:
             return
-        owned = self._hold.owns
-        self._hold.handle(event, self._table, self._now_ms)
-        if isinstance(event, DiskLeaseRenewed) and not owned:
-            self._replanning.reset()
-            self._say("quorum.owned", f"{self._name} owns the quorum disk.", 1560)
-        elif isinstance(event, DiskLost):
-            severity = Severity.WARNING if self.phase is NodePhase.MEMBER else Severity.INFORMATION
-            self._say("quorum.lost", f"{self._name} owns the quorum disk no more: {event.because}.", 1038, severity)
-        # An owner that gives way, or has lost the disk, acts no more from this moment on.
-        self._check_lease(self._now_ms)
-
-    def _disk_checked(self, event: DiskChecked | DiskRewritten) -> None:
-        if isinstance(event, DiskChecked):
-            if notice := self._access.record_disk_check(event.trouble, self._name):
-                self._say(*notice)
-            return
-        text = f"The quorum disk was replaced or restored while {self._name} owned it, and has been rewritten"
-        self._say("quorum.disk-rewritten", f"{text}.", 0, Severity.WARNING)
-        if allowed_at_level(self._config, update := ReportNodeFault(node=self._node, because=text)):
-            self._propose("disk rewritten", update)
-
-    def _tell_quorum_access(self) -> None:
-        assert self._config is not None
-        if not self._proposals.is_busy("quorum access"):
-            update = self._access.to_report(self._config, self._witness_trouble, self._now_ms)
-            if update is not None:
-                self._propose("quorum access", update)
-
-    def _mind_timing_trial(self) -> None:
-        """Revert a timing profile that gives no lease; see :mod:`clussvc.membership.timing_trial`."""
-        trial = self._timing_trial
-        if not trial.running:
-            return
-        why = f"{self._name} cannot keep a lease with the timing profile {self._timing.profile}, which is reverted"
-        if trial.observe(self._timing, self._quorum_until_ms(), self._now_ms):
-            self._say("timing.reverting", f"{why}.", 0, Severity.WARNING)
-            self._out.append(UseTiming(timing=trial.log_timing(self._timing)))
-        if profile := trial.profile_to_propose(self._now_ms):
-            both = (
-                ReportNodeFault(node=self._node, because=why),
-                SetClusterProperties(common={"TimingProfile": profile}),
-            )
-            self._propose("timing", Batch(updates=tuple(each for each in both if allowed_at_level(self._config, each))))
-
-    def _mind_disk(self) -> None:
-        """Want the disk, or let it go; see :mod:`clussvc.quorum.disk_ownership`."""
-        hold = self._hold
-        if hold is None:
-            return
-        # Who was evicted while it was away may own the disk before it reads that; as owner it would let nobody in.
-        evicted = hold.owns and self._config is not None and self._node in self._config.evicted
-        if (hold.yields_to is not None or evicted) and self.holds_nothing:
-            self._give_disk_back()
-        seeks = self.phase in (NodePhase.ASKING, NodePhase.MEMBER) and not hold.owns
-        seeks = seeks and (self._config is None or self._node in self._config.nodes)
-        contest = (seeks and self._now_ms >= hold.suspects_at_ms(self._table), self.client_networks_working)
-        if contest != self._contest:
-            self._contest = contest
-            self._out.append(SeekQuorumDisk(wanted=contest[0], client_networks=contest[1]))
-
-    def _mind_witness(self) -> None:
-        """Ask the witness when it matters; see :mod:`clussvc.quorum.witness`."""
-        chosen = self._config is not None and self._config.witness.configured and self._node in self._config.nodes
-        witness = self._config.witness if self._config is not None and chosen else None
-        if (witness and (witness.path, witness.token)) != (
-            self._watched_witness and (self._watched_witness.path, self._watched_witness.token)
-        ):
-            self._watched_witness, self._witness_trouble = witness, None
-            self._out.append(WatchWitness(witness=witness))
-        question = self._witness.next_query(
-            self._config if witness is not None else None,
-            self._table,
-            leader=self._node if self._leader.here else self._leader.node,
-            until_ms=self._quorum_until_ms(),
-            now_ms=self._now_ms,
-        )
-        if question is not None:
-            self._out.append(question)
-
-    def _see_witness(self, trouble: str) -> None:
-        if trouble == self._witness_trouble or self._watched_witness is None:
-            return
-        before, self._witness_trouble = self._witness_trouble, trouble
-        path = self._watched_witness.path
-        if trouble:
-            message = f"{self._name} cannot use the witness {path}: {trouble}."
-            self._say("witness.lost", message, 1562, Severity.WARNING)
-        elif before is not None:
-            self._say("witness.reached", f"The witness {path} is reached from {self._name} again.", 1561)
-
-    def _give_disk_back(self) -> None:
-        assert self._hold is not None
-        self._hold.released(self._now_ms)
-        self._out.append(ReleaseQuorumDisk())
-
-    @property
-    def client_networks_working(self) -> int:
-        """How many networks of clients work on this node; before anything is known of networks, one."""
-        if self._config is None or self._node not in self._config.nodes:
-            return 1
-        return self._interfaces.working_client_networks(self._config, member=self.phase is NodePhase.MEMBER)
+        if self._context.admission.active:
+            self._release(self._quorum.why_lost())
+        else:
+            # An admission request made before the gap must not be granted after it.
+            self._context.admission.cancel_request()
 
     def _check_deadmen(self) -> None:
-        """Has a monitor terminated everything because this core stood still for too long to feed it?
-
-        Its word may be waiting behind this event, and what it ran must not be taken for running until then.
-        """
-        if self._admission.active:
-            starved = self._monitoring.expired_monitor(self._now_ms)
-            if starved is not None:
-                self._release(self._monitoring.expiry_reason(starved, self._config))
-
-    # --- fitness ----------------------------------------------------------------------------------------------------
-
-    def _company(self) -> SurvivorQuorum:
-        # Who joins knows the members by hearsay until the log has taken it in.
-        known = self._electorates if self._config is not None else (frozenset(self._peers),)
-        return SurvivorQuorum(
-            voter_sets=known,
-            half_suffices=self._config is not None and self._config.witness_open,
-            owner_suffices=self._quorum.on_disk,
-        )
-
-    def _mind_fitness(self) -> None:
-        """Let go of everything when this node cannot act and others can; see :mod:`clussvc.membership.node_health`."""
-        fitness, timing, contact = self._fitness, self._timing, self._contact
-        leader = self._node if self._leader.here else self._leader.node
-        if (contact.leader, contact.leads, contact.index) != (leader, self._leader.here, self._index):
-            contact = self._contact = LogContact(leader=leader, leads=self._leader.here, index=self._index)
-        fitness.evaluate(contact, self._table, self._company, timing, self._now_ms)
-        if fitness.withdrawn or not fitness.must_withdraw(timing, self._now_ms):
-            return
-        known = self._config.nodes.get(self._node) if self._config else None
-        if self.phase is NodePhase.MEMBER:
-            fitness.mark_withdrawn(self._now_ms)
-            self._release(f"it cannot act, and others can: {self._ails}")
-        elif self.phase is NodePhase.ASKING and (self._admission.has_requested or (known is not None and known.up)):
-            # It may have been admitted, and given groups, without having read so.
-            fitness.mark_withdrawn(self._now_ms)
-            self._admission.cancel_request()
-
-    @property
-    def _ails(self) -> str:
-        """What keeps this node from acting, as far as it sees; empty if nothing does."""
-        return self._troubles.summary()
-
-    def _say_gone(self) -> None:
-        """Tell the log, if it can be told, that what this node had may go elsewhere."""
-        if self.phase is not NodePhase.ASKING or not self._fitness.withdrawn or self._config is None:
-            return
-        known = self._config.nodes.get(self._node)
-        if known is None or not known.up:
-            return
-        if self._leader.node is not None and self._leader.node not in self._fitness.probe.unreachable:
-            gone = NodeDown(
-                node=self._node,
-                incarnation=known.incarnation,
-                voters_version=self._config.voters_version,
-                because=f"it has let go of everything, since it cannot act: {self._ails}",
-            )
-            self._propose("gone", gone)
-
-    @property
-    def _silent(self) -> bool:
-        """Whether nobody is to hear this node, so that it is declared down."""
-        if self.phase is not NodePhase.ASKING:
-            return False
-        stuck = self._quorum.replicated and self._fitness.probe.stuck
-        return (not self._leader.here or stuck) and self._fitness.suppresses_heartbeats(
-            self._quorum, self._timing, self._now_ms
-        )
-
-    def _mind_troubles(self) -> None:
-        """Notice what keeps nodes from acting, and tell of it once: the coordinator of others, and who is concerned."""
-        if not self._troubles.due(self._now_ms):
-            return
-        nodes = {peer: NodeLabel(name=address.name, port=address.port) for peer, address in self._peers.items()}
-        me = self._config.nodes.get(self._node) if self._config else None
-        nodes[self._node] = NodeLabel(
-            name=self._name, port=me.port if me else next(iter(nodes.values())).port if nodes else 0
-        )
-        fitness = self._fitness
-        ailment = fitness.fault(self._timing, self._now_ms)
-        own = diagnose_self(nodes[self._node], ailment, fitness.probe, self._leader.node)
-        self._help_newcomers()
-        self._troubles.evaluate(nodes, self._node, own, self._table, fitness.probe, self._timing, self._now_ms)
-        if not self._leader.here and self.phase is NodePhase.MEMBER:
-            return
-        for node, text in self._troubles.take_unreported(self._now_ms).items():
-            update = ReportNodeFault(node=node, because=text)
-            if (
-                self._leader.here
-                and self._config is not None
-                and node in self._config.nodes
-                and allowed_at_level(self._config, update)
-            ):
-                self._propose(f"trouble {node}", update)
-            else:
-                self._say("node.trouble", f"{text}.", 0, Severity.WARNING)
-
-    def _help_newcomers(self) -> None:
-        """Tell nodes that the log does not reach who there is: its leader may have come after they read last."""
-        if self._config is None or self.phase is not NodePhase.MEMBER:
-            return
-        for node in self._config.nodes.values():
-            heartbeat = self._table.last(node.id) if not node.up else None
-            deaf = heartbeat is not None and heartbeat.fault is HealthFault.DEAF
-            if deaf and self._pauses.allow(("who", node.id), self._now_ms, pause_ms=MEMBER_LIST_PAUSE_MS):
-                self._out.append(SendQuorumChange(node=node.id, index=self._index, config=self._config, newcomer=True))
+        if self._context.admission.active and (why := self._resources.why_deadman_expired()):
+            self._release(why)
 
     def _check_membership(self) -> None:
-        """What the log says about this node: admitted, or not any more."""
-        if self._config is None:
+        """Start or end an incarnation according to this node's entry in the configuration."""
+        context, member = self._context, self._context.member
+        if context.config is None:
             return
-        known = self._config.nodes.get(self._node)
-        if why := self._admission.why_membership_ended(known):
+        if why := context.admission.why_membership_ended(member):
             self._release(why)
-        elif known is not None and self._monitoring.clean and self._admission.is_granted(known, self._boot):
-            self._enter_membership(known.incarnation)
+        elif (
+            member is not None and self._resources.monitors.clean and context.admission.is_granted(member, context.boot)
+        ):
+            self._enter_membership(member.incarnation)
 
     def _enter_membership(self, incarnation: int) -> None:
-        assert self._config is not None
-        assert self._monitoring.clean
-        self._admission.admitted(incarnation)
-        self._fitness.admitted()
-        self._ownership = OwnedGroups(self._node, self._failures, self._monitoring.isolated)
-        self._ownership.update_config(self._config)
-        self._interfaces.reset()
-        self._report_due = True
-        self._out.append(PrepareLastWill(incarnation=incarnation))
-        self._say("node.admitted", f"{self._name} is a member of the cluster as incarnation {incarnation}.", 1062)
+        context = self._context
+        assert context.config is not None
+        assert self._resources.monitors.clean
+        context.admission.admitted(incarnation)
+        self._health.own.admitted()
+        self._resources.begin_incarnation(context.config)
+        self._network.admitted()
+        context.actions.append(PrepareLastWill(incarnation=incarnation))
+        context.log("node.admitted", f"{context.name} is a member of the cluster as incarnation {incarnation}.", 1062)
 
     def _release(self, why: str) -> None:
-        """End this incarnation: terminate everything, then ask anew (or stop)."""
-        self._say("node.releasing", f"{self._name} terminates all its resources: {why}.", 1177, Severity.WARNING)
-        self._admission.released(why, self._now_ms + self._timing.release_budget_ms)
-        self._ownership = OwnedGroups(self._node, self._failures, self._monitoring.isolated)
-        self._out += self._monitoring.terminate_everything(why)
-        self._conclude(self._proposals.released(why))
-        self._copies.clear()
+        """End this incarnation and terminate all resources. The node then requests admission again, or stops."""
+        context = self._context
+        context.log("node.releasing", f"{context.name} terminates all its resources: {why}.", 1177, Severity.WARNING)
+        context.admission.released(why, context.now_ms + context.timing.release_budget_ms)
+        self._resources.end_incarnation(why)
+        self._conclude(context.proposals.released(why))
+        self._resources.drop_sync_set_requests()
 
     def _advance_phase(self) -> None:
-        admission, clean = self._admission, self._monitoring.clean
-        if not clean and (overdue := admission.overdue(self._now_ms)) and self._monitoring.may_run:
-            # A monitor that is still starting has nothing yet, however long the machine takes for it.
-            self._out.append(FenceSelf(why=overdue))
+        """Finish or time out the clean-up after an incarnation, and request admission when the node is ready."""
+        context, admission, monitors = self._context, self._context.admission, self._resources.monitors
+        clean = monitors.clean
+        if not clean and (overdue := admission.overdue(context.now_ms)) and monitors.may_run:
+            # A monitor that is still starting runs nothing, however long that takes, so it is no reason to self-fence.
+            context.actions.append(FenceSelf(why=overdue))
         if clean and admission.cleaning_up:
             if admission.stop_wanted:
-                self._finish("everything is terminated")
+                self._stop.finish("everything is terminated")
                 return
             admission.cleaned()
-            if self._fitness.withdrawn:
-                # Only now it can say that it holds nothing.
-                self._fitness.mark_withdrawn(self._now_ms)
-        elif not clean and self.phase is NodePhase.ASKING:
+            if self._health.own.withdrawn:
+                # Only now can its heartbeats state that it runs nothing, so restart the time until they are suppressed.
+                self._health.own.mark_withdrawn(context.now_ms)
+        elif not clean and admission.phase is NodePhase.ASKING:
             admission.unclean()
-        if self.phase is NodePhase.ASKING and not admission.open_request:
-            known = self._config.nodes.get(self._node) if self._config else None
-            able = self._fitness.may_request_admission(self._contact, self._timing, self._now_ms)
-            if known is not None and able and self._quorum_until_ms() > self._now_ms:
+        if admission.phase is NodePhase.ASKING and not admission.open_request:
+            ready = context.member is not None and self._health.may_request_admission
+            if ready and self._quorum.until_ms() > context.now_ms:
                 admission.request_admission()
 
-    def _advance_stop(self) -> None:
-        known = self._config.nodes.get(self._node) if self._config else None
-        admission = self._admission
-        if self.phase is NodePhase.MEMBER and known is not None:
-            if not (admission.stop_wanted or known.stopping):
-                return
-            overdue = admission.leave(self._now_ms)
-            if not known.stopping:
-                self._propose("stop", StopNode(node=self._node))
-            assert self._config is not None
-            if overdue or (known.stopping and not self._config.groups_owned_by(self._node)):
-                admission.handed_over(self._now_ms + TERMINATE_TIMEOUT_MS)
-                self._out += self._monitoring.terminate_everything("the service stops")
-        if self.phase is NodePhase.STOPPING and self._monitoring.clean:
-            self._say_farewell()
-        elif self.phase is NodePhase.STOPPING and self._now_ms >= (admission.until_ms or 0):
-            if self._monitoring.may_run:
-                self._out.append(FenceSelf(why="resources were not terminated while the service stopped"))
-            self._finish("not everything could be terminated")
-
-    def _say_farewell(self) -> None:
-        assert self._config is not None
-        known = self._config.nodes.get(self._node)
-        if self._admission.farewell_ms is None:
-            self._admission.farewell_ms = self._now_ms + LEAVE_TIMEOUT_MS
-        over = self._now_ms >= self._admission.farewell_ms
-        if known is not None and known.up and self._votes_go_on() and not over:
-            return
-        if known is None or not known.up or over:
-            self._finish("its groups were handed over")
-            return
-        self._propose(
-            "farewell",
-            NodeDown(
-                node=self._node,
-                incarnation=self._admission.incarnation,
-                voters_version=self._config.voters_version,
-                because="it handed its groups over",
-                stopped=True,
-            ),
-        )
-
-    def _votes_go_on(self) -> bool:
-        """Whether the others would be no majority without this node, and soon will be, since votes are dynamic."""
-        config = self._config
-        if config is None or not config.dynamic_votes or self._hold is not None:
-            return False
-        if not any(each.up and not each.stopping for each in config.nodes.values() if each.id != self._node):
-            return False
-        if config.nodes[self._node].voter and len(config.voters) <= 2:
-            return True
-        # Who leads the log must not leave it behind without a majority.
-        left = voter_sets(self._leader.members | {self._node}, None)
-        return self._leader.here and not any(2 * len(each - {self._node}) > len(each) for each in left)
-
-    def _finish(self, why: str) -> None:
-        self._admission.ended()
-        if self._hold is not None and self._hold.owns and self.holds_nothing:
-            self._give_disk_back()
-        self._out.append(StopService(why=why))
-
-    # --- what follows from the state of this moment -----------------------------------------------------------------
+    # --- work after every event -------------------------------------------------------------------------------------
 
     def _advance(self) -> None:
-        if not self._peers_said:
-            self._peers_said = True
-            self._out.append(SetPeers(peers=dict(self._peers), internal=self._internal))
-        self._out += self._monitoring.start(self._now_ms)
-        self._out += self._monitoring.retry_terminate(self._now_ms)
-        self._conclude(self._proposals.overdue(self._now_ms))
+        """Let every part act on the current state. This order is the order of the resulting actions."""
+        context, quorum, network, resources = self._context, self._quorum, self._network, self._resources
+        network.publish_peers()
+        resources.start_monitors()
+        self._conclude(context.proposals.overdue(context.now_ms))
         self._advance_phase()
-        self._advance_stop()
-        if self.phase is NodePhase.STOPPED:
+        self._stop.step()
+        if context.phase is NodePhase.STOPPED:
             return
-        self._mind_disk()
-        self._mind_witness()
-        self._mind_timing_trial()
-        self._mind_troubles()
-        self._say_gone()
-        if self._admission.active:
-            stopping = self.phase is NodePhase.STOPPING
-            until_ms = self._quorum_until_ms()
-            self._out += self._monitoring.extend_leases(until_ms, self._timing, self._now_ms, stopping=stopping)
-        if self._network_healed:
-            self._network_healed = False
-            self._out += self._monitoring.notify_network_healed() if self.phase is NodePhase.MEMBER else []
-        if self.phase is NodePhase.MEMBER:
-            self._step_groups()
-            self._send_report()
-            self._send_properties()
-            self._send_copies()
-            self._send_notices()
-            self._tell_addresses()
-            self._tell_interfaces()
-            self._tell_quorum_access()
-        self._coordinate()
-        self._vouch()
-
-    def _step_groups(self) -> None:
-        owned, now_ms = self._ownership, self._now_ms
-        wanted = owned.step(now_ms, ready=lambda resource: self._monitoring.ready(resource, owned, now_ms))
-        if self._monitoring.start_needed:
-            self._out += self._monitoring.start(now_ms)
-        if wanted.migrating:
-            self._out += self._monitoring.announce_migrations(wanted.migrating, owned, now_ms)
-        if wanted.commands or wanted.respecified:
-            self._out += self._monitoring.dispatch(wanted.commands, wanted.respecified, owned, now_ms)
-        if wanted.commands and self._config is not None:
-            self._report_due = True
-            started = (each.resource for each in wanted.commands if isinstance(each, BringOnline))
-            self._notices.starting(started, self._config)
-        if wanted.proven:
-            self._notices.proven(wanted.proven)
-        for failover in wanted.failovers:
-            self._propose(
-                f"failover {failover.group} {failover.epoch} {failover.resource}",
-                RequestFailover(
-                    group=failover.group,
-                    epoch=failover.epoch,
-                    resource=failover.resource,
-                    because=failover.because,
-                    at_ms=self._wall_ms,
-                ),
-            )
-        resources = self._config.resources if self._config is not None else {}
-        saying = {resources[each].group for each in self._properties.resources() if each in resources}
-        for release in wanted.releases:
-            # What its resources have said of themselves is to be known where it goes.
-            if release.group not in saying:
-                self._propose(f"release {release.group} {release.epoch}", release)
-
-    def _send_report(self) -> None:
-        if not self._report_due or self._proposals.is_busy("report"):
-            return
-        self._report_due = False
-        report = self._ownership.report(self._admission.incarnation, self._now_ms)
-        if report is None:
-            return
-        request = self._propose("report", report, request=self._failures.request if report.failures else None)
-        if report.failures:
-            self._failures.proposed(request)
-
-    def _tell_addresses(self) -> None:
-        """Have the log say where this node listens, if it says something else."""
-        assert self._config is not None
-        if (
-            not self._proposals.is_busy("addresses")
-            and (update := self._whereabouts.pending_update(self._config)) is not None
-        ):
-            self._propose("addresses", update)
-
-    def _tell_interfaces(self) -> None:
-        """Propose what this node sees of its interfaces; see :mod:`clussvc.membership.interface_reports`."""
-        assert self._config is not None
-        if self._proposals.is_busy("interfaces") or self._node not in self._config.nodes:
-            return
-        if self._whereabouts.addresses_replaced(self._config):
-            return
-        view = self._interfaces.pending_report(self._config, self._heard_lately, self._now_ms)
-        if view is not None:
-            update = ReportInterfaces(node=self._node, incarnation=self._admission.incarnation, interfaces=view)
-            self._propose("interfaces", update)
-
-    def _heard_lately(self) -> set[NodeId]:
-        silent_ms = {peer: self._table.silent_ms(peer, self._now_ms) for peer in self._peers}
-        return {peer for peer, ms in silent_ms.items() if ms is not None and ms <= self._timing.lease_ms}
-
-    def _vouch(self) -> None:
-        """Say that this core lives; see :mod:`clussvc.membership.heartbeat_sender`."""
-        grants_until_ms = self._hold.grants_until_ms if self._hold is not None else 0
-        word = HeartbeatPayload(
-            phase=self.phase,
-            attempt=self._admission.open_request,
-            incarnation=self._admission.incarnation,
-            voters_version=self._version_said,
-            grants=grants_until_ms > 0,
-            healthy=self._fitness.is_healthy(self._contact),
-            fault=self._fitness.fault(self._timing, self._now_ms),
-            suppressed=self._silent,
-        )
-        watched: tuple[NodeId, ...] = ()
-        if self._leader.here and self._config is not None and word.phase is NodePhase.MEMBER:
-            watched = tuple(node.id for node in self._config.nodes.values() if node.up and node.id != self._node)
-        vouch = self._vouching.next_action(
-            word,
-            index=self._index,
-            grants_until_ms=grants_until_ms,
-            lease_until_ms=self._quorum_until_ms(),
-            watched=watched,
-            table=self._table,
-            timing=self._timing,
-            now_ms=self._now_ms,
-        )
-        if vouch is not None:
-            self._out.append(vouch)
-
-    @property
-    def _version_said(self) -> int:
-        """Which version of voters and timing this node says it acts by."""
-        settled = self._mandate.settled(self._now_ms)
-        return self._vouching.version(self._config, settled=settled, now_ms=self._now_ms)
-
-    def _coordinate(self) -> None:
-        """The coordinator's turn; see :mod:`clussvc.groups.planning.coordinator`."""
-        config = self._config
-        if config is None and self._leader.here and self._found is not None and not self._proposals.is_busy("found"):
-            request, update = self._found
-            self._propose("found", update, request=request)
-        if config is None or self._quorum_until_ms() <= self._now_ms:
-            self._fencing.reset()
-            return
-        fenced = self._fence_others(config)
-        if not self._leader.here:
-            self._lag.reset()
-            self._beginnings.reset()
-            if (dead := self._leader.newly_dead(config, self._table)) is not None:
-                self._out.append(ForgetLeader(node=dead))
-            return
-        self._lag.record(self._index, self._timing, self._now_ms)
-        if self._proposals.is_busy("coordination"):
-            return
-        own_ailment = self._fitness.fault(self._timing, self._now_ms)
-        cannot = unhealthy_nodes(
-            config, self._node, self._table, self._fitness.probe, self._lag, own_ailment, self._now_ms
-        )
-        hit = self._fencing.blocked_nodes(config, self._table, self._now_ms)
-        cannot = {**cannot, **hit}
-        own = (
-            (self._boot, self._admission.open_request)
-            if self.phase is NodePhase.ASKING and self._admission.open_request
-            else None
-        )
-        decided = coordinate(
-            config,
-            self._table,
-            node=self._node,
-            own_request=own,
-            log_members=self._leader.members if self._hold is None else frozenset(config.nodes),
-            jury=self._jury(),
-            reported_version=self._version_said if self.phase is NodePhase.MEMBER else 0,
-            decision=self._witness.decision,
-            now_ms=self._now_ms,
-            wall_ms=self._wall_ms,
-            plan_due=self._replanning.due(config, cannot, self._now_ms),
-            fenced=(*fenced, *declare_waiting_down(config, hit)),
-            unfit=cannot,
-            unstarted=self._beginnings.overdue(config, self._now_ms),
-            uptime=self._probation,
-            holds_elapsed=self._holds.elapsed(self._now_ms),
-        )
-        if decided.planned:
-            wait_ms = decided.next_wall_ms - self._wall_ms if decided.next_wall_ms is not None else None
-            self._replanning.planned(config, wait_ms=wait_ms, now_ms=self._now_ms)
-        if decided.updates:
-            self._propose("coordination", Batch(updates=decided.updates))
-        self._change_log_members(decided)
-
-    def _change_log_members(self, decided: Coordination) -> None:
-        """Ask for each change again after a pause, until the log shows it."""
-        changes: list[AddLogMember | RemoveLogMember] = [AddLogMember(node=each) for each in decided.add_log_members]
-        changes += [RemoveLogMember(node=each) for each in decided.remove_log_members]
-        for change in changes:
-            pause_ms = VIRTUAL_VOTER_PAUSE_MS if is_virtual_voter(change.node) else MEMBER_CHANGE_PAUSE_MS
-            if self._pauses.allow(change, self._now_ms, pause_ms=pause_ms):
-                self._out.append(change)
-
-    def _fence_others(self, config: Config) -> list[NodeFenced | FencingFailed]:
-        """Give fence devices their orders; what came of earlier ones. See :mod:`clussvc.membership.fencing`."""
-        if not config.fence_devices or not (self._leader.here or self.phase is NodePhase.MEMBER):
-            self._fencing.reset()
-            return []
-        coordinator = self._node if self._leader.here else self._leader.node
-        for order in self._fencing.step(
-            config,
-            self._table,
-            node=self._node,
-            coordinator=coordinator,
-            failure_quorum=self._jury(),
-            now_ms=self._now_ms,
-        ):
-            self._out.append(FenceNode(order=order))
-        updates = self._fencing.updates(config, self._table, self._now_ms)
-        if updates and not self._leader.here:
-            self._propose("fencing", Batch(updates=tuple(updates)))
-        return updates
-
-    # --- small helpers ----------------------------------------------------------------------------------------------
-
-    def _propose(self, key: str, update: Update, *, request: RequestId | None = None) -> RequestId:
-        """Propose for the service itself; ``key`` names the purpose, of which one proposal at a time is under way.
-        The answer is the id of the one that is."""
-        if not self._proposals.is_busy(key):
-            assert allowed_at_level(self._config, update), update
-            self._out.append(
-                self._proposals.propose(key, update, request=request, now_ms=self._now_ms, wall_ms=self._wall_ms)
-            )
-        return self._proposals.request_for(key)
-
-    @property
-    def _name(self) -> str:
-        return self._config.node_name(self._node) if self._config else f"node {self._node}"
-
-    def _say(self, name: str, message: str, event_id: int, severity: Severity = Severity.INFORMATION) -> None:
-        record = Record(
-            name=name,
-            message=message,
-            kind="node",
-            object=self._name,
-            event_id=event_id,
-            severity=severity,
-            node=self._name,
-        )
-        self._out.append(LogRecord(record=record))
+        if quorum.disk is not None:
+            quorum.manage_disk(holds_nothing=resources.holds_nothing, client_networks=network.client_networks_working)
+        quorum.manage_witness()
+        self._heartbeats.check_timing_trial()
+        if self._health.diagnosis.due(context.now_ms):
+            network.send_member_lists()
+            self._health.diagnose()
+        self._health.propose_withdrawal()
+        if context.admission.active:
+            resources.extend_leases(quorum.until_ms())
+        resources.notify_network_healed()
+        if context.phase is NodePhase.MEMBER:
+            assert context.config is not None
+            resources.step(context.config)
+            network.report_addresses(context.config)
+            network.report_interfaces(context.config)
+            quorum.report_access(context.config)
+        self._coordinator.step()
+        self._heartbeats.send()

@@ -120,8 +120,6 @@ class Admission:
         self.stop_wanted = False
         self.until_ms: int | None = now_ms + LEFTOVERS_TIMEOUT_MS if leftovers else None
         """Deadline of the current phase."""
-        self.farewell_ms: int | None = None
-        """Until when a stopping node with no resources waits for the others to record its departure."""
 
     def describe(self, monitors: list[str], lacks: str, problems: str) -> str:
         """Describe why the node entered its phase and what it is waiting for.
@@ -139,7 +137,6 @@ class Admission:
         transition = PHASES[self.phase].transitions.get(trigger)
         assert transition is not None, (self.phase, trigger)
         self.phase, self.note, self.open_request, self.until_ms = transition.to, note, 0, None
-        self.farewell_ms = None
         self.active = PHASES[transition.to].acts
         self.cleaning_up = Trigger.CLEAN in PHASES[transition.to].transitions
 

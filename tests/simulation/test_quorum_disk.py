@@ -83,7 +83,8 @@ def test_the_better_connected_of_two_goes_on(two: World, monkeypatch: pytest.Mon
     two.run_until(lambda: two.online_on(group) == owner)
     alone = two.node(owner).id
     monkeypatch.setattr(
-        "clussvc.core.node.NodeCore.client_networks_working", property(lambda core: int(core.view(0).node != alone))
+        "clussvc.core.peers.PeerNetwork.client_networks_working",
+        property(lambda network: int(network._context.node != alone)),
     )
     two.run_for(500)
     two.partition({owner}, {other})

@@ -41,7 +41,9 @@ from clussvc.consensus.raft.protocol.follower import Follower
 from clussvc.consensus.raft.protocol.guard import Guard
 from clussvc.core.actions import Action, FenceSelf, Reply
 from clussvc.core.events import CommandArrived, Event
+from clussvc.core.heartbeats import HeartbeatControl
 from clussvc.core.node import NodeCore
+from clussvc.core.resources import LocalResources
 from clussvc.global_update import instances, proposals
 from clussvc.global_update.apply import entry as apply_module
 from clussvc.global_update.apply import nodes, ownership
@@ -139,21 +141,21 @@ def _lease_gap_while_asking(core: NodeCore, at_ms: int) -> None:
 
 
 def _go_on_when_the_lease_is_back(core: NodeCore) -> None:
-    known = core._config.nodes.get(core._node) if core._config is not None else None
+    context, known = core._context, core._context.member
     if (
         core.phase is NodePhase.ASKING
         and known is not None
         and known.up
-        and known.incarnation == core._admission.incarnation
-        and core._monitoring.clean
-        and core._quorum_until_ms() > core._now_ms
+        and known.incarnation == context.admission.incarnation
+        and core._resources.monitors.clean
+        and core._quorum.until_ms() > context.now_ms
     ):
-        core._enter_membership(core._admission.incarnation)
+        core._enter_membership(context.admission.incarnation)
     _check_membership(core)
 
 
 _handle = NodeCore.handle
-_everything_terminated = NodeCore._everything_terminated
+_everything_terminated = LocalResources._everything_terminated
 
 
 def _handle_without_fence(core: NodeCore, event: Event, *, now_ms: int, wall_ms: int) -> tuple[Action, ...]:
@@ -161,8 +163,8 @@ def _handle_without_fence(core: NodeCore, event: Event, *, now_ms: int, wall_ms:
     return tuple(action for action in actions if not isinstance(action, FenceSelf))
 
 
-def _nothing_is_left(core: NodeCore, name: str, report: EverythingTerminated) -> None:
-    _everything_terminated(core, name, replace(report, left=()))
+def _nothing_is_left(resources: LocalResources, name: str, report: EverythingTerminated) -> None:
+    _everything_terminated(resources, name, replace(report, left=()))
 
 
 # --- silences (R3) ------------------------------------------------------------------------------------------------
@@ -269,8 +271,9 @@ def _silence_of_the_newest(config: Config, table: HeartbeatTable, member: Node) 
     return config.timing.silence_ms()
 
 
-def _version_read(core: NodeCore) -> int:
-    return core.config.voters_version if core.config is not None else 0
+def _version_read(heartbeats: HeartbeatControl) -> int:
+    config = heartbeats._context.config
+    return config.voters_version if config is not None else 0
 
 
 # --- wills ----------------------------------------------------------------------------------------------------------
@@ -313,8 +316,8 @@ _no_quorum = reports.no_quorum
 
 def _answer_when_proposed(core: NodeCore, event: CommandArrived) -> None:
     _command_arrived(core, event)
-    if core._proposals._commands.pop(event.request, None) is not None:
-        core._out.append(Reply(request=event.request, refusal=None))
+    if core._context.proposals._commands.pop(event.request, None) is not None:
+        core._context.actions.append(Reply(request=event.request, refusal=None))
 
 
 def _unknown_is_refused(detail: str) -> Report:
@@ -602,7 +605,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         breaks="R4",
         what="A monitor that could not terminate everything is taken for clean, and has no last resort.",
         caught_as=_RUNS,
-        broken=broken_by((NodeCore, "_everything_terminated", _nothing_is_left), _NO_LAST_RESORT),
+        broken=broken_by((LocalResources, "_everything_terminated", _nothing_is_left), _NO_LAST_RESORT),
         plot=again_and_again("isolated with what cannot be killed", every_ms=4_000, for_ms=(1_000, 2_000)),
         seeds_max=10,
     ),
@@ -683,7 +686,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         breaks="R3",
         what="A node says that it acts by a faster profile while leases of the former one run.",
         caught_as=_RUNS,
-        broken=broken_by((NodeCore, "_version_said", property(_version_read))),
+        broken=broken_by((HeartbeatControl, "announced_version", property(_version_read))),
         plot=again_and_again("faster and then stopped", every_ms=6_000, for_ms=(1_000, 2_000)),
         seeds_max=20,
     ),

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from clussvc.core import node as node_module
-from clussvc.core.node import NodeCore
+from clussvc.core import health as health_module
+from clussvc.core.health import HealthSupervisor
 from clussvc.global_update.updates import NodeDown
 from clussvc.membership import regroup
 from clussvc.membership.heartbeat import HeartbeatTable
@@ -17,19 +17,19 @@ _UNFIT = frozenset({"fitness"})
 _CLOSED = again_and_again("closed port", every_ms=18_000, for_ms=(16_000, 18_000), picks={2: 0.9})
 
 
-def _word_before_deed(core: NodeCore) -> None:
+def _word_before_deed(health: HealthSupervisor) -> None:
     """As soon as something ails the node, and whatever runs."""
-    known = core.config.nodes.get(core._node) if core.config is not None else None
-    ails = core._fitness.fault(core._timing, core._now_ms) is not HealthFault.NONE
-    if known is not None and known.up and ails and core.phase is NodePhase.MEMBER:
-        assert core.config is not None
+    context, known = health._context, health._context.member
+    ails = health.fault is not HealthFault.NONE
+    if known is not None and known.up and ails and context.phase is NodePhase.MEMBER:
+        assert context.config is not None
         gone = NodeDown(
-            node=core._node,
+            node=context.node,
             incarnation=known.incarnation,
-            voters_version=core.config.voters_version,
+            voters_version=context.config.voters_version,
             because="it is about to let go",
         )
-        core._propose("gone", gone)
+        context.propose("gone", gone)
 
 
 def _ill_is_gone(table: HeartbeatTable, member: Node) -> bool:
@@ -53,8 +53,8 @@ FITNESS_MUTATIONS: tuple[Mutation, ...] = (
         what="A node that has let go of everything goes on with its heartbeats, and nobody takes it at its word.",
         caught_as=_UNFIT,
         broken=broken_by(
-            (NodeCore, "_silent", property(lambda core: False)),
-            (NodeCore, "_say_gone", lambda core: None),
+            (HealthSupervisor, "suppresses_heartbeats", property(lambda health: False)),
+            (HealthSupervisor, "propose_withdrawal", lambda health: None),
             (regroup, "withdrawal_received", lambda table, member: False),
         ),
         plot=_CLOSED,
@@ -67,7 +67,7 @@ FITNESS_MUTATIONS: tuple[Mutation, ...] = (
         caught_as=_UNFIT,
         broken=broken_by(
             (NodeHealth, "may_request_admission", lambda fitness, contact, timing, now_ms: True),
-            (node_module, "unhealthy_nodes", lambda *_: {}),
+            (health_module, "unhealthy_nodes", lambda *_: {}),
         ),
         plot=again_and_again("restarted behind a firewall", every_ms=18_000, for_ms=(16_000, 18_000)),
         seeds_max=10,
@@ -77,7 +77,7 @@ FITNESS_MUTATIONS: tuple[Mutation, ...] = (
         breaks="R1",
         what="A node that cannot act says that it has let go before it has.",
         caught_as=frozenset({"R1", "one owner"}),
-        broken=broken_by((NodeCore, "_say_gone", _word_before_deed)),
+        broken=broken_by((HealthSupervisor, "propose_withdrawal", _word_before_deed)),
         plot=again_and_again("full disk", every_ms=9_000, for_ms=(7_000, 8_000)),
         seeds_max=10,
     ),

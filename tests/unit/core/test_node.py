@@ -41,7 +41,8 @@ from clussvc.core.events import (
     StopRequested,
     Tick,
 )
-from clussvc.core.node import TERMINATE_TIMEOUT_MS, NodeCore
+from clussvc.core.node import NodeCore
+from clussvc.core.shutdown import TERMINATE_TIMEOUT_MS
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.updates import (
     AssignGroup,
@@ -430,14 +431,16 @@ def test_a_lease_gap_between_queued_heartbeats_loses_the_lease(bench: NodeHarnes
 def test_a_node_admitted_near_the_end_of_a_lease_starts_its_resources(bench: NodeHarness) -> None:
     """The deadman fired just before the lease expired, and less than one regular renewal step remains."""
     bench.online()
-    (fed_ms,) = {monitor.fed_until_ms for monitor in bench.core._monitoring._pool}
+    (fed_ms,) = {monitor.fed_until_ms for monitor in bench.core._resources.monitors._pool}
     bench.now_ms = fed_ms - LAN.lease_ms + 30
     bench.receive(bench.heartbeat(N2, bench.now_ms, bench.now_ms))
     bench.now_ms = fed_ms + 1
     bench.monitor(DeadmanFired(lease_ended_ms=fed_ms))
     bench.confirm()
     known = bench.config.nodes[N1]
-    bench.commit(NodeUp(node=N1, incarnation=known.incarnation, boot=5, attempt=bench.core._admission.open_request))
+    bench.commit(
+        NodeUp(node=N1, incarnation=known.incarnation, boot=5, attempt=bench.core._context.admission.open_request)
+    )
     bench.now_ms += 10
     started = bench.assign() if bench.config.groups[GROUP].released else []
     assert phase(bench) is NodePhase.MEMBER
@@ -703,13 +706,13 @@ def test_an_admission_already_ended_in_a_snapshot_is_requested_again(bench: Node
     """The snapshot covers both the admission and a NodeDown, so that attempt is used up."""
     bench.clean()
     bench.lease()
-    assert (phase(bench), bench.core._admission.open_request) == (NodePhase.ASKING, 1)
+    assert (phase(bench), bench.core._context.admission.open_request) == (NodePhase.ASKING, 1)
     known = bench.config.nodes[N1]
     lost = replace(known, up=False, incarnation=known.incarnation + 1, boot=5, attempt=1)
     config = replace(bench.config, nodes={**bench.config.nodes, N1: lost})
     bench.handle(ConfigInstalled(index=bench.index + 2, config=config))
 
-    assert (phase(bench), bench.core._admission.open_request) == (NodePhase.ASKING, 2)
+    assert (phase(bench), bench.core._context.admission.open_request) == (NodePhase.ASKING, 2)
 
 
 def test_a_member_that_is_declared_down_releases(bench: NodeHarness) -> None:
@@ -1285,16 +1288,16 @@ def test_a_member_reports_its_interfaces() -> None:
         Interface(position=0, address="10.0.0.1", prefix=24, adapter="eth0", trouble="the link eth0 is down"),
     )
     assert interface_reports(bench.handle(Tick())) == []
-    assert bench.core.client_networks_working == 0
+    assert bench.core._network.client_networks_working == 0
 
 
 def test_a_node_counts_its_working_client_networks() -> None:
     bench = NodeHarness()
-    assert bench.core.client_networks_working == 1
+    assert bench.core._network.client_networks_working == 1
     report_link(bench, "the link eth0 is down")
-    assert bench.core.client_networks_working == 0
+    assert bench.core._network.client_networks_working == 0
     report_link(bench)
-    assert bench.core.client_networks_working == 1
+    assert bench.core._network.client_networks_working == 1
 
 
 def test_heartbeats_follow_the_roles_of_networks() -> None:

@@ -7,13 +7,14 @@ from dataclasses import replace
 import pytest
 
 from clussvc.membership.failure_quorum import FailureQuorum
-from clussvc.membership.regroup import declare_down, settled, why_log_cannot_switch
+from clussvc.membership.regroup import declare_down, settled
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import ClusterId, NodeId
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import LAN
 from clussvc.quorum.disk.messages import DiskLeaseRenewed, DiskLost
 from clussvc.quorum.lease import QuorumLease
+from clussvc.quorum.switch import why_log_cannot_switch
 from tests.unit.membership.heartbeat_peer import HeartbeatPeer
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)
