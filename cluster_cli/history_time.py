@@ -51,8 +51,8 @@ def _trusted(times: Sequence[int]) -> list[bool]:
     ending, starting = _run_lengths(times), _run_lengths([-each for each in reversed(times)])[::-1]
     longest = max(ending, default=0)
     in_some = [before + after - 1 == longest for before, after in zip(ending, starting, strict=True)]
-    rivals = Counter(place for place, used in zip(ending, in_some, strict=True) if used)
-    return [used and rivals[place] == 1 for place, used in zip(ending, in_some, strict=True)]
+    rivals = Counter(position for position, used in zip(ending, in_some, strict=True) if used)
+    return [used and rivals[position] == 1 for position, used in zip(ending, in_some, strict=True)]
 
 
 def _run_lengths(times: Sequence[int]) -> list[int]:
@@ -60,7 +60,7 @@ def _run_lengths(times: Sequence[int]) -> list[int]:
     tails: list[int] = []
     lengths = []
     for time in times:
-        place = bisect.bisect_right(tails, time)
-        tails[place : place + 1] = [time]
-        lengths.append(place + 1)
+        position = bisect.bisect_right(tails, time)
+        tails[position : position + 1] = [time]
+        lengths.append(position + 1)
     return lengths

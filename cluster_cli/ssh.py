@@ -36,7 +36,7 @@ def open_survey(host: str) -> Iterator[SurveyQuery]:
     """Start ``clussvc survey`` and yield a query function. ``ahead_ms`` in each reply is the minimum clock offset."""
     with _started(host, ("clussvc", "survey")) as process:
 
-        def ask(request: Mapping[str, Any]) -> dict[str, Any]:
+        def query(request: Mapping[str, Any]) -> dict[str, Any]:
             assert process.stdin is not None
             assert process.stdout is not None
             sent_ms, other = time.time() * 1000, deque[str](maxlen=3)
@@ -50,7 +50,7 @@ def open_survey(host: str) -> Iterator[SurveyQuery]:
                 other.append(line)  # A login banner, or an error message.
             raise _failed(host, "".join(other))
 
-        yield ask
+        yield query
 
 
 @contextlib.contextmanager

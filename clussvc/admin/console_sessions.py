@@ -107,10 +107,10 @@ class ConsoleSessions:
         with self._lock:
             self._known = {key: each for key, each in self._known.items() if not links and each.method == LINK}
 
-    def answer(self, question: Mapping[str, Any]) -> dict[str, Any]:
+    def answer(self, request: Mapping[str, Any]) -> dict[str, Any]:
         """Answer another node's query: list all sessions, or end and list those whose id or user is ``end``."""
         found = self.all()
-        if wanted := str(question.get("end", "")).casefold():
+        if wanted := str(request.get("end", "")).casefold():
             found = [each for each in found if wanted in (each.id, each.caller.who.casefold()) and self.end(each.id)]
         return {"sessions": [each.as_row() for each in found]}
 

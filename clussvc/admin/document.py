@@ -323,8 +323,8 @@ class _Planner:
         if entry.get(TYPE) and self._type(entry[TYPE]).casefold() != resource.type.casefold():
             why = f"is of type {resource.type}; delete it before creating it as {entry[TYPE]}"
             raise BadDocument(f"resource {name!r} {why}")
-        home = self._config.groups[resource.group].name
-        if home.casefold() != group.casefold():
+        current_group = self._config.groups[resource.group].name
+        if current_group.casefold() != group.casefold():
             yield "Resource", "move", [name, group], {}
         settable = {SEPARATE: entry[SEPARATE]} if SEPARATE in entry and self._config.level else {}
         yield from self._values("Resource", (name,), resource, own | settable)

@@ -25,8 +25,8 @@ def describe_resource(config: Config, resource: Resource, history: Iterable[Hist
     if group.parallel:
         yield from (
             sentence
-            for copy in resource_instances(config, resource)
-            for sentence in describe_resource(config, copy, ())
+            for instance in resource_instances(config, resource)
+            for sentence in describe_resource(config, instance, ())
         )
     elif resource.state is ResourceState.ONLINE:
         yield f"{name} is online on {config.node_name(group.owned)}."

@@ -24,7 +24,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
     name, given = invocation.name, invocation.argument("folder")
     if invocation.has("revoke"):
         session.change("Upkeep", "revoke", name, invocation.argument("revoke") or "")
-        return common.done("The certificate was revoked.")
+        return common.done("The revocation is in effect.")
     if invocation.has("list"):
         found = [
             each

@@ -278,10 +278,10 @@ def _create(invocation: Invocation, session: Session) -> Screen:
             87, "/create needs /ipaddr:IP, the address at which other nodes reach this machine.", "bad-argument"
         )
     words = ["create", "--cluster", name, *_node_arguments(invocation), *["--quorum=local"] * invocation.has("minimum")]
-    for option, meant in (("quorumresource", "--quorum"), ("maxlogsize", "--max-log-size")):
+    for option, flag in (("quorumresource", "--quorum"), ("maxlogsize", "--max-log-size")):
         value = invocation.argument(option)
         if value:
-            words += [meant, value]
+            words += [flag, value]
     return _service([*words, *(["--force"] if invocation.has("force") else [])], "create", name)
 
 

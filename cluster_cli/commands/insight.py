@@ -46,11 +46,11 @@ def _explain(invocation: Invocation, session: Session) -> Screen:
         raise Failed(
             87, "Explain one object with one option at a time; quote names that contain spaces.", "bad-argument"
         )
-    asked = "".join(abouts), time_argument(invocation, "at"), invocation.argument("node") or ""
-    if name and not any(asked) and not session.has_insight:
+    requested = "".join(abouts), time_argument(invocation, "at"), invocation.argument("node") or ""
+    if name and not any(requested) and not session.has_insight:
         return explain(session, name)
-    data = session.call("Insight", "explain", name, *asked, kind)
-    if data["kind"] == "group" and not any(asked):
+    data = session.call("Insight", "explain", name, *requested, kind)
+    if data["kind"] == "group" and not any(requested):
         return explain(session, name, data["parts"][0][1])
     return Screen(text=paragraphs([], data["parts"]).lstrip("\n"), data=data)
 
@@ -100,7 +100,7 @@ def _any(session: Session, kind: str) -> Screen:
 
 def describe_simulation(data: Mapping[str, Any]) -> str:
     """Describe a simulated event, its effect on quorum, and its consequences."""
-    return f"Suppose: {data['event']}\n{data['quorum']}\n{describe_consequences(data)}"
+    return f"Simulated event: {data['event']}\n{data['quorum']}\n{describe_consequences(data)}"
 
 
 def describe_consequences(data: Mapping[str, Any]) -> str:
@@ -167,10 +167,10 @@ def _events(invocation: Invocation, session: Session) -> Screen:
         if len(events) == limit and session.client.events(cursor, limit=1, only=only)[0]:
             session.note(f"The list ends at the limit of {limit}. Continue with /after:{cursor}.")
     else:
-        asked = min(limit + 1, EVENTS_MAX)
-        answer = session.call("EventStream", "newest", asked, **({"only": only} if only else {}))
+        requested = min(limit + 1, EVENTS_MAX)
+        answer = session.call("EventStream", "newest", requested, **({"only": only} if only else {}))
         events, cursor = answer["events"][-limit:], answer["cursor"]
-        if len(answer["events"]) == asked:
+        if len(answer["events"]) == requested:
             remedy = f"Raise /limit (at most {EVENTS_MAX}), or read from the oldest with /after:0."
             session.note(f"The list shows only the newest events, up to the limit of {limit}. {remedy}")
     if invocation.has("follow"):

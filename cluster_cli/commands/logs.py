@@ -86,8 +86,8 @@ def _format_log(lines: Iterable[LogLine], *, local: bool) -> str:
 
 def _objects(session: Session) -> str:
     """List the id and the name of every node, group and resource."""
-    things = ((kind, each) for kind in ("Node", "Group", "Resource") for each in session.call(kind, "status"))
-    return "".join(f"{kind} {each['id']} {each['name']}\n" for kind, each in things)
+    objects = ((kind, each) for kind in ("Node", "Group", "Resource") for each in session.call(kind, "status"))
+    return "".join(f"{kind} {each['id']} {each['name']}\n" for kind, each in objects)
 
 
 def _archive(session: Session, path: Path, files: dict[str, str]) -> Screen:

@@ -96,11 +96,11 @@ def _start(host: str) -> None:
 
 
 def _wait_up(session: Session, name: str) -> None:
-    def look() -> WaitState:
+    def poll() -> WaitState:
         up = any((each["name"], each["state"]) == (name, "Up") for each in session.call("Node", "status"))
         return WaitState.DONE if up else WaitState.PENDING
 
-    if session.wait(look, UP_WITHIN_S) is not WaitState.DONE:
+    if session.wait(poll, UP_WITHIN_S) is not WaitState.DONE:
         raise Failed(
             STATUS_PENDING, f"{name} has joined but is not up yet; see 'journalctl -u clussvc' there.", "not-up"
         )

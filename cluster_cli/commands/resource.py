@@ -262,7 +262,10 @@ def _alternatives(session: Session, name: str) -> str:
 
 def _dependencies(session: Session, name: str) -> Screen:
     providers = session.call("Resource", "dependencies", name)
-    lines = [*_lines(providers), *(["", f"Enough: {either}"] if (either := _alternatives(session, name)) else [])]
+    lines = [
+        *_lines(providers),
+        *(["", f"Dependency expression: {either}"] if (either := _alternatives(session, name)) else []),
+    ]
     return Screen(text=render.titled(f"Listing dependencies for resource '{name}':", lines), data=providers)
 
 

@@ -48,7 +48,7 @@ def _test_resource(session: Session, name: str, action: Option) -> Screen:
     given = [f"{one.name}={one.text}" for one in action.assignments]
     outcome = json.loads(common.service_program(["trial", "--", name, action.argument or "", *given], quiet=True)[-1])
     lines = render.RESOURCE_TEST.lines(
-        (step["name"], f"{step['took_ms']} ms", step["trouble"] or "well") for step in outcome["steps"]
+        (step["name"], f"{step['took_ms']} ms", step["trouble"] or "passed") for step in outcome["steps"]
     )
     verdict = "The resource passed the test." if outcome["good"] else "The resource failed the test."
     output = ["", "Its output:", *(f"  {line}" for line in outcome["said"])] if outcome["said"] else []

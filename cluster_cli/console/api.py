@@ -61,19 +61,19 @@ def call_service(socket_path: str, method: str, *args: Any, **kwargs: Any) -> An
         return client.call_once("Upkeep", method, *args, **kwargs)
 
 
-def answer(socket_path: str, session_id: str, address: str, asked: Mapping[str, Any]) -> Any:
+def answer(socket_path: str, session_id: str, address: str, request: Mapping[str, Any]) -> Any:
     """Answer a page's request on behalf of a session. Raises the same errors as commands."""
     session = _GuardedSession(socket_path=socket_path, json=True)
     try:
         session.client.always = {"behalf": [session_id, address]}
-        match asked:
+        match request:
             case {"leave": _}:
                 return session.call("Upkeep", "sign_out")
             case {"ask": [str(object_), str(method), *arguments]} if method in QUERIES.get(object_, "").split():
                 return session.call(object_, method, *arguments)
             case {"words": [*words]}:
-                session.shown = asked.get("shown", ())
-                return _command(session, [str(each) for each in words], whatif=bool(asked.get("whatif")))
+                session.shown = request.get("shown", ())
+                return _command(session, [str(each) for each in words], whatif=bool(request.get("whatif")))
             case {"group": str(name)}:
                 resources = session.call("Insight", "dependencies", name)
                 return {"resources": resources, "drawing": drawings.dependencies(resources)}

@@ -26,11 +26,11 @@ PROPERTIES: Final = {
 """Ignored common properties. Security is not one of them: removing a permission must not fail silently."""
 
 
-def without_windows_options(invocation: Invocation, remark: Callable[[str], None]) -> Invocation | None:
+def without_windows_options(invocation: Invocation, note: Callable[[str], None]) -> Invocation | None:
     """Return the command without its Windows-only parts; None if nothing is left to do."""
     left = []
     for option in invocation.options:
-        kept = _kept(invocation.object, option, remark)
+        kept = _kept(invocation.object, option, note)
         if kept is not None:
             left.append(kept)
         elif option == invocation.action:
@@ -38,16 +38,16 @@ def without_windows_options(invocation: Invocation, remark: Callable[[str], None
     return replace(invocation, options=tuple(left))
 
 
-def _kept(object_: str, option: Option, remark: Callable[[str], None]) -> Option | None:
+def _kept(object_: str, option: Option, note: Callable[[str], None]) -> Option | None:
     spec = OBJECTS[object_].option(option.name)
     if spec is not None and spec.windows_only:
-        remark(f"/{option.name} has no effect here. {spec.help}")
+        note(f"/{option.name} has no effect here. {spec.help}")
         return None
     names = [*option.names, *(each.name for each in option.assignments)]
     if option.name == "properties" and names:
         ignored = {name: why for name in names for form, why in PROPERTIES.items() if re.fullmatch(form, name, re.I)}
         for name, why in ignored.items():
-            remark(f"{name} has no meaning here; {why}.")
+            note(f"{name} has no meaning here; {why}.")
         assignments = tuple(each for each in option.assignments if each.name not in ignored)
         rest = replace(
             option, assignments=assignments, names=tuple(each for each in option.names if each not in ignored)
@@ -55,8 +55,6 @@ def _kept(object_: str, option: Option, remark: Callable[[str], None]) -> Option
         return rest if rest.assignments or rest.names else None
     paths = split_list(option.argument or "") if option.name.endswith("checkpoints") else ()
     if paths and all(re.match(r"[^/:\\]+\\", each) for each in paths):
-        remark(
-            f"Nothing was done: there is no registry here. Name files or directories, as in /{option.name}:/etc/app."
-        )
+        note(f"Nothing was done: there is no registry here. Name files or directories, as in /{option.name}:/etc/app.")
         return None
     return option

@@ -87,11 +87,11 @@ class _ResourceTranslator:
         )
         plan.resources_by_id[name] = resources
         if promoted:
-            (copy,) = resources
-            leader = ImportedResource(name=f"{copy.name}-leader", type="Leadership", private={"Of": copy.name})
-            leader.stickiness = copy.stickiness
-            plan.groups.append(ImportedGroup(name=leader.name, resources=[leader]))
-            plan.primaries |= {name: leader, copy.name: leader}
+            (replica,) = resources
+            primary = ImportedResource(name=f"{replica.name}-leader", type="Leadership", private={"Of": replica.name})
+            primary.stickiness = replica.stickiness
+            plan.groups.append(ImportedGroup(name=primary.name, resources=[primary]))
+            plan.primaries |= {name: primary, replica.name: primary}
 
     def _meta(self, element: Element, inherited: Meta) -> Meta:
         own, name = self._cib.values(element, "meta_attributes"), element.get("id", "")

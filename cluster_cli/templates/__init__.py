@@ -99,8 +99,8 @@ class Template:
             name = _substituted(part.name, known)
             private = [_assigned(each, _substituted(str(text), known)) for each, text in part.private.items()]
             common = [_assigned(each, _substituted(str(text), known)) for each, text in part.common.items()]
-            home = _substituted(part.group, known)
-            made.append(("Resource", "create", name, part.type, home, False, common, private))
+            group_name = _substituted(part.group, known)
+            made.append(("Resource", "create", name, part.type, group_name, False, common, private))
             needs = (_substituted(each, known) for each in part.needs)
             links += [("Resource", "add_dependency", name, each) for each in needs if each in names]
         return groups + made + links + wanted
@@ -151,7 +151,7 @@ def all_templates() -> Iterator[Template]:
 
 
 def _paths() -> dict[str, Path]:
-    return {path.stem.casefold(): path for folder in (SHIPPED, ADDED) for path in sorted(folder.glob("*.toml"))}
+    return {path.stem.casefold(): path for directory in (SHIPPED, ADDED) for path in sorted(directory.glob("*.toml"))}
 
 
 def _read(path: Path) -> Template:

@@ -100,7 +100,7 @@ class FakeAccess:
         self._sessions = ConsoleSessions()
         self.audited: list[tuple[str, str, str]] = []
         self.hold = False
-        self.says = {}
+        self.replies = {}
         self.packages: list[TypeDeclaration] = []
         """The third-party types that are installed on this node."""
         self.witnesses: list[tuple[str, str]] = []
@@ -141,7 +141,7 @@ class FakeAccess:
         return run_check(TypeCatalogue().find(check.type), check) if check.type == "Generic Script" else ()
 
     def inquire(self, question, nodes=()):
-        """Reply as healthy nodes would, except for the values in ``says``."""
+        """Reply as healthy nodes would, except for the values in ``replies``."""
         if question.get("topic") == "sessions":
             return {"NODE1": self._sessions.answer(question)}
         well = {
@@ -161,7 +161,7 @@ class FakeAccess:
             "mute_devices": {},
         }
         return {
-            node.name: {**well, **self.says.get(node.name, {})} if node.up else {"silent": "it is not heard"}
+            node.name: {**well, **self.replies.get(node.name, {})} if node.up else {"silent": "it is unreachable"}
             for node in self.config().nodes.values()
             if not nodes or node.name in nodes
         }
@@ -177,7 +177,9 @@ class FakeAccess:
         self.audited.append((action, author.who, message))
 
     def clocks_ms(self, max_age_ms):
-        return [time.time_ns() // 10**6 + said["ahead_ms"] for said in self.inquire({}).values() if "ahead_ms" in said]
+        return [
+            time.time_ns() // 10**6 + value["ahead_ms"] for value in self.inquire({}).values() if "ahead_ms" in value
+        ]
 
     def console_sessions(self):
         return self._sessions
@@ -274,7 +276,7 @@ class FakeAccess:
         return self.missing
 
     def round_trips_ms(self) -> dict[str, int]:
-        return {"NODE1 and NODE2": self.says.get("NODE2", {}).get("round_trip_ms", 1)}
+        return {"NODE1 and NODE2": self.replies.get("NODE2", {}).get("round_trip_ms", 1)}
 
     def measure_timing(self) -> TimingMeasured:
         return TimingMeasured(
@@ -354,21 +356,25 @@ class FakeAccess:
             node=node.id,
             incarnation=node.incarnation,
             voters_version=self.config().voters_version,
-            because="nobody heard it",
+            because="its heartbeats stopped",
         )
         assert self._propose(down) is None
         self.settle()
 
-    def follow(self, name: str, *nodes: str) -> None:
+    def report_in_sync(self, name: str, *nodes: str) -> None:
         """Start a primary's term, with the replicas on these nodes in sync."""
         resource = self.config().resource_named(name)
         assert resource is not None
         group = self.config().groups[resource.group]
         assert group.owned is not None
-        for term, told in ((0, None), (resource.term + 1, nodes)):
-            ids = None if told is None else tuple(one.id for one in self.config().nodes.values() if one.name in told)
-            said = SetSyncSet(resource=resource.id, node=group.owned, epoch=group.epoch, term=term, nodes=ids)
-            assert self._propose(said) is None
+        for term, in_sync in ((0, None), (resource.term + 1, nodes)):
+            ids = (
+                None
+                if in_sync is None
+                else tuple(one.id for one in self.config().nodes.values() if one.name in in_sync)
+            )
+            value = SetSyncSet(resource=resource.id, node=group.owned, epoch=group.epoch, term=term, nodes=ids)
+            assert self._propose(value) is None
         ahead = {one.name: one.name in nodes for one in self.config().nodes.values()}
         standings = tuple(
             ReplicaStatus(node=node, fitness=1_000 + 65_536 * whole, until_ms=1_700_000_000_000 + 42_000 * whole)
@@ -386,7 +392,7 @@ class FakeAccess:
         }
         self._config = replace(config, nodes=nodes)
 
-    def tell_interfaces(self, name: str, trouble: str, silent: tuple[str, ...] = ()) -> None:
+    def report_interfaces(self, name: str, trouble: str, silent: tuple[str, ...] = ()) -> None:
         """Report a node's interfaces, with a fault or with unreachable peers on the first network."""
         config = self.config()
         node = config.node_named(name)

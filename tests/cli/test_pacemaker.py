@@ -11,8 +11,8 @@ from cluster_cli.session import Failed
 from tests.cli.fake_access import FakeAccess
 
 
-def values(tag="meta_attributes", **said):
-    pairs = "".join(f'<nvpair name="{name.replace("_", "-")}" value="{text}"/>' for name, text in said.items())
+def values(tag="meta_attributes", **given):
+    pairs = "".join(f'<nvpair name="{name.replace("_", "-")}" value="{text}"/>' for name, text in given.items())
     return f"<{tag}>{pairs}</{tag}>"
 
 
@@ -20,8 +20,8 @@ def agent(name, inside="", kind="Dummy"):
     return f'<primitive id="{name}" class="ocf" provider="heartbeat" type="{kind}">{inside}</primitive>'
 
 
-def members(*names, **said):
-    how = " ".join(f'{name}="{text}"' for name, text in said.items())
+def members(*names, **given):
+    how = " ".join(f'{name}="{text}"' for name, text in given.items())
     return f"<resource_set {how}>" + "".join(f'<resource_ref id="{name}"/>' for name in names) + "</resource_set>"
 
 
@@ -32,7 +32,7 @@ def cib(resources, constraints="", more=""):
 
 
 def needs(plan):
-    return {part.name: [each.name for each in part.needs] for home in plan.groups for part in home.resources}
+    return {part.name: [each.name for each in part.needs] for imported in plan.groups for part in imported.resources}
 
 
 ABC = agent("a") + agent("b") + agent("c")
@@ -126,13 +126,13 @@ def test_order_constraints_become_dependencies(order, expected):
     assert needs(plan) == {"a": [], "b": [], "c": []} | expected
 
 
-@pytest.mark.parametrize(("stickiness", "goes_home"), [(0, True), (49, True), (50, False), ("INFINITY", False)])
-def test_a_group_fails_back_unless_stickiness_prevents_it(stickiness, goes_home):
+@pytest.mark.parametrize(("stickiness", "fails_back"), [(0, True), (49, True), (50, False), ("INFINITY", False)])
+def test_a_group_fails_back_unless_stickiness_prevents_it(stickiness, fails_back):
     defaults = f"<rsc_defaults>{values(resource_stickiness=stickiness)}</rsc_defaults>"
 
-    (home,) = translate(cib(WEB, '<rsc_location rsc="web" node="NODE1" score="100"/>', defaults)).groups
+    (imported,) = translate(cib(WEB, '<rsc_location rsc="web" node="NODE1" score="100"/>', defaults)).groups
 
-    assert ("AutoFailbackType" in home.common) == goes_home
+    assert ("AutoFailbackType" in imported.common) == fails_back
 
 
 def test_location_constraints_ban_nodes():
@@ -145,19 +145,19 @@ def test_location_constraints_ban_nodes():
 
     plan = translate(cib(ABC, located, opt_in))
 
-    assert [home.banned for home in plan.groups] == [["NODE3"], ["NODE2", "NODE3"], []]
+    assert [imported.banned for imported in plan.groups] == [["NODE3"], ["NODE2", "NODE3"], []]
     assert plan.untranslated == ["c: Pacemaker allows it on no node, but here it may run on every node"]
 
 
 def test_negative_colocation_becomes_anti_affinity():
     plan = translate(cib(ABC, '<rsc_colocation id="apart" rsc="a" with-rsc="c" score="-100"/>'))
 
-    assert [home.common.get("AntiAffinityClassNames") for home in plan.groups] == ["apart", None, "apart"]
+    assert [imported.common.get("AntiAffinityClassNames") for imported in plan.groups] == ["apart", None, "apart"]
     assert plan.untranslated == []
 
 
 @pytest.mark.parametrize(
-    ("said", "words"),
+    ("given", "words"),
     [
         (cib('<primitive id="f" class="stonith" type="fence_apc"/>'), "cluster fence NAME /create"),
         (cib(agent("g", kind="galera")), "Pacemaker's node attributes"),
@@ -180,8 +180,8 @@ def test_negative_colocation_becomes_anti_affinity():
     ],
     ids=lambda each: "" if each.startswith("<") else each,
 )
-def test_untranslated_parts_are_reported(said, words):
-    (sentence,) = translate(said).untranslated
+def test_untranslated_parts_are_reported(given, words):
+    (sentence,) = translate(given).untranslated
 
     assert words in sentence
 
@@ -192,8 +192,8 @@ def test_invalid_input_is_refused(text):
         translate(text)
 
 
-def stonith(name, kind, **said):
-    pairs = "".join(f'<nvpair name="{key}" value="{text}"/>' for key, text in said.items())
+def stonith(name, kind, **given):
+    pairs = "".join(f'<nvpair name="{key}" value="{text}"/>' for key, text in given.items())
     inside = f"<instance_attributes>{pairs}</instance_attributes>"
     return f'<primitive id="{name}" class="stonith" type="{kind}">{inside}</primitive>'
 

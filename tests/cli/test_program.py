@@ -89,15 +89,15 @@ def test_a_remote_cluster_by_name_and_by_address(tmp_path: Path) -> None:
         key=tmp_path / "key.pem",
         authority=tmp_path / "ca.pem",
     )
-    folder = tmp_path / "clussvc" / "DEMO"
-    folder.mkdir(parents=True)
+    directory = tmp_path / "clussvc" / "DEMO"
+    directory.mkdir(parents=True)
     pair = authority.issue_administrator(name="olga", role="operator")
-    (folder / "certificate.pem").write_bytes(pair.certificate)
-    (folder / "key.pem").write_bytes(pair.key)
-    (folder / "ca.pem").write_bytes(authority.pair.certificate)
+    (directory / "certificate.pem").write_bytes(pair.certificate)
+    (directory / "key.pem").write_bytes(pair.key)
+    (directory / "ca.pem").write_bytes(authority.pair.certificate)
     with AdminServer(access, tmp_path / "admin.sock", tls) as server:
         # Nothing listens on the first address; port 1 is reserved.
-        (folder / "addresses").write_text(f"127.0.0.1:1\n127.0.0.1:{server.tcp_port}\n")
+        (directory / "addresses").write_text(f"127.0.0.1:1\n127.0.0.1:{server.tcp_port}\n")
         moved = run("DEMO", "group", "Cluster Group", "/moveto:NODE2", XDG_CONFIG_HOME=str(tmp_path))
         denied = run("DEMO", "group", "X", "/create", "--output", "json", XDG_CONFIG_HOME=str(tmp_path))
         by_address = run(f"127.0.0.1:{server.tcp_port}", "node", XDG_CONFIG_HOME=str(tmp_path))
@@ -140,12 +140,12 @@ def test_nlb_from_another_machine(tmp_path: Path) -> None:
     with AdminServer(access, socket, tls) as server:
         made = nlb("create", "WEB", "/ip:10.0.0.200", "/mask:24", "/hosts:NODE1,NODE2", CLUSSVC_SOCKET=socket)
         for role in ("read-only", "operator"):
-            folder = tmp_path / role
-            folder.mkdir()
+            directory = tmp_path / role
+            directory.mkdir()
             pair = authority.issue_administrator(name="olga", role=role)
-            (folder / "certificate.pem").write_bytes(pair.certificate)
-            (folder / "key.pem").write_bytes(pair.key)
-            (folder / "ca.pem").write_bytes(authority.pair.certificate)
+            (directory / "certificate.pem").write_bytes(pair.certificate)
+            (directory / "key.pem").write_bytes(pair.key)
+            (directory / "ca.pem").write_bytes(authority.pair.certificate)
         target = f"/cluster:127.0.0.1:{server.tcp_port}"
         looked = nlb("query", "WEB", target, CLUSSVC_CERTS=str(tmp_path / "read-only"))
         denied = nlb("stop", "WEB:2", target, "/PASSW", "secret", CLUSSVC_CERTS=str(tmp_path / "read-only"))
@@ -179,11 +179,11 @@ def test_a_status_command_imports_nothing_heavy(tmp_path: Path) -> None:
     assert "[]" == result.stdout.splitlines()[-1]
 
 
-def made_node(folder: Path) -> Path:
+def made_node(directory: Path) -> Path:
     """Create a node without starting it, and return its configuration file."""
-    config = folder / "node.toml"
+    config = directory / "node.toml"
     words = ["create", "--cluster", "T", "--node", "NODE1", "--address", "127.0.0.1", "--quorum", "majority"]
-    places = ["--config", str(config), "--data", str(folder / "data"), "--socket", str(folder / "s")]
+    places = ["--config", str(config), "--data", str(directory / "data"), "--socket", str(directory / "s")]
     subprocess.run(
         [sys.executable, "-m", "clussvc.service.main", *words, *places], check=True, capture_output=True, timeout=60
     )

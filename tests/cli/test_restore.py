@@ -19,9 +19,9 @@ APPLICATION = '/type:"Generic Application" /priv CommandLine=/bin/true'
 
 
 class Cluster:
-    def __init__(self, folder, capsys):
-        self.access, self.folder, self.capsys = FakeAccess(), folder, capsys
-        self.socket = str(folder / "admin.sock")
+    def __init__(self, directory, capsys):
+        self.access, self.directory, self.capsys = FakeAccess(), directory, capsys
+        self.socket = str(directory / "admin.sock")
 
     def __call__(self, *lines, status=0):
         for line in lines:
@@ -31,15 +31,15 @@ class Cluster:
         return output
 
     def backup(self):
-        path = self.folder / "backup.zip"
+        path = self.directory / "backup.zip"
         path.write_bytes(
             pack_backup(Backup(config=self.access.config(), index=1, at_ms=0, keys=dict.fromkeys(KEYS, b"")))
         )
         return path
 
     def file(self, text):
-        (self.folder / "file.yaml").write_text(text)
-        return self.folder / "file.yaml"
+        (self.directory / "file.yaml").write_text(text)
+        return self.directory / "file.yaml"
 
     def resource(self, name):
         return self.access.config().resource_named(name)
@@ -103,9 +103,9 @@ def test_a_restore_follows_objects_whose_names_were_swapped_or_reused(cluster):
 
 
 def test_the_export_of_a_type_with_a_secret_is_applied_with_prune(cluster):
-    cluster('restype "Generic Script" /priv Password=hunter22', f"/export:{cluster.folder}/export.yaml")
+    cluster('restype "Generic Script" /priv Password=hunter22', f"/export:{cluster.directory}/export.yaml")
 
-    cluster(f"/apply:{cluster.folder}/export.yaml /prune /yes", status=3)
+    cluster(f"/apply:{cluster.directory}/export.yaml /prune /yes", status=3)
 
 
 @pytest.mark.parametrize("parameters", ["Password:hunter22", "{Password:hunter22}", "{Password: !hunter22 }"])
@@ -129,7 +129,7 @@ def test_a_configuration_larger_than_a_message_is_exported_and_restored(cluster)
     words = [f"{name}={value}" for name, value in values.items()]
     for start in range(0, len(words), 8):
         assert not execute(("group", "WEB", "/priv", *words[start : start + 8]), json=False, socket_path=cluster.socket)
-    backup, export = cluster.backup(), cluster.folder / "export.yaml"
+    backup, export = cluster.backup(), cluster.directory / "export.yaml"
     cluster(f"/export:{export}")
     assert export.stat().st_size > 4 << 20
 

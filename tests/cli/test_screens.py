@@ -28,7 +28,7 @@ PROGRAMS = {"cluster": main, "nlb": nlb_main}
 SCENARIOS = sorted(path.stem for path in SCREENS.glob("*.txt"))
 
 
-def happen(access: FakeAccess, words: list[str]) -> None:
+def inject(access: FakeAccess, words: list[str]) -> None:
     """Inject the event of a ``%`` line."""
     match words:
         case ["hold"]:
@@ -53,48 +53,48 @@ def happen(access: FakeAccess, words: list[str]) -> None:
         case ["network"]:
             access.add_network()
         case ["trouble", name, why]:
-            access.tell_interfaces(name, why)
+            access.report_interfaces(name, why)
         case ["misses", name, *others]:
-            access.tell_interfaces(name, "", tuple(others))
+            access.report_interfaces(name, "", tuple(others))
         case ["balancing", state]:
             access.balancer = BALANCING[state]
         case ["in-step", name, *nodes]:
-            access.follow(name, *nodes)
+            access.report_in_sync(name, *nodes)
         case ["kill", name]:
             access.kill(name)
         case _:
             raise AssertionError(f"unknown happening: {words}")
 
 
-def shown(output: str, folder: Path) -> list[str]:
+def shown(output: str, directory: Path) -> list[str]:
     """Return the output lines without what varies between runs: ids, the user name and the test's directory."""
-    text = output.replace(str(folder), "FOLDER").replace(f"{getpass.getuser()} moved it", "root moved it")
+    text = output.replace(str(directory), "FOLDER").replace(f"{getpass.getuser()} moved it", "root moved it")
     text = text.replace(f"({getpass.getuser()}", "(root").replace(f"{getpass.getuser()} requested", "root requested")
     text = re.sub(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}", "IDENTIFIER", text)
     text = re.sub(r"(Current time +=) [-0-9: ]{19}", r"\1 NOW", text)
     return text.rstrip("\n").split("\n") if text.strip("\n") else []
 
 
-def play(story: list[str], access: FakeAccess, socket: Path, folder: Path) -> Iterator[str]:
+def play(scenario: list[str], access: FakeAccess, socket: Path, directory: Path) -> Iterator[str]:
     """Run a scenario, and yield its lines with the actual output."""
     runner = click.testing.CliRunner(
         env={
             "CLUSSVC_SOCKET": str(socket),
-            "XDG_CONFIG_HOME": str(folder),
+            "XDG_CONFIG_HOME": str(directory),
             "CLUSSVC_CERTS": None,
             # Ensure that no scenario can touch a real node on this machine.
-            "CLUSSVC_CONFIG": str(folder / "node.toml"),
+            "CLUSSVC_CONFIG": str(directory / "node.toml"),
         }
     )
     expected_follows = False
-    for line in story:
+    for line in scenario:
         if line.startswith("% "):
-            happen(access, shlex.split(line[2:]))
+            inject(access, shlex.split(line[2:]))
         elif line.startswith("$ "):
-            words = shlex.split(line[2:].replace("FOLDER", str(folder)))
+            words = shlex.split(line[2:].replace("FOLDER", str(directory)))
             result = runner.invoke(PROGRAMS[words[0]], words[1:])
             yield line
-            yield from shown(result.output, folder)
+            yield from shown(result.output, directory)
             yield f"=> {result.exit_code}"
             expected_follows = True
             continue
@@ -110,24 +110,24 @@ LISTS_TYPES = ("refusals", "status", "types")
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_scenario_output_matches(name: str, rewrite: bool, tmp_path: Path) -> None:
     path = SCREENS / f"{name}.txt"
-    story = path.read_text().rstrip("\n").split("\n")
+    scenario = path.read_text().rstrip("\n").split("\n")
     access = FakeAccess(types=FIRST_TYPES if name in LISTS_TYPES else None)
     socket = tmp_path / "admin.sock"
     with AdminServer(access, socket):
-        observed = list(play(story, access, socket, tmp_path))
+        observed = list(play(scenario, access, socket, tmp_path))
     if rewrite:
         path.write_text("\n".join(observed) + "\n")
         return
-    assert story == observed
+    assert scenario == observed
 
 
 @pytest.mark.parametrize("name", ["waiting", "every-group", "group-life", "nodes", "parallel"])
 def test_output_is_the_same_with_a_node_of_an_earlier_release(name: str, tmp_path: Path) -> None:
     """Such a node lacks ``Cluster.progress``, so the commands poll instead."""
-    story = (SCREENS / f"{name}.txt").read_text().rstrip("\n").split("\n")
+    scenario = (SCREENS / f"{name}.txt").read_text().rstrip("\n").split("\n")
     access, socket = FakeAccess(), tmp_path / "admin.sock"
     with earlier_release(), AdminServer(access, socket):
-        assert story == list(play(story, access, socket, tmp_path))
+        assert scenario == list(play(scenario, access, socket, tmp_path))
 
 
 def test_scenario_files_are_found() -> None:

@@ -21,20 +21,20 @@ from tests.cli.fake_access import FakeAccess
 
 
 @pytest.fixture
-def place(tmp_path: Path) -> Iterator[str]:
+def admin_socket(tmp_path: Path) -> Iterator[str]:
     """The socket of a fake cluster with three nodes."""
     socket = str(tmp_path / "admin.sock")
     with AdminServer(FakeAccess(), socket):
         yield socket
 
 
-def typed(place: str, *words: str, json: bool = False) -> int:
+def typed(admin_socket: str, *words: str, json: bool = False) -> int:
     """Run ``cluster`` with these arguments, and return the exit code."""
-    return execute(words, json=json, socket_path=place)
+    return execute(words, json=json, socket_path=admin_socket)
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
+    ("words", "message"),
     [
         (("node", "", "/stop"), "The name of the node is empty"),
         (("node", " ", "/pause"), "The name of the node is empty"),
@@ -50,18 +50,21 @@ def typed(place: str, *words: str, json: bool = False) -> int:
     ids=lambda each: " ".join(each) if isinstance(each, tuple) else "",
 )
 def test_bad_input_is_refused_with_the_reason(
-    place: str, words: tuple[str, ...], said: str, capsys: pytest.CaptureFixture[str]
+    admin_socket: str, words: tuple[str, ...], message: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert typed(place, "group", "SC", "/create") == 0
-    assert typed(place, "res", "S", "/create", "/group:SC", "/type:Generic Script", "/priv", "ScriptFilepath=/x") == 0
+    assert typed(admin_socket, "group", "SC", "/create") == 0
+    assert (
+        typed(admin_socket, "res", "S", "/create", "/group:SC", "/type:Generic Script", "/priv", "ScriptFilepath=/x")
+        == 0
+    )
     capsys.readouterr()
 
-    assert typed(place, *words) == 87
-    assert said in capsys.readouterr().err
+    assert typed(admin_socket, *words) == 87
+    assert message in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
-    ("made", "asked"),
+    ("made", "spelling"),
     [
         ("Gr\u00f6\u00dfe", "Gro\u0308\u00dfe"),
         ("nb\u00a0sp", "nb sp"),
@@ -72,10 +75,10 @@ def test_bad_input_is_refused_with_the_reason(
         ("Web – intern", "Web – intern"),
     ],
 )
-def test_names_that_look_alike_are_the_same_name(place: str, made: str, asked: str) -> None:
-    assert typed(place, "group", made, "/create") == 0
-    assert typed(place, "group", asked, "/status") == 0
-    assert typed(place, "group", asked, "/create") == 5010 & 0xFF
+def test_names_that_look_alike_are_the_same_name(admin_socket: str, made: str, spelling: str) -> None:
+    assert typed(admin_socket, "group", made, "/create") == 0
+    assert typed(admin_socket, "group", spelling, "/status") == 0
+    assert typed(admin_socket, "group", spelling, "/create") == 5010 & 0xFF
 
 
 @pytest.mark.parametrize(
@@ -87,13 +90,13 @@ def test_names_that_look_alike_are_the_same_name(place: str, made: str, asked: s
     ],
     ids=" ".join,
 )
-def test_stray_spaces_and_boolean_words_are_accepted(place: str, words: tuple[str, ...]) -> None:
-    assert typed(place, "group", "SC", "/create") == 0
-    assert typed(place, *words) == 0
+def test_stray_spaces_and_boolean_words_are_accepted(admin_socket: str, words: tuple[str, ...]) -> None:
+    assert typed(admin_socket, "group", "SC", "/create") == 0
+    assert typed(admin_socket, *words) == 0
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
+    ("words", "message"),
     [
         (("removehost", "", "NODE3"), "One of the arguments is empty"),
         (("rule", "", "add", "All 455 TCP Multiple Single"), "One of the arguments is empty"),
@@ -105,15 +108,15 @@ def test_stray_spaces_and_boolean_words_are_accepted(place: str, words: tuple[st
     ids=lambda each: " ".join(each) if isinstance(each, tuple) else "",
 )
 def test_nlb_refuses_ambiguous_input(
-    place: str, words: tuple[str, ...], said: str, capsys: pytest.CaptureFixture[str]
+    admin_socket: str, words: tuple[str, ...], message: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert execute_nlb(words, json=False, socket_path=place) == 87
-    assert said in capsys.readouterr().err
+    assert execute_nlb(words, json=False, socket_path=admin_socket) == 87
+    assert message in capsys.readouterr().err
 
 
-def test_nlb_accepts_a_probe_url_and_a_bracketed_address(place: str, tmp_path: Path) -> None:
+def test_nlb_accepts_a_probe_url_and_a_bracketed_address(admin_socket: str, tmp_path: Path) -> None:
     def nlb(*words: str) -> int:
-        return execute_nlb(words, json=False, socket_path=place)
+        return execute_nlb(words, json=False, socket_path=admin_socket)
 
     assert nlb("create", "V6", "/ip:[fd77:77::10]", "/mask:64", "/hosts:NODE1", "/rule:All 80 TCP Multiple None") == 0
     assert nlb("rule", "V6", "add", "All 443 TCP Multiple None", "/probe:http://localhost:8080/health") == 0
@@ -179,10 +182,10 @@ def test_an_encoding_error_names_the_line() -> None:
         read_text("eins\nzwölf\n".encode("latin-1"))
 
 
-def test_an_unencodable_character_is_shown_as_a_question_mark(place: str) -> None:
-    assert typed(place, "group", "Web – 10 €", "/create") == 0
+def test_an_unencodable_character_is_shown_as_a_question_mark(admin_socket: str) -> None:
+    assert typed(admin_socket, "group", "Web – 10 €", "/create") == 0
     done = subprocess.run(
-        [sys.executable, "-m", "cluster_cli.main", "group", "--socket", place],
+        [sys.executable, "-m", "cluster_cli.main", "group", "--socket", admin_socket],
         env={**os.environ, "PYTHONIOENCODING": "iso-8859-1", "PYTHONUTF8": "0"},
         capture_output=True,
         check=False,
@@ -191,28 +194,28 @@ def test_an_unencodable_character_is_shown_as_a_question_mark(place: str) -> Non
     assert b"Web ? 10 ?" in done.stdout
 
 
-def test_descriptions_are_escaped_but_not_altered(place: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_descriptions_are_escaped_but_not_altered(admin_socket: str, capsys: pytest.CaptureFixture[str]) -> None:
     """A description cannot forge a row, shift a column or control the terminal, and ordinary text is shown as it is."""
-    assert typed(place, "group", "営業部", "/create") == 0
+    assert typed(admin_socket, "group", "営業部", "/create") == 0
     forged = "x\nD  営業部                  FailoverThreshold              99 (0x63)"
-    assert typed(place, "group", "営業部", "/prop", f"Description={forged}") == 0
+    assert typed(admin_socket, "group", "営業部", "/prop", f"Description={forged}") == 0
     capsys.readouterr()
 
-    typed(place, "group", "営業部", "/prop")
+    typed(admin_socket, "group", "営業部", "/prop")
     rows = capsys.readouterr().out.splitlines()
     assert [row for row in rows if "FailoverThreshold" in row and row.endswith("99 (0x63)")] == [
         row for row in rows if " Description " in row
     ]
 
-    said = "a\u00a0b\u202fc \u3000 क्‍ष 🫨"
-    assert typed(place, "group", "営業部", "/prop", f"Description={said}") == 0
+    message = "a\u00a0b\u202fc \u3000 क्‍ष 🫨"
+    assert typed(admin_socket, "group", "営業部", "/prop", f"Description={message}") == 0
     capsys.readouterr()
-    typed(place, "group", "営業部", "/prop")
-    assert said in capsys.readouterr().out
+    typed(admin_socket, "group", "営業部", "/prop")
+    assert message in capsys.readouterr().out
 
-    typed(place, "group", "営業部", "/prop", "Description=a\u009b31mred\u202eb")
+    typed(admin_socket, "group", "営業部", "/prop", "Description=a\u009b31mred\u202eb")
     capsys.readouterr()
-    typed(place, "group", "営業部", "/prop", json=True)
+    typed(admin_socket, "group", "営業部", "/prop", json=True)
     shown = capsys.readouterr().out
     assert r"a\u009b31mred\u202eb" in shown
     assert "\u009b" not in shown

@@ -32,7 +32,7 @@ def resolve_name(name: str, lookup: Callable[[str], T | None], objects: Iterable
     if found is not None:
         return found
     wanted = typed.casefold()
-    return next((thing for thing in objects if normalize_name(thing.name).casefold() == wanted), None)
+    return next((item for item in objects if normalize_name(item.name).casefold() == wanted), None)
 
 
 def new_name(kind: str, name: str) -> str | Report:

@@ -79,8 +79,8 @@ def _probe(
     unreachable: dict[str, str] = {}
     deadline_s = time.monotonic() + TIMEOUT_S
     for some in _batches(probes):
-        asked = [config.resources[each.resource] for each in some]
-        owners = {each.id: probing.probed_on(config, each) for each in asked}
+        probed = [config.resources[each.resource] for each in some]
+        owners = {each.id: probing.probed_on(config, each) for each in probed}
         names = {config.node_name(node): node for nodes in owners.values() for node in nodes}
         if time.monotonic() > deadline_s:
             unreachable = {**dict.fromkeys(names, "the time ran out before all resources were probed"), **unreachable}
@@ -92,7 +92,7 @@ def _probe(
                 unreachable[name] = _no_answer_reason(answer["silent"])
             else:
                 answers[names[name]] = _activities(config, answer.get("active", {}))
-        found += probing.conflicts(config, asked, answers)
+        found += probing.conflicts(config, probed, answers)
     remedy = "Make sure that the services do not run there."
     unprobed = [
         Conflict(node=name, text=f"{name} was not probed for running services: {why}.", remedy=remedy, blocks=False)

@@ -52,7 +52,7 @@ class Evidence:
         """Return the notable service log lines of each node that answers."""
         request = {"topic": "log", "since_ms": since_ms, "until_ms": until_ms, "cursors": list(cursors)}
         answers = self._access.inquire(request)
-        return {node: list(parse_log_lines(node, said)) for node, said in answers.items() if "silent" not in said}
+        return {node: list(parse_log_lines(node, result)) for node, result in answers.items() if "silent" not in result}
 
     def group_history(self, group: Group, at_ms: int = 0) -> tuple[GroupHistory, GroupHistory, list[HistoryEntry]]:
         """Return the group's history up to that time, the same with some later events, and the group's own events."""
@@ -68,15 +68,15 @@ class Evidence:
     def explain_group(self, group: Group, at_ms: int) -> Sections:
         """Explain the outage around that time, or the group's state then. 0 selects the last outage."""
         then, later, own = self.group_history(group, at_ms)
-        said = list(past.describe_moment(group.name, then, at_ms)) if at_ms else []
+        result = list(past.describe_moment(group.name, then, at_ms)) if at_ms else []
         outages = later.outages[::-1]
         if at_ms:
             outages = [e for e in later.outages if e.began_ms < at_ms + NEAR_MS and (e.ended_ms or at_ms) >= at_ms]
         if not outages:
-            said += [] if at_ms else [f"The event history has no outage of {group.name}."]
-            return [("", said + self._gaps(then.placed.cursor if then.placed else 0))]
+            result += [] if at_ms else [f"The event history has no outage of {group.name}."]
+            return [("", result + self._gaps(then.placed.cursor if then.placed else 0))]
         sentences, steps = self._explain_outage(group.name, outages[0], own)
-        return [("", said + sentences + self._gaps(outages[0].steps[0].cursor)), ("Timeline:", steps)]
+        return [("", result + sentences + self._gaps(outages[0].steps[0].cursor)), ("Timeline:", steps)]
 
     def _explain_outage(self, group: str, outage: Outage, own: Sequence[HistoryEntry]) -> tuple[list[str], list[str]]:
         since_ms, cause = outage.began_ms - past.LOOKBACK_MS, outage.cause

@@ -149,7 +149,7 @@ class InsightHandler(Handler):
         listening = self.access.inquire({"topic": "listen", "word": word})
         replies = self.access.inquire({"topic": "ways", "word": word, "listening": listening})
         return path_findings(
-            [way for each in replies.values() for way in each.get("ways", ())], self.config.timing.lease_ms
+            [path for each in replies.values() for path in each.get("ways", ())], self.config.timing.lease_ms
         )
 
     def _findings(self, groups: list[str]) -> list[Finding]:

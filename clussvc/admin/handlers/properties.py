@@ -17,9 +17,9 @@ from clussvc.model.reports import Report
 _Thing = TypeVar("_Thing", Group, Resource)
 
 
-def without_instances(things: Iterable[_Thing]) -> list[_Thing]:
+def without_instances(items: Iterable[_Thing]) -> list[_Thing]:
     """Return the groups or resources that administrators created, without the instances derived from them."""
-    return [item for item in things if item.instance_of is None]
+    return [item for item in items if item.instance_of is None]
 
 
 def common_rows(objects: Iterable[Node | Group | Resource | FenceDevice | Network]) -> list[Plain]:

@@ -28,12 +28,12 @@ def group_of(config: Config, group: Group, resources: Iterable[Resource], on: No
 def resource_of(config: Config, resource: Resource, view: LiveView, on: NodeId | None = None) -> Plain:
     """Describe a resource. In a parallel group it includes its instances, or only the one on node ``on``."""
     plain = dto.resource_of(config, resource, view)
-    copies = resource_instances(config, resource)
-    if not config.groups[resource.group].parallel and not copies:
+    members = resource_instances(config, resource)
+    if not config.groups[resource.group].parallel and not members:
         return plain
     status = resource_summary(config, resource, view)
     assert isinstance(status.state, GroupState)
-    shown = [dto.resource_of(config, copy, view) for copy in copies]
+    shown = [dto.resource_of(config, instance, view) for instance in members]
     return plain | {
         "node": status.node,
         "state": _STATE_NAMES.get(status.state, status.state.value),
@@ -41,7 +41,9 @@ def resource_of(config: Config, resource: Resource, view: LiveView, on: NodeId |
         "detail": status.detail,
         "moving": status.moving,
         "instances": [
-            one for one, copy in zip(shown, copies, strict=True) if on is None or config.groups[copy.group].owned == on
+            one
+            for one, instance in zip(shown, members, strict=True)
+            if on is None or config.groups[instance.group].owned == on
         ],
     }
 
@@ -75,4 +77,4 @@ def resource_instance_on(config: Config, resource: Resource, node: Node) -> Reso
     found = instance_on(config, config.groups[resource.group], node)
     if isinstance(found, Report) or found.id == resource.group:
         return found if isinstance(found, Report) else resource
-    return next(copy for copy in resource_instances(config, resource) if copy.group == found.id)
+    return next(instance for instance in resource_instances(config, resource) if instance.group == found.id)

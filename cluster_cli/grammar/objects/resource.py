@@ -6,7 +6,7 @@ from cluster_cli.grammar.common_options import COMMON, LISTINGS, ON_NODE, RENAME
 from cluster_cli.grammar.spec import ANY_ACTION, Argument, ObjectSpec, OptionSpec, action, windows_only
 
 
-def _checkpoints(what: str, remark: str, kind: str) -> tuple[OptionSpec, ...]:
+def _checkpoints(what: str, suffix: str, kind: str) -> tuple[OptionSpec, ...]:
     """Return the options that add, remove and list one kind of checkpoint."""
 
     def option(verb: str, shown: str, help_: str) -> OptionSpec:
@@ -25,7 +25,7 @@ def _checkpoints(what: str, remark: str, kind: str) -> tuple[OptionSpec, ...]:
 
     return (
         option(
-            "add", ":PATH[,PATH...]", f"Checkpoint {what}, so that they follow the resource to the next node{remark}."
+            "add", ":PATH[,PATH...]", f"Checkpoint {what}, so that they follow the resource to the next node{suffix}."
         ),
         option("remove", ":PATH[,PATH...]", "Remove these checkpoints."),
         option("", "", f"Show the checkpointed {what}."),

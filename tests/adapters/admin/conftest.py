@@ -21,7 +21,7 @@ class AdminFixture:
     access: FakeAccess
     server: AdminServer
     socket: str
-    folder: Path
+    directory: Path
     authority: Authority
 
     @property
@@ -33,23 +33,23 @@ class AdminFixture:
         """Create a certificate directory for that role, signed by the cluster's authority unless another is given."""
         pair = (authority or self.authority).issue_administrator(name="ann", role=role)
         return write_certificate_directory(
-            self.folder / f"admin-{role}-{id(authority)}", pair.certificate, pair.key, self.authority
+            self.directory / f"admin-{role}-{id(authority)}", pair.certificate, pair.key, self.authority
         )
 
     def node(self) -> Path:
         """Create a certificate directory with a node's identity."""
         key, request = new_signing_request("NODE2")
         certificate = self.authority.sign_node_request(request, node_id=2, node_name="NODE2")
-        return write_certificate_directory(self.folder / "node-2", certificate, key, self.authority)
+        return write_certificate_directory(self.directory / "node-2", certificate, key, self.authority)
 
 
-def write_certificate_directory(folder: Path, certificate: bytes, key: bytes, authority: Authority) -> Path:
+def write_certificate_directory(directory: Path, certificate: bytes, key: bytes, authority: Authority) -> Path:
     """Write the files that a client expects."""
-    folder.mkdir(exist_ok=True)
-    (folder / "certificate.pem").write_bytes(certificate)
-    (folder / "key.pem").write_bytes(key)
-    (folder / "ca.pem").write_bytes(authority.pair.certificate)
-    return folder
+    directory.mkdir(exist_ok=True)
+    (directory / "certificate.pem").write_bytes(certificate)
+    (directory / "key.pem").write_bytes(key)
+    (directory / "ca.pem").write_bytes(authority.pair.certificate)
+    return directory
 
 
 @pytest.fixture
@@ -68,7 +68,7 @@ def place(tmp_path: Path) -> Iterator[AdminFixture]:
     )
     path = tmp_path / "admin.sock"
     with AdminServer(access, path, tls) as server:
-        yield AdminFixture(access=access, server=server, socket=str(path), folder=tmp_path, authority=authority)
+        yield AdminFixture(access=access, server=server, socket=str(path), directory=tmp_path, authority=authority)
 
 
 @pytest.fixture
@@ -82,8 +82,8 @@ def remote(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cal
     """A function that connects over TLS with the certificate in a directory."""
     clients: list[ClusterClient] = []
 
-    def open_with(folder: Path) -> ClusterClient:
-        monkeypatch.setenv("CLUSSVC_CERTS", str(folder))
+    def open_with(directory: Path) -> ClusterClient:
+        monkeypatch.setenv("CLUSSVC_CERTS", str(directory))
         clients.append(connect(place.target))
         return clients[-1]
 

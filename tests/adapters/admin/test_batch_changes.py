@@ -72,7 +72,7 @@ def test_each_change_needs_its_role(place: AdminFixture, remote: Remote) -> None
 
 
 @pytest.mark.parametrize(
-    ("changes", "said"),
+    ("changes", "message"),
     [
         ([], "1 to 500 changes at once, not 0"),
         ([("Group", "online", "Cluster Group")] * (CHANGES_MAX + 1), "not 501"),
@@ -85,12 +85,12 @@ def test_each_change_needs_its_role(place: AdminFixture, remote: Remote) -> None
     ],
 )
 def test_queries_unknown_methods_and_bad_arguments_are_refused(
-    place: AdminFixture, local: ClusterClient, changes: list[Any], said: str
+    place: AdminFixture, local: ClusterClient, changes: list[Any], message: str
 ) -> None:
     with pytest.raises(CommandRefused) as refused:
         local.change_many(changes)
 
-    assert said in refused.value.report.message
+    assert message in refused.value.report.message
     assert [] == place.access.executed
 
 
@@ -98,8 +98,8 @@ def test_a_batch_too_large_for_a_log_entry_is_refused_before_it_is_proposed(
     place: AdminFixture, local: ClusterClient
 ) -> None:
     long = "x" * (PROPOSAL_BYTES_MAX // 200)
-    wishes: list[tuple[Any, ...]] = [("Group", "create", f"G{number}") for number in range(225)]
-    wishes += [
+    batch: list[tuple[Any, ...]] = [("Group", "create", f"G{number}") for number in range(225)]
+    batch += [
         (
             "Group",
             "set_properties",
@@ -110,6 +110,6 @@ def test_a_batch_too_large_for_a_log_entry_is_refused_before_it_is_proposed(
         for n in range(225)
     ]
     with pytest.raises((CommandRefused, ClusterError), match="at most 524288 are possible"):
-        local.change_many(wishes)
+        local.change_many(batch)
 
     assert [] == place.access.executed

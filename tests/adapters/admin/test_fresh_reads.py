@@ -89,11 +89,11 @@ def test_without_quorum_only_fresh_reads_are_refused(place: AdminFixture, local:
 
 
 def test_queries_accept_fresh_and_changes_do_not(place: AdminFixture, local: ClusterClient) -> None:
-    questions = [("Cluster", "status"), ("Node", "status"), ("Resource", "status"), ("Network", "status")]
+    queries = [("Cluster", "status"), ("Node", "status"), ("Resource", "status"), ("Network", "status")]
     before = len(place.access.executed)
-    for object_, method in questions:
+    for object_, method in queries:
         local.call(object_, method, fresh=True)
-    assert [Batch(updates=())] * len(questions) == [update for update, _ in place.access.executed[before:]]
+    assert [Batch(updates=())] * len(queries) == [update for update, _ in place.access.executed[before:]]
     with pytest.raises(CommandRefused) as refused:
         local.call("Group", "create", "request-1", "NEW", fresh=True)
     assert "bad-argument" == refused.value.report.code
@@ -136,8 +136,8 @@ def test_the_fingerprint_changes_with_the_configuration(place: AdminFixture, loc
 
 def test_the_call_timeout_can_be_lowered() -> None:
     """This lets a client try another node when a service does not answer."""
-    with tempfile.TemporaryDirectory() as folder, socket.socket(socket.AF_UNIX) as listening:
-        path = str(Path(folder, "s"))
+    with tempfile.TemporaryDirectory() as directory, socket.socket(socket.AF_UNIX) as listening:
+        path = str(Path(directory, "s"))
         listening.bind(path)
         listening.listen()
         problems: list[ClusterError] = []

@@ -19,7 +19,7 @@ from clussvc.admin.wire import MESSAGE_BYTES_MAX, SERIALIZER_ID
 from tests.adapters.admin.conftest import AdminFixture
 
 TIMEOUT_S = 30.0
-HEAD = struct.Struct("!4sHBBHHII16sHH")
+HEADER = struct.Struct("!4sHBBHHII16sHH")
 INVOKE = 4
 FUZZ = settings(
     max_examples=60,
@@ -32,13 +32,13 @@ FUZZ = settings(
 def message(content: bytes, *, kind: int = INVOKE, flags: int = 0, size: int | None = None, notes: int = 0) -> bytes:
     """Build a Pyro5 message. ``size`` and ``notes`` are the lengths that its header claims."""
     length = len(content) if size is None else size
-    return HEAD.pack(b"PYRO", 502, kind, SERIALIZER_ID, flags, 1, length, notes, bytes(16), 0, 0x4DC5) + content
+    return HEADER.pack(b"PYRO", 502, kind, SERIALIZER_ID, flags, 1, length, notes, bytes(16), 0, 0x4DC5) + content
 
 
-HONEST = message(json.dumps({"object": "Cluster", "method": "status", "params": [], "kwargs": {}}).encode())
+VALID = message(json.dumps({"object": "Cluster", "method": "status", "params": [], "kwargs": {}}).encode())
 
 
-def said(place: AdminFixture, data: bytes) -> bytes:
+def exchange(place: AdminFixture, data: bytes) -> bytes:
     """Send these bytes, and return the answer up to the point where the service closes the connection."""
     answer = b""
     with socket.socket(socket.AF_UNIX) as client, contextlib.suppress(BrokenPipeError, ConnectionResetError):
@@ -55,7 +55,7 @@ def is_harmless(place: AdminFixture, data: bytes, caplog: pytest.LogCaptureFixtu
     """Return whether the answer reveals no file names or source lines, and no unexpected exception was logged."""
     # Ignore what earlier examples logged.
     caplog.clear()
-    answer = said(place, data)
+    answer = exchange(place, data)
     # Pyro5's answers have a traceback field, which must be empty.
     bare = answer.replace(b'"_pyroTraceback": []', b"")
     return b"Traceback" not in bare and b".py" not in bare and "connection-defect" not in caplog.text
@@ -63,7 +63,7 @@ def is_harmless(place: AdminFixture, data: bytes, caplog: pytest.LogCaptureFixtu
 
 def test_a_valid_request_is_answered(place: AdminFixture) -> None:
     """The mutated requests below start from this one."""
-    assert b"DEMO" in said(place, HONEST)
+    assert b"DEMO" in exchange(place, VALID)
 
 
 @FUZZ
@@ -72,7 +72,7 @@ def test_random_bytes_are_harmless(place: AdminFixture, caplog: pytest.LogCaptur
     """Forty or more random bytes are an invalid header, and are counted."""
     before = place.server.statistics()["admin_unix_bad_messages"]
     assert is_harmless(place, data, caplog)
-    assert place.server.statistics()["admin_unix_bad_messages"] - before == (len(data) >= HEAD.size)
+    assert place.server.statistics()["admin_unix_bad_messages"] - before == (len(data) >= HEADER.size)
 
 
 anything = st.recursive(
@@ -80,7 +80,7 @@ anything = st.recursive(
     lambda inner: st.lists(inner, max_size=4) | st.dictionaries(st.text(max_size=6), inner, max_size=3),
     max_leaves=8,
 )
-questions = st.fixed_dictionaries(
+request_bodies = st.fixed_dictionaries(
     {},
     optional={
         "object": st.sampled_from(["Cluster", "Node", "Pyro.Daemon"]) | anything,
@@ -93,9 +93,11 @@ questions = st.fixed_dictionaries(
 
 
 @FUZZ
-@given(question=questions | anything)
-def test_any_json_request_is_harmless(place: AdminFixture, caplog: pytest.LogCaptureFixture, question: object) -> None:
-    assert is_harmless(place, message(json.dumps(question).encode()), caplog)
+@given(request_body=request_bodies | anything)
+def test_any_json_request_is_harmless(
+    place: AdminFixture, caplog: pytest.LogCaptureFixture, request_body: object
+) -> None:
+    assert is_harmless(place, message(json.dumps(request_body).encode()), caplog)
 
 
 @FUZZ
@@ -107,11 +109,11 @@ def test_a_valid_header_with_any_type_flags_and_body_is_harmless(
 
 
 @FUZZ
-@given(at=st.integers(0, len(HONEST) - 1), change=st.integers(1, 255))
+@given(at=st.integers(0, len(VALID) - 1), change=st.integers(1, 255))
 def test_one_changed_byte_is_harmless(
     place: AdminFixture, caplog: pytest.LogCaptureFixture, at: int, change: int
 ) -> None:
-    data = bytearray(HONEST)
+    data = bytearray(VALID)
     data[at] ^= change
     assert is_harmless(place, bytes(data), caplog)
 
@@ -141,14 +143,14 @@ def test_an_annotation_with_a_non_ascii_name_is_a_bad_message(
 def test_a_false_length_allocates_no_more_than_one_message(place: AdminFixture, size: int) -> None:
     tracemalloc.start()
     try:
-        said(place, message(b"x", size=size))
+        exchange(place, message(b"x", size=size))
         assert tracemalloc.get_traced_memory()[1] < MESSAGE_BYTES_MAX + 2_000_000
     finally:
         tracemalloc.stop()
 
 
 def test_the_server_still_works_after_bad_input(place: AdminFixture) -> None:
-    for data in (b"", b"\0" * 100, b"GET / HTTP/1.1\r\n\r\n", HONEST[:20], HONEST[:50], b"\xff" * 5_000):
-        said(place, data)
+    for data in (b"", b"\0" * 100, b"GET / HTTP/1.1\r\n\r\n", VALID[:20], VALID[:50], b"\xff" * 5_000):
+        exchange(place, data)
     with connect(socket_path=place.socket) as client:
         assert "DEMO" == client.call("Cluster", "status")["name"]

@@ -22,7 +22,7 @@ def test_revocation_affects_open_and_new_connections(place, local, remote):
         made = local.call("Cluster", "make_admin_certificate", "ann", "operator")
         renewed = place.authority.renew(made["certificate"].encode())
         return made["id"], write_certificate_directory(
-            place.folder / made["id"], renewed, made["key"].encode(), place.authority
+            place.directory / made["id"], renewed, made["key"].encode(), place.authority
         )
 
     def works(client):
@@ -50,19 +50,19 @@ def test_the_outcome_of_a_lost_answer_can_be_looked_up(place, monkeypatch, name,
         raise ClusterError("connection-lost", "It is unknown whether the change took effect.")
 
     monkeypatch.setattr(ClusterClient, "change", unanswered)
-    asking = re.search(r"/outcome:\w+", typed(place.socket, ["group", name, "/create"]).stderr)[0]
-    assert typed(place.socket, [asking]).returncode == code
+    option = re.search(r"/outcome:\w+", typed(place.socket, ["group", name, "/create"]).stderr)[0]
+    assert typed(place.socket, [option]).returncode == code
 
 
 def test_a_command_runs_on_several_clusters_despite_a_failure(place, monkeypatch):
-    monkeypatch.setenv("XDG_CONFIG_HOME", str(place.folder))
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(place.directory))
     for name, role in (("A", "read-only"), ("B", "operator")):
-        (shutil.copytree(place.administrator(role), place.folder / "clussvc" / name) / "addresses").write_text(
+        (shutil.copytree(place.administrator(role), place.directory / "clussvc" / name) / "addresses").write_text(
             place.target
         )
     done = typed(place.socket, ["/cluster:A,B", "node", "NODE2", "/pause"], as_data=True)
-    said = json.loads(done.stdout)
-    assert (done.returncode, said["A"]["error"]["code"], said["B"][0]["state"]) == (5, "access-denied", "Paused")
+    answers = json.loads(done.stdout)
+    assert (done.returncode, answers["A"]["error"]["code"], answers["B"][0]["state"]) == (5, "access-denied", "Paused")
 
 
 def test_after_a_key_rotation_the_old_authority_cannot_issue_administrators(place, local, remote):
@@ -71,7 +71,7 @@ def test_after_a_key_rotation_the_old_authority_cannot_issue_administrators(plac
     key = x509.load_pem_x509_certificate(made["certificate"].encode()).public_key()
     raised = place.authority._issue(key, f"clussvc://{place.authority.cluster_id}/admin/administrator/ann", "ann")
     noted, promoted = (
-        write_certificate_directory(place.folder / name, certificate, made["key"].encode(), place.authority)
+        write_certificate_directory(place.directory / name, certificate, made["key"].encode(), place.authority)
         for name, certificate in (("noted", made["certificate"].encode()), ("raised", raised))
     )
     unknown = remote(place.administrator("operator"))

@@ -17,40 +17,40 @@ SOON = datetime.now(UTC) + timedelta(days=30)
 
 
 @pytest.fixture
-def ending(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> Path:
+def expiring(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A certificate directory whose certificate expires in a month."""
     monkeypatch.setattr("clussvc.comms.authority.today", lambda: SOON - timedelta(days=VALID_DAYS))
-    folder = place.administrator("operator")
+    directory = place.administrator("operator")
     monkeypatch.undo()
-    assert certificate_end(folder) == f"{SOON:%Y-%m-%d}"
-    return folder
+    assert certificate_end(directory) == f"{SOON:%Y-%m-%d}"
+    return directory
 
 
-def test_connecting_renews_the_certificate(place: AdminFixture, ending: Path, remote: Remote) -> None:
+def test_connecting_renews_the_certificate(place: AdminFixture, expiring: Path, remote: Remote) -> None:
     """The key stays the same, and the next connection uses the new certificate."""
     place.access.renewed = lambda old: {
         "certificate": place.authority.renew(old.encode()).decode(),
         "ca": place.authority.pair.certificate.decode(),
     }
-    key = (ending / "key.pem").read_bytes()
-    first = remote(ending)
-    until = certificate_end(ending)
+    key = (expiring / "key.pem").read_bytes()
+    first = remote(expiring)
+    until = certificate_end(expiring)
 
     assert until > f"{datetime.now(UTC) + timedelta(days=3_000):%Y-%m-%d}"
-    assert (first.notes, (ending / "key.pem").read_bytes()) == ([], key)
-    second = remote(ending)
+    assert (first.notes, (expiring / "key.pem").read_bytes()) == ([], key)
+    second = remote(expiring)
     assert second.call("Cluster", "status")["name"] == "DEMO"
-    assert certificate_end(ending) == until
+    assert certificate_end(expiring) == until
 
 
-def test_a_failed_renewal_only_adds_a_note(place: AdminFixture, ending: Path, remote: Remote) -> None:
+def test_a_failed_renewal_only_adds_a_note(place: AdminFixture, expiring: Path, remote: Remote) -> None:
     """This happens with a node that cannot renew certificates."""
 
     def refuse(_: str) -> dict[str, str]:
         raise KeyError("certificate")
 
     place.access.renewed = refuse
-    client = remote(ending)
+    client = remote(expiring)
 
     assert client.call("Cluster", "status")["name"] == "DEMO"
     assert f"expires on {SOON:%Y-%m-%d}" in client.notes[0]

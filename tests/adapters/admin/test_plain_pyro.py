@@ -21,8 +21,8 @@ from clussvc.comms.named_certificate import load_named_certificate
 @pytest.fixture
 def keys(place, tmp_path, monkeypatch):
     """A key directory as 0.2.0 wrote it, and Pyro5 configured with an administrator's certificate."""
-    folder, own = tmp_path / "keys", place.administrator("operator")
-    folder.mkdir()
+    directory, own = tmp_path / "keys", place.administrator("operator")
+    directory.mkdir()
     key, request = new_signing_request("NODE1")
     certificate = place.authority.sign_node_request(request, node_id=1, node_name="NODE1")
     files = {"node.pem": certificate, "node.key": key, "heartbeat.key": bytes(16)}
@@ -31,12 +31,12 @@ def keys(place, tmp_path, monkeypatch):
         "ca.pem": place.authority.pair.certificate,
         "ca.key": place.authority.pair.key,
     }.items():
-        (folder / name).write_bytes(content)
+        (directory / name).write_bytes(content)
     for name, file in (("CACERTS", "ca.pem"), ("CLIENTCERT", "certificate.pem"), ("CLIENTKEY", "key.pem")):
         monkeypatch.setattr(Pyro5.config, f"SSL_{name}", str(own / file))
     monkeypatch.setattr(Pyro5.config, "SSL", True)
     monkeypatch.setattr(Pyro5.socketutil, "__ssl_client_context", None)  # Pyro5 caches it for the whole process.
-    return folder
+    return directory
 
 
 def serving(place, keys, host):

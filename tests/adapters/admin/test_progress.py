@@ -40,25 +40,25 @@ def test_a_wait_returns_when_the_operation_finishes(place, local, group):
     timer = threading.Timer(0.3, settle)
     timer.start()
     answer = local.wait_for("group online", group)
-    told_s = time.monotonic()
+    returned_s = time.monotonic()
     timer.join()
 
     assert (answer["progress"], answer["final"], answer["open"]) == ("done", True, [])
-    assert told_s >= ended_s[0]
+    assert returned_s >= ended_s[0]
 
 
 def test_a_failure_is_final_only_after_it_persists(place, local, group):
     """A restart may follow at once. A client that does not wait gets the current state, marked as not final."""
     place.access.failing = {"R"}
     local.change("Group", "online", group)
-    looks = local.wait_for("group online", group, limit_s=0)
+    early = local.wait_for("group online", group, limit_s=0)
     begun_s = time.monotonic()
-    stands = local.wait_for("group online", group)
+    final = local.wait_for("group online", group)
 
-    assert (looks["progress"], looks["final"]) == ("failed", False)
-    assert (stands["progress"], stands["final"]) == ("failed", True)
+    assert (early["progress"], early["final"]) == ("failed", False)
+    assert (final["progress"], final["final"]) == ("failed", True)
     assert time.monotonic() - begun_s >= FAILURE_STANDS_MS / 1_000
-    assert stands["why"] == "Group 'G' on NODE1 has failed resources: R (it was told to fail)."
+    assert final["why"] == "Group 'G' on NODE1 has failed resources: R (it was told to fail)."
 
 
 def test_a_deleted_group_is_skipped_unless_it_is_the_only_one(place, local, group):

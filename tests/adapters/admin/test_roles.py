@@ -48,9 +48,9 @@ def test_client_and_server_agree_on_the_object_names() -> None:
 
 @pytest.mark.parametrize(("name", "method"), exposed())
 def test_a_caller_without_a_role_gets_nothing(name: str, method: str) -> None:
-    servants = make_handlers(FakeAccess(), Caller(who="mallory", role=None))
+    handlers = make_handlers(FakeAccess(), Caller(who="mallory", role=None))
 
-    answer = getattr(servants[name], method)("some-request-id", "x")
+    answer = getattr(handlers[name], method)("some-request-id", "x")
 
     assert "access-denied" == answer["report"]["code"]
     assert "mallory" in answer["report"]["message"]
@@ -61,9 +61,9 @@ def test_each_method_is_refused_to_the_next_lower_role(name: str, method: str) -
     needed: Role = getattr(HANDLERS[name], method)._role
     if needed is Role.READ_ONLY:
         return
-    servants = make_handlers(FakeAccess(), Caller(who="olga", role=Role(needed - 1)))
+    handlers = make_handlers(FakeAccess(), Caller(who="olga", role=Role(needed - 1)))
 
-    answer = getattr(servants[name], method)("some-request-id", "x")
+    answer = getattr(handlers[name], method)("some-request-id", "x")
 
     assert "access-denied" == answer["report"]["code"]
     assert needed.word in answer["report"]["message"]
@@ -178,12 +178,12 @@ def test_a_certificate_of_another_authority_is_refused(place: AdminFixture, remo
 
 
 def test_the_client_rejects_a_server_of_another_authority(place: AdminFixture, remote: Remote) -> None:
-    folder = place.administrator("administrator")
+    directory = place.administrator("administrator")
     stranger = Authority.create(cluster_id="other", cluster_name="OTHER")
-    (folder / "ca.pem").write_bytes(stranger.pair.certificate)
+    (directory / "ca.pem").write_bytes(stranger.pair.certificate)
 
     with pytest.raises(ClusterError, match="could not be verified"):
-        remote(folder)
+        remote(directory)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")
@@ -203,16 +203,16 @@ def test_another_user_is_refused_on_the_socket() -> None:
         command = [sys.executable, "-c", program, str(path)]
         return subprocess.run(command, check=True, capture_output=True, text=True, timeout=60).stdout
 
-    with tempfile.TemporaryDirectory() as folder:
-        Path(folder).chmod(0o755)
-        path = Path(folder) / "admin.sock"
+    with tempfile.TemporaryDirectory() as directory:
+        Path(directory).chmod(0o755)
+        path = Path(directory) / "admin.sock"
         with AdminServer(FakeAccess(), path):
             assert as_nobody(path).startswith("ClusterError Permission denied for")
             path.chmod(0o666)
-            said = as_nobody(path)
+            output = as_nobody(path)
 
-    assert said.startswith("CommandRefused"), said
-    assert "is not permitted to do this" in said
+    assert output.startswith("CommandRefused"), output
+    assert "is not permitted to do this" in output
 
 
 def test_a_second_server_does_not_take_over_a_live_socket(place: AdminFixture) -> None:

@@ -127,14 +127,14 @@ def test_a_lower_role_cannot_tell_a_right_guess_from_a_wrong_one(place, remote, 
 
 def test_a_preview_by_a_lower_role_runs_no_program(run, place, monkeypatch):
     run(*FENCE, "password=x")
-    asked = []
+    calls = []
     for name in ("value_problems", "check_config", "use_fence_device"):
-        monkeypatch.setattr(place.access, name, lambda *_, name=name: asked.append(name))
+        monkeypatch.setattr(place.access, name, lambda *_, name=name: calls.append(name))
     assert "R" in run("res", "R", *SCRIPT, "/whatif", role="read-only")
     run("fence", "F", "/priv", "username=other", "/whatif", role="read-only")
     other = ("fence", "X", "/create", "/node:NODE3", "/agent:/srv/program", "/whatif")
     assert "needs the role administrator" in run(*other, role="read-only", code=1)
-    assert (asked, place.access.config().resource_named("R")) == ([], None)
+    assert (calls, place.access.config().resource_named("R")) == ([], None)
 
 
 @pytest.mark.usefixtures("secrets")
@@ -190,7 +190,7 @@ def test_values_are_read_unchanged_from_files_and_standard_input(run, place, tmp
 
 
 @pytest.mark.parametrize(
-    ("option", "code", "said"),
+    ("option", "code", "message"),
     [
         ("/secretfile:Password=hunter", 2, "cannot be read"),
         ("/secretfile:Password=-", 87, "is empty"),
@@ -200,9 +200,9 @@ def test_values_are_read_unchanged_from_files_and_standard_input(run, place, tmp
         ("/secret:Misspelled", 87, "which is not set"),
     ],
 )
-def test_mistakes_change_nothing(run, place, option, code, said):
+def test_mistakes_change_nothing(run, place, option, code, message):
     before, output = stored(place), run("group", "G", option, code=code)
-    assert (said in output, "hunter" in output, stored(place)) == (True, False, before)
+    assert (message in output, "hunter" in output, stored(place)) == (True, False, before)
 
 
 def test_below_level_2_only_recognised_secrets_are_accepted(run, place):

@@ -108,7 +108,7 @@ def test_plain_text_on_the_tls_port_gets_no_answer(place: AdminFixture) -> None:
 def test_a_client_without_a_certificate_gets_no_answer(place: AdminFixture) -> None:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
-    context.load_verify_locations(cafile=place.folder / "node-1" / "ca.pem")
+    context.load_verify_locations(cafile=place.directory / "node-1" / "ca.pem")
 
     def ask() -> bytes:
         assert place.server.tcp_port is not None
@@ -170,11 +170,11 @@ def test_no_compression_and_no_one_way_calls(place: AdminFixture, raw: socket.so
 
 
 @pytest.mark.parametrize(
-    "rubbish",
+    "garbage",
     [b"GET / HTTP/1.1\r\n\r\n" * 4, b"\x00" * 64, b"PYRO" + b"\xff" * 60],
 )
-def test_garbage_closes_only_its_own_connection(place: AdminFixture, raw: socket.socket, rubbish: bytes) -> None:
-    raw.sendall(rubbish)
+def test_garbage_closes_only_its_own_connection(place: AdminFixture, raw: socket.socket, garbage: bytes) -> None:
+    raw.sendall(garbage)
 
     assert (0, b"") == read_answer(raw)
     with connect(socket_path=place.socket) as client:
@@ -257,7 +257,7 @@ def test_an_internal_error_does_not_reveal_the_exception(
 def test_connections_are_bounded(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> None:
     """A connection over the limit evicts the one that has been idle longest, whose client reconnects transparently."""
     monkeypatch.setattr(admin_server, "CONNECTIONS_MAX", 2)
-    path = place.folder / "small.sock"
+    path = place.directory / "small.sock"
     with (
         AdminServer(place.access, path) as server,
         connect(socket_path=str(path)) as first,
@@ -387,10 +387,10 @@ def test_an_outcome_that_stays_unknown_is_reported(
 ) -> None:
     from clussvc.model import reports
 
-    asked: list[object] = []
+    requests: list[object] = []
 
     def execute(update: object, *, request: object = None, **_: object) -> object:
-        asked.append(request)
+        requests.append(request)
         return reports.outcome_unknown("no majority")
 
     monkeypatch.setattr(place.access, "execute", execute)
@@ -398,8 +398,8 @@ def test_an_outcome_that_stays_unknown_is_reported(
         local.change("Group", "create", "SQL")
 
     assert "outcome-unknown" == refused.value.report.code
-    assert ATTEMPTS_MAX == len(asked)
-    assert 1 == len(set(asked))
+    assert ATTEMPTS_MAX == len(requests)
+    assert 1 == len(set(requests))
 
 
 def test_a_change_is_not_sent_again_when_the_cluster_may_have_forgotten_it(
@@ -409,10 +409,10 @@ def test_a_change_is_not_sent_again_when_the_cluster_may_have_forgotten_it(
     from clussvc.model import reports
 
     monkeypatch.setattr("clussvc.admin.client.REPEAT_WITHIN_S", 0.0)
-    asked: list[object] = []
+    requests: list[object] = []
 
     def execute(update: object, *, request: object = None, **_: object) -> object:
-        asked.append(request)
+        requests.append(request)
         return reports.outcome_unknown("no majority")
 
     monkeypatch.setattr(place.access, "execute", execute)
@@ -420,7 +420,7 @@ def test_a_change_is_not_sent_again_when_the_cluster_may_have_forgotten_it(
         local.change("Group", "create", "SQL")
 
     assert "outcome-unknown" == refused.value.report.code
-    assert 1 == len(asked)
+    assert 1 == len(requests)
 
 
 def test_an_unknown_outcome_stays_unknown_after_a_loss_of_quorum(
@@ -446,11 +446,11 @@ def test_a_service_that_stops_during_a_change_leaves_the_outcome_unknown(tmp_pat
     path, access = tmp_path / "a.sock", FakeAccess()
     server = AdminServer(access, path)
     server.start()
-    asked = threading.Event()
+    requests = threading.Event()
     released = threading.Event()
 
     def execute(*_: object, **__: object) -> None:
-        asked.set()
+        requests.set()
         released.wait(20)
 
     access.execute = execute  # type: ignore[method-assign]
@@ -464,7 +464,7 @@ def test_a_service_that_stops_during_a_change_leaves_the_outcome_unknown(tmp_pat
     thread = threading.Thread(target=change)
     thread.start()
     try:
-        assert asked.wait(20)
+        assert requests.wait(20)
         server.stop()
     finally:
         thread.join(20)

@@ -23,14 +23,14 @@ def connected(place):
 
 
 def test_calls_to_a_real_server(kind, connected, place):
-    line = kind("Group", connected)
-    line.invoke("create", ["a" * 32, "Büro 東京"], {"reason": "why not"})
+    channel = kind("Group", connected)
+    channel.invoke("create", ["a" * 32, "Büro 東京"], {"reason": "why not"})
 
-    assert "Büro 東京" in [group["name"] for group in line.invoke("status", [], {})["ok"]]
+    assert "Büro 東京" in [group["name"] for group in channel.invoke("status", [], {})["ok"]]
     with pytest.raises(AttributeError, match="no exposed attribute or method 'dance'"):
-        line.invoke("dance", [], {})
+        channel.invoke("dance", [], {})
     with pytest.raises(MessageTooLarge):
-        line.invoke("status", ["x" * MESSAGE_BYTES_MAX], {})
+        channel.invoke("status", ["x" * MESSAGE_BYTES_MAX], {})
 
 
 def test_an_unknown_object_is_rejected(kind, connected):
@@ -42,7 +42,7 @@ def answer(number, payload=b'"fine"', **more):
     return Pyro5.protocol.SendingMessage(Pyro5.protocol.MSG_RESULT, 0, number, SERIALIZER_ID, payload, **more).data
 
 
-def asked(kind, reply, *args):
+def call_with_reply(kind, reply, *args):
     """Make a call that is answered with ``reply``. Returns the result, and the request as the library read it."""
     ours, theirs = socket.socketpair()
     ours.settimeout(20)
@@ -65,7 +65,7 @@ def asked(kind, reply, *args):
 
 
 def test_dates_and_sets_are_serialized(kind):
-    _, call = asked(kind, answer(2), datetime.date(2026, 12, 25), {7})
+    _, call = call_with_reply(kind, answer(2), datetime.date(2026, 12, 25), {7})
 
     assert b'"params": ["2026-12-25", [7]]' in call
 
@@ -73,7 +73,7 @@ def test_dates_and_sets_are_serialized(kind):
 def test_a_long_answer_with_an_annotation_is_read(kind):
     long = "é" * 1_000_000
 
-    assert long == asked(kind, answer(2, f'"{long}"'.encode(), annotations={"NOTE": b"passed over"}))[0]
+    assert long == call_with_reply(kind, answer(2, f'"{long}"'.encode(), annotations={"NOTE": b"passed over"}))[0]
 
 
 @pytest.mark.parametrize(
@@ -89,4 +89,4 @@ def test_a_long_answer_with_an_annotation_is_read(kind):
 )
 def test_an_invalid_answer_is_a_lost_connection(kind, reply):
     with pytest.raises(ChannelLost):
-        asked(kind, reply)
+        call_with_reply(kind, reply)

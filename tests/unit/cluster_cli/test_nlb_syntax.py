@@ -59,7 +59,7 @@ def test_nlb_exe_remote_options_get_a_note() -> None:
 
 
 @pytest.mark.parametrize(
-    ("line", "says"),
+    ("line", "message"),
     [
         ("explode", "'explode' is not a command"),
         ("query all", "'local'"),
@@ -77,11 +77,11 @@ def test_nlb_exe_remote_options_get_a_note() -> None:
         ("explain WEB tcp", "needs: CLUSTER"),
     ],
 )
-def test_syntax_errors_name_the_word_and_the_remedy(line: str, says: str) -> None:
+def test_syntax_errors_name_the_word_and_the_remedy(line: str, message: str) -> None:
     with pytest.raises(SyntaxProblem) as problem:
         parse(line.split())
 
-    assert says in problem.value.message
+    assert message in problem.value.message
 
 
 def test_help_names_every_command() -> None:

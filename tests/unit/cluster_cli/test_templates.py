@@ -43,9 +43,9 @@ def test_shipped_templates_use_existing_types_and_properties(name):
         assert {known.name for known in types[part.type].private if known.required} <= part.private.keys()
 
 
-def made(said):
+def made(values):
     """Return the names of the created resources, and their dependencies."""
-    changes = templates.find("mine").resources_for("G", said)
+    changes = templates.find("mine").resources_for("G", values)
     return [args[0] for object_, method, *args in changes if method == "create"], [
         tuple(args) for object_, method, *args in changes if method == "add_dependency"
     ]
