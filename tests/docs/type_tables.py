@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from clussvc.model.aliases import aliases_of
 from clussvc.model.resources.resource_type import stands_for
 from clussvc.resources.types.catalogue import built_in_declarations
 
@@ -29,7 +30,10 @@ def page() -> str:
     """Return the whole page."""
     parts, known_types = [HEAD], built_in_declarations()
     for info in known_types:
-        parts.append(f"\n## {info.name}\n\n{info.description}\n")
+        name, *other_names = *aliases_of("type", info.name), info.name
+        parts.append(f"\n## {name}\n\n{info.description}\n")
+        if other_names:
+            parts.append(f"\nThe cluster stores and lists this type as `{info.name}`. Commands accept both names.\n")
         if info.required_dependencies:
             choices = (
                 [each.name for each in known_types if stands_for(each, one)] for one in info.required_dependencies

@@ -37,7 +37,7 @@ pytestmark = [
 VIP = "10.77.0.100"
 WHO_ANSWERS = f"""
 import ipaddress
-from clussvc.linux import arp, rtnetlink
+from clussvc.linux.net import arp, rtnetlink
 link = next(link for link in rtnetlink.links() if link.name == "eth0")
 with arp.Listener(link.name, link.hardware, ipaddress.IPv4Address("{VIP}")) as listener:
     for _ in range(3):

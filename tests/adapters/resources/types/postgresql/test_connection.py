@@ -57,7 +57,7 @@ def test_a_failed_query_leaves_the_session_usable(server):
         assert session.query("select 1") == [("1",)]
 
 
-def test_refused_connections_are_told_apart_by_their_code(server):
+def test_refused_connections_have_distinct_codes(server):
     def refusal(directory, user):
         with contextlib.ExitStack() as sessions, pytest.raises(ClusterError) as raised:
             [sessions.enter_context(Session(directory, PORT, user)) for _ in range(11)]
