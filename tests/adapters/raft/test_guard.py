@@ -326,7 +326,7 @@ def test_membership_changes_have_preconditions(make_world: MakeWorld) -> None:
     second: list[Outcome] = []
     world.node(leader).add_member(4, first.append)
     world.node(leader).add_member(5, second.append)
-    assert "under way" in second[0].detail
+    assert "in progress" in second[0].detail
     world.machines[leader].wake_s = world.now_s
     world.settle(lambda: bool(first))
     assert OutcomeKind.COMMITTED is first[0].kind
