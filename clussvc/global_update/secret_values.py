@@ -31,11 +31,11 @@ Holder = Config | Node | Group | Resource | FenceDevice | Network | RegisteredTy
 
 
 def marked_names(config: Config, holder: Holder) -> frozenset[str]:
-    """Return the case-folded names of the properties that are marked or declared secret, whether or not they
-    are set.
-    """
+    """Return the case-folded names of the properties that are marked or declared secret, set or not."""
     if isinstance(holder, Resource) and holder.instance_of is not None:
         holder = config.resources.get(holder.instance_of, holder)
+    if isinstance(holder, Group) and holder.instance_of is not None:
+        holder = config.groups.get(holder.instance_of, holder)
     names = [] if isinstance(holder, Network | RegisteredType) else [*holder.secret_properties]
     if isinstance(holder, Resource) and (known := known_types(config).get(holder.type.casefold())):
         names += [each.name for each in known.declaration.private if each.secret]

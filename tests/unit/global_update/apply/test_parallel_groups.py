@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from clussvc.global_update.secret_values import shown_private
 from clussvc.global_update.updates import (
     AddDependency,
     AddPossibleOwner,
@@ -435,3 +436,13 @@ def test_stored_reason_has_the_wording_of_its_level(level: int, because: str) ->
     move = world.group(WEB).move
     assert move is not None
     assert move.because == because
+
+
+def test_property_marked_secret_on_the_parent_is_hidden_on_its_instances() -> None:
+    world = parallel_nodes().do(
+        SetLevel(level=2),
+        SetGroupProperties(group=WEB, common={"SecretProperties": "Licence"}, private={"Licence": "hunter22"}),
+    )
+
+    assert world.config is not None
+    assert shown_private(world.config, world.group(WEB_1)) == {"Licence": "***"}
