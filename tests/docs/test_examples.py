@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from clussvc.model.aliases import resolve_alias
 from clussvc.model.properties import find_property
 from clussvc.nlb.config.port_rule import parse_rules
 from clussvc.resources.types.catalogue import built_in_declarations
@@ -63,7 +64,7 @@ def test_cluster_command_parses(arguments: list[str]) -> None:
         arguments = arguments[2:]
     invocation = parse(arguments)
     type_name = invocation.argument("type") if invocation.object == "resource" else None
-    info = None if type_name in (None, EXAMPLE_TYPE) else TYPES[type_name.casefold()]
+    info = None if type_name in (None, EXAMPLE_TYPE) else TYPES[resolve_alias("type", type_name).casefold()]
     for option in invocation.options:
         names = [each.name for each in option.assignments] + list(option.names)
         if option.name == "properties":

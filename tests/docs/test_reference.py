@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.model import ids, settings
+from clussvc.model.aliases import ALIASES
 from clussvc.model.properties import PRIVATE_PROPERTIES_MAX, PROPERTIES
 from clussvc.model.user_input.known_settings import SETTINGS
 from cluster_cli.grammar.objects import OBJECTS
@@ -132,6 +133,13 @@ def test_limits_match_the_program() -> None:
         "Private properties per object": PRIVATE_PROPERTIES_MAX,
     }
     assert {item: f"{limit:,}" for item, limit in limits.items()} == {item: shown[item] for item in limits}
+
+
+def test_alias_page_lists_exactly_the_aliases() -> None:
+    rows = table_rows(DOCS / "reference" / "aliases.md", "kind", "new name", "old name")
+    assert {alias: stored for aliases in ALIASES.values() for alias, stored in aliases.items()} == {
+        new.strip("`"): old.strip("`") for _, new, old in rows
+    }
 
 
 def test_timing_profiles_match_the_program() -> None:
