@@ -10,6 +10,9 @@ import pytest
 from tests.docs.pages import DOCS, PAGES, ROOT, code_spans, links, page_id, prose
 
 SOURCE_DIRECTORIES = ("clussvc", "cluster_cli", "resource_scripts", "tests", "script", "benchmarks", "packaging")
+SOURCE_SUFFIXES = ("", ".py", ".c", ".h", ".service", ".yml")
+OLD_RELEASE_TEST = ROOT / "tests" / "releases" / "test_old_documents.py"
+"""This test names pages by the paths that they had in earlier releases."""
 
 
 def anchor_of(heading: str) -> str:
@@ -49,7 +52,7 @@ def test_pages_that_the_source_names_exist() -> None:
     found = 0
     for directory in SOURCE_DIRECTORIES:
         for path in (ROOT / directory).rglob("*"):
-            if path.is_file() and path.suffix in ("", ".py", ".c", ".h", ".service", ".yml"):
+            if path.is_file() and path.suffix in SOURCE_SUFFIXES and path != OLD_RELEASE_TEST:
                 for name in re.findall(r"\bdocs/[\w/.-]*\w", path.read_text(errors="replace")):
                     found += name.endswith(".md")
                     assert (ROOT / name).exists(), f"{page_id(path)} names {name}"

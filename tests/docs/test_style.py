@@ -9,7 +9,7 @@ import pytest
 
 from tests.docs.pages import DOCS, PAGES, code_blocks, page_id, prose, tables
 
-CELL_LENGTH_MAX = 220
+CELL_LENGTH_MAX = 230
 """Longer text belongs in a paragraph or a list. The targets of links do not count."""
 
 SEARCH_TERMS = (
