@@ -1,6 +1,6 @@
 """Log manager: runs a node's current replicated log and, briefly, the previous one.
 
-Each quorum generation has its own log (docs/decisions/change-of-quorum.md). On a ChangeLog action, a separate thread
+Each quorum generation has its own log (docs/decisions/change-of-quorum.md). On a SwitchLog action, a separate thread
 initialises and opens the new log, because that waits for disks. Meanwhile, requests from the core are stored or
 refused. The old log keeps running for a moment, so that other nodes can read the entries they lack.
 """

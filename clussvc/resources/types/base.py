@@ -550,3 +550,9 @@ ADOPTS: Final = "AdoptRunning"
 def text_property(resource: Resource, name: str) -> str:
     """Return a property as stripped text; empty if it is not set."""
     return str(resource.properties.get(name) or "").strip()
+
+
+# The names under which release 0.2.0 offered these classes to resource types from packages.
+Journey = LiveMigration
+Leader = Primary
+Standing = ReplicaStatus
