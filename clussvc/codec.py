@@ -72,7 +72,7 @@ def _as_dict(value: object) -> object:
     """Convert a mapping that is not a dict, such as a read-only view, so that it can be encoded."""
     if isinstance(value, Mapping):
         return dict(value)
-    raise TypeError(f"a {type(value).__name__} has no form")
+    raise TypeError(f"a {type(value).__name__} cannot be encoded")
 
 
 _ENCODER: Final = msgspec.msgpack.Encoder(enc_hook=_as_dict)
@@ -89,7 +89,7 @@ def encode_proposal(proposal: Proposal) -> bytes:
     """
     tag, body = _update_parts(proposal.update, 0)
     if not _numbers_fit(proposal):
-        raise ClusterError("not-encodable", f"{tag} holds a number of more than 63 bits; give a smaller one")
+        raise ClusterError("not-encodable", f"{tag} contains a number of more than 63 bits; use a smaller one")
     message = [proposal.request, proposal.proposer, proposal.at_ms, tag, body]
     if proposal.author != NOBODY:
         message.append(proposal.author)
@@ -113,9 +113,9 @@ def decode_proposal(data: bytes) -> Proposal:
         )
         if format_of_proposal(proposal) > data[0]:
             # A release that knows only that format version would skip the field and apply a different update.
-            raise _MalformedError(f"{tag} has a field that form {data[0]} does not have")
+            raise _MalformedError(f"{tag} has a field that format version {data[0]} does not have")
         if not _numbers_fit(proposal):
-            raise _MalformedError("it holds a number of more than 63 bits")
+            raise _MalformedError("it contains a number of more than 63 bits")
     return proposal
 
 
@@ -135,7 +135,7 @@ def _update_parts(update: Update, depth: int) -> tuple[str, object]:
 def _decode_update(tag: str, raw: msgspec.Raw, depth: int) -> Update:
     cls = _UPDATES.get(tag) if tag != "WholeBatch" else Batch
     if cls is None:
-        raise _MalformedError(f"there is no update {tag[:64]!r}")
+        raise _MalformedError(f"unknown update {tag[:64]!r}")
     if cls is Batch:
         if depth >= BATCH_DEPTH_MAX:
             raise _MalformedError(f"batches are nested deeper than {BATCH_DEPTH_MAX}")
@@ -210,7 +210,7 @@ def encode_value(value: object, *, max_bytes: int = VALUE_BYTES_MAX) -> bytes:
     Raises ClusterError(``too-large``, ``not-encodable``) like encode_proposal.
     """
     assert is_dataclass(value), f"{value!r} is not a dataclass"
-    assert not isinstance(value, (Proposal, Batch)), "proposals have a form of their own: encode_proposal"
+    assert not isinstance(value, (Proposal, Batch)), "proposals have their own format: use encode_proposal"
     name = tag_of(type(value))
     return _encode([name, value], f"a {name}", max_bytes)
 
@@ -322,8 +322,8 @@ class _DecodeGuard:
         if not FORMAT_VERSION <= data[0] <= newest:
             raise ClusterError(
                 "unknown-form",
-                f"a {self._what} is written in form {data[0]}, but this release of clussvc reads form {newest};"
-                " bring all nodes to the newest release that runs on any of them",
+                f"a {self._what} has format version {data[0]}, but this release of clussvc reads up to version "
+                f"{newest}; upgrade all nodes to the newest release that runs on any of them",
                 remote=True,
             )
         return memoryview(data)[1:]
@@ -334,7 +334,7 @@ class _DecodeGuard:
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: object) -> None:
         # Untrusted MessagePack can have bad structure, types or strings, or unbounded nesting.
         if isinstance(error, (_MalformedError, msgspec.MsgspecError, ValueError, TypeError, RecursionError)):
-            detail = "it is nested too deep" if isinstance(error, RecursionError) else str(error)
+            detail = "it is nested too deeply" if isinstance(error, RecursionError) else str(error)
             raise ClusterError(
                 f"malformed-{self._what}",
                 f"a {self._what} cannot be read: {detail[:300]}; it was refused and nothing was changed",
@@ -347,11 +347,11 @@ def _encode(message: object, what: str, max_bytes: int, *, version: int = FORMAT
     try:
         _ENCODER.encode_into(message, buffer, 1)
     except (OverflowError, UnicodeError, RecursionError, TypeError) as error:
-        raise ClusterError("not-encodable", f"{what} cannot be written: {error}") from error
+        raise ClusterError("not-encodable", f"{what} cannot be encoded: {error}") from error
     if len(buffer) > max_bytes:
         raise ClusterError(
             "too-large",
-            f"{what} would be {len(buffer)} bytes long; at most {max_bytes} are possible: give shorter values",
+            f"{what} would be {len(buffer)} bytes long, but at most {max_bytes} are allowed; use shorter values",
         )
     return bytes(buffer)
 

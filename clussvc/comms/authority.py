@@ -82,8 +82,8 @@ class Authority:
         except (ValueError, TypeError) as error:
             raise ClusterError(
                 "authority-damaged",
-                f"the certificate or key of the cluster's authority cannot be read ({error}); copy ca.pem and ca.key"
-                " from another node",
+                f"the certificate or key of the cluster's certificate authority cannot be read ({error}); copy ca.pem "
+                "and ca.key from another node",
             ) from error
         if not isinstance(key, ec.EllipticCurvePrivateKey):
             raise ClusterError("authority-damaged", "the authority's key is not an elliptic-curve key")
@@ -136,7 +136,9 @@ class Authority:
         names = old.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
         ours = any(signed_by(certificate, each) for each in (self.pair.certificate, *certificates_in(former)))
         if not ours or not isinstance(key, ec.EllipticCurvePublicKey):
-            raise ClusterError("bad-certificate", "the certificate is not one of this cluster's authority", remote=True)
+            raise ClusterError(
+                "bad-certificate", "the certificate was not issued by this cluster's certificate authority", remote=True
+            )
         common_name = old.subject.get_attributes_for_oid(NameOID.COMMON_NAME)[0].value
         return self._issue(
             key, names.get_values_for_type(x509.UniformResourceIdentifier)[0], str(common_name), now, hosts
@@ -170,7 +172,9 @@ class Authority:
             raise ClusterError("bad-signing-request", f"not a signing request: {error}", remote=True) from error
         key = parsed.public_key()
         if not parsed.is_signature_valid or not isinstance(key, ec.EllipticCurvePublicKey):
-            raise ClusterError("bad-signing-request", "its signature or the kind of its key is wrong", remote=True)
+            raise ClusterError(
+                "bad-signing-request", "the signing request has an invalid signature or key type", remote=True
+            )
         return self._issue(key, f"clussvc://{self.cluster_id}/node/{node_id}", node_name)
 
     def issue_administrator(self, *, name: str, role: str, now: datetime.datetime | None = None) -> KeyPair:
@@ -255,7 +259,7 @@ def _parse_all(text: bytes) -> list[x509.Certificate]:
 def _parse_one(text: bytes) -> x509.Certificate:
     parsed = _parse_all(text)
     if len(parsed) != 1:
-        raise ClusterError("bad-certificate", f"{len(parsed)} certificates where one belongs", remote=True)
+        raise ClusterError("bad-certificate", f"expected one certificate, found {len(parsed)}", remote=True)
     return parsed[0]
 
 

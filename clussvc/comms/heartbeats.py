@@ -270,8 +270,8 @@ def _bound(address: str, port: int) -> socket.socket:
         bound.close()
         raise ClusterError(
             "address-unavailable",
-            f"cannot receive heartbeats on {address} port {port}: {error.strerror}; check 'addresses' and"
-            " 'port' in the node file",
+            f"cannot receive heartbeats on {address} port {port}: {error.strerror}; check 'addresses' and 'port' in "
+            "the node configuration file",
         ) from error
     bound.setblocking(False)
     return bound

@@ -167,7 +167,7 @@ class InterfaceWatcher:
         name = link.name if link is not None else ""
         trouble = "" if link is not None and link.works else f"the link {name} is down or has no carrier"
         if found.duplicate and not trouble:
-            trouble = f"another host of the network has the address {address}"
+            trouble = f"another host on the network has the address {address}"
         return LinkStatus(prefix=found.prefix, adapter=name, trouble=trouble)
 
     def _missing_address_status(
@@ -219,7 +219,7 @@ class InterfaceWatcher:
         for position, targets in self._pinger.silent(now_s).items():
             link = links.get(position, LinkStatus())
             if not link.trouble:
-                trouble = f"no ping target answers ({', '.join(targets)})"
+                trouble = f"no ping target replies ({', '.join(targets)})"
                 links[position] = LinkStatus(prefix=link.prefix, adapter=link.adapter, trouble=trouble)
         heard = frozenset(
             (NodeId(node), position)

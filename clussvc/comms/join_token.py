@@ -83,5 +83,5 @@ def parse_token(text: str) -> JoinToken:
         return token
     except (ValueError, TypeError, OverflowError, RecursionError, binascii.Error) as error:
         raise ClusterError(
-            "bad-token", "the join token is damaged; copy it again, whole and in one line, or make a new one"
+            "bad-token", "the join token is damaged; copy the whole token again, or create a new one"
         ) from error

@@ -56,13 +56,14 @@ def request_join(
     if others:
         raise ClusterError(
             "join-untrusted",
-            f"{', '.join(others)}: another cluster than the token's, or its authority was renewed meanwhile; nothing"
-            " was sent there. Make a new token with 'cluster /addnodes:NAME' on a member",
+            f"{', '.join(others)}: the token is for another cluster, or the certificate authority has been renewed "
+            "since; no secret was sent. Create a new token with 'cluster /addnodes:NAME' on a member",
             remote=True,
         )
     raise ClusterError(
         "join-unreachable",
-        f"no member of the cluster answered: {', '.join(failures)}; check the network and that the service runs there",
+        f"no member of the cluster responded: {', '.join(failures)}; check the network and that the service is "
+        "running there",
         retryable=True,
     )
 
@@ -115,7 +116,9 @@ def _send_join_request(
     def check(stream: ssl.SSLSocket) -> None:
         identity = identity_of(stream.getpeercert(binary_form=True) or b"")
         if not isinstance(identity, NodeIdentity):
-            raise ClusterError("join-untrusted", f"{address}:{port} is not a node; nothing was sent to it", remote=True)
+            raise ClusterError(
+                "join-untrusted", f"{address}:{port} is not a cluster node; no secret was sent to it", remote=True
+            )
         check_member(identity)
 
     return _exchange(address, port, context, FrameKind.JOIN_REQUEST, lambda: request, FrameKind.JOIN_REPLY, check)
@@ -143,4 +146,4 @@ def _exchange(
             for got, answer in decoder.feed(data):
                 if got is wanted:
                     return answer
-    raise OSError("the connection was closed without an answer")
+    raise OSError("the connection was closed without a reply")

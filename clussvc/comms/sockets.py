@@ -25,7 +25,8 @@ def listen(address: str, port: int, *, waiting_max: int) -> socket.socket:
         listener.close()
         raise ClusterError(
             "address-unavailable",
-            f"cannot listen on {address} port {port}: {error.strerror}; check 'addresses' and 'port' in the node file",
+            f"cannot listen on {address} port {port}: {error.strerror}; check 'addresses' and 'port' in the node "
+            "configuration file",
         ) from error
     listener.setblocking(False)
     return listener
@@ -64,9 +65,9 @@ def describe_error(address: str, port: int, error: Exception) -> str:
     where = f"TCP port {port} of {address}"
     match error:
         case TimeoutError():
-            return f"{where} does not answer; open it in the firewalls between the nodes"
+            return f"{where} does not respond; open it in the firewalls between the nodes"
         case ConnectionRefusedError():
-            return f"{where} refuses connections: the service does not run there, or a firewall is in the way"
+            return f"{where} refuses connections: the service is not running there, or a firewall blocks the port"
         case ssl.SSLCertVerificationError():
             return f"the certificate at {where} is not accepted here: {error.verify_message}"
         case ssl.SSLError() if "ALERT" in (error.reason or ""):

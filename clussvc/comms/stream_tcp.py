@@ -456,10 +456,10 @@ class StreamTransport:
         tls = writer.get_extra_info("ssl_object")
         certificate = tls.getpeercert(binary_form=True) if tls else None
         if not certificate:
-            raise ClusterError("no-certificate", "the peer showed no certificate", remote=True)
+            raise ClusterError("no-certificate", "the peer presented no certificate", remote=True)
         identity = identity_of(certificate)
         if not isinstance(identity, NodeIdentity) or identity.cluster_id != self._cluster_id:
-            raise ClusterError("wrong-identity", "the peer is no node of this cluster", remote=True)
+            raise ClusterError("wrong-identity", "the peer is not a node of this cluster", remote=True)
         if expected is not None and identity.node_id != expected:
             raise ClusterError("wrong-identity", f"the peer is node {identity.node_id}, not {expected}", remote=True)
         return identity.node_id
@@ -580,13 +580,17 @@ class StreamTransport:
                     writer.write(EVICTED_REPLY)
                 else:
                     self._call.on_unknown(node_id)
-                raise ClusterError("unknown-member", f"node {node_id} is not a member any more", remote=True)
+                raise ClusterError("unknown-member", f"node {node_id} is no longer a member", remote=True)
             data = await reader.read(READ_BYTES)
             if not data or trust_generation != self._trust_generation:
                 return
             for kind, payload in decoder.feed(data):
                 if kind in ANONYMOUS_KINDS:
-                    raise ClusterError("member-as-stranger", f"node {node_id} asked as if it were none", remote=True)
+                    raise ClusterError(
+                        "member-as-stranger",
+                        f"node {node_id} sent a request that is only for anonymous clients",
+                        remote=True,
+                    )
                 if kind is FrameKind.ADDRESSES:
                     writer.write(encode_frame(kind, self._call.on_addresses(node_id, payload)))
                 elif kind is FrameKind.NODE_QUERY and node_id in self._peers:
@@ -606,7 +610,7 @@ class StreamTransport:
                 frames = decoder.feed(data)
         kind, payload = frames[0]
         if kind not in ANONYMOUS_KINDS:
-            raise ClusterError("stranger", "somebody without a certificate sent a member's message", remote=True)
+            raise ClusterError("stranger", "a client without a certificate sent a member's message", remote=True)
         self._count(f"stranger.{kind.name.lower()}")
         if kind is FrameKind.AUTHORITY_REQUEST:
             answer = encode_frame(FrameKind.AUTHORITY_REPLY, self._authority)
@@ -621,7 +625,7 @@ class StreamTransport:
 
     async def _decide_join(self, request: bytes) -> bytes:
         if self._joins >= JOINS_MAX:
-            raise ClusterError("too-many-joins", f"{JOINS_MAX} requests to join are being decided", remote=True)
+            raise ClusterError("too-many-joins", f"{JOINS_MAX} join requests are already in progress", remote=True)
         # Protect the connection from being closed for newer clients while the cluster decides.
         task = current_task()
         self._unauthenticated.pop(task, None)

@@ -71,7 +71,7 @@ class HealthSupervisor:
             return ""
         if context.phase is NodePhase.MEMBER:
             own.mark_withdrawn(context.now_ms)
-            return f"it cannot act, and others can: {self.diagnosis.summary()}"
+            return f"it is unhealthy, and other nodes can take over: {self.diagnosis.summary()}"
         member = context.member
         recorded_up = member is not None and member.up
         if context.phase is NodePhase.ASKING and (context.admission.has_requested or recorded_up):
@@ -101,7 +101,7 @@ class HealthSupervisor:
                 node=context.node,
                 incarnation=member.incarnation,
                 voters_version=config.voters_version,
-                because=f"it has let go of everything, since it cannot act: {self.diagnosis.summary()}",
+                because=f"it has stopped all its resources because it is unhealthy: {self.diagnosis.summary()}",
             )
             context.propose("gone", down)
 

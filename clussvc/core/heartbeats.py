@@ -78,7 +78,7 @@ class HeartbeatControl:
         context, trial = self._context, self._trial
         if not trial.running:
             return
-        why = f"{context.name} cannot keep a lease with the timing profile {context.timing.profile}, which is reverted"
+        why = f"{context.name} cannot keep its lease with timing profile {context.timing.profile}, so it is reverted"
         if trial.observe(context.timing, self._quorum.until_ms(), context.now_ms):
             context.log("timing.reverting", f"{why}.", 0, Severity.WARNING)
             context.actions.append(UseTiming(timing=trial.log_timing(context.timing)))

@@ -254,7 +254,7 @@ class NodeCore:
         context, config, resources = self._context, self._context.config, self._resources
         groups, monitors = resources.groups.export_state(), resources.monitors.save()
         if config is None or context.phase is not NodePhase.MEMBER or context.admission.stop_wanted:
-            return "it is no member, or is being stopped"
+            return "it is not a member, or is stopping"
         version = self._heartbeats.announced_version
         unsettled = why_log_cannot_switch(
             config, context.table, node=context.node, announced_version=version, to_majority=False, now_ms=now_ms
@@ -263,7 +263,7 @@ class NodeCore:
             return why
         # Whatever resources report is proposed while handling the same event, so these conditions cover it too.
         if groups is None or not resources.monitors.clean or not context.proposals.idle or resources.report_due:
-            return "something is under way there"
+            return "it has operations in progress"
         until_ms = min(self._quorum.until_ms(), *(each.fed_until_ms for each in monitors.states))
         if not self._heartbeats.sender.refresh_leases(context.timing, now_ms) or until_ms < now_ms + LEASE_LEFT_MS:
             return "its lease is too short"
@@ -467,7 +467,7 @@ class NodeCore:
         if held >= needed:
             return "it is not admitted yet"
         if self._quorum.disk is not None:
-            return "it neither owns the quorum disk nor hears its owner"
+            return "it neither owns the quorum disk nor reaches its owner"
         return f"it has {held} of {needed} votes needed"
 
     # --- incarnations (rules R2 and R4) -----------------------------------------------------------------------------
@@ -512,7 +512,9 @@ class NodeCore:
     def _release(self, why: str) -> None:
         """End this incarnation and terminate all resources. The node then requests admission again, or stops."""
         context = self._context
-        context.log("node.releasing", f"{context.name} terminates all its resources: {why}.", 1177, Severity.WARNING)
+        context.log(
+            "node.releasing", f"{context.name} is terminating all its resources: {why}.", 1177, Severity.WARNING
+        )
         context.admission.released(why, context.now_ms + context.timing.release_budget_ms)
         self._resources.end_incarnation(why)
         self._conclude(context.proposals.released(why))
@@ -527,7 +529,7 @@ class NodeCore:
             context.actions.append(FenceSelf(why=overdue))
         if clean and admission.cleaning_up:
             if admission.stop_wanted:
-                self._stop.finish("everything is terminated")
+                self._stop.finish("all resources are terminated")
                 return
             admission.cleaned()
             if self._health.own.withdrawn:

@@ -143,7 +143,9 @@ class PeerNetwork:
     def addresses_refused(self, config: Config, refusal: Report) -> None:
         """Log that this node's addresses were refused, and stop proposing them until the networks change."""
         self._addresses.refused(config)
-        message = f"The addresses in the node file of {self._context.name} cannot be used: {refusal.message}"
+        message = (
+            f"The addresses in the node configuration file of {self._context.name} cannot be used: {refusal.message}"
+        )
         self._context.log("node.addresses-refused", message, 0, Severity.ERROR)
 
     def report_interfaces(self, config: Config) -> None:

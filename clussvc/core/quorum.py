@@ -88,15 +88,15 @@ class QuorumState:
         """Return the reason for quorum loss."""
         disk, config = self.disk, self._context.config
         if disk is None:
-            return "quorum was lost: no majority of the voters is known to have heard this node lately"
+            return "quorum was lost: no majority of the voters has acknowledged this node's recent heartbeats"
         if disk.yields_to is not None:
             other = config.node_name(disk.yields_to) if config else "another node"
             if disk.has_rival:
                 return f"{other} owns the quorum disk too, so the two nodes use different copies of it"
-            return f"it gives the quorum disk to {other}, which reaches clients while this node does not"
+            return f"it yields the quorum disk to {other}, which reaches clients while this node does not"
         if disk.lost_because:
             return f"the quorum disk was lost: {disk.lost_because}"
-        return "quorum was lost: the owner of the quorum disk is not known to have heard this node lately"
+        return "quorum was lost: the owner of the quorum disk has not acknowledged this node's recent heartbeats"
 
     # --- changes of the configuration -------------------------------------------------------------------------------
 
@@ -156,7 +156,9 @@ class QuorumState:
             context.log("quorum.owned", f"{context.name} owns the quorum disk.", 1560)
         elif isinstance(event, DiskLost):
             severity = Severity.WARNING if context.phase is NodePhase.MEMBER else Severity.INFORMATION
-            context.log("quorum.lost", f"{context.name} owns the quorum disk no more: {event.because}.", 1038, severity)
+            context.log(
+                "quorum.lost", f"{context.name} no longer owns the quorum disk: {event.because}.", 1038, severity
+            )
         return acquired
 
     def disk_checked(self, event: DiskChecked | DiskRewritten) -> None:
@@ -231,7 +233,7 @@ class QuorumState:
             message = f"{context.name} cannot use the witness {path}: {trouble}."
             context.log("witness.lost", message, 1562, Severity.WARNING)
         elif before is not None:
-            context.log("witness.reached", f"The witness {path} is reached from {context.name} again.", 1561)
+            context.log("witness.reached", f"The witness {path} is reachable from {context.name} again.", 1561)
 
     def report_access(self, config: Config) -> None:
         """Propose a change in this node's access to the quorum disk or the witness."""

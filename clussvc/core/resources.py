@@ -176,8 +176,8 @@ class LocalResources:
     def _deadman_fired(self, name: str) -> str:
         """Handle a monitor that terminated everything on its own. It starts nothing until the core acknowledges."""
         if self._context.admission.active:
-            return "a resource monitor's deadman ended everything"
-        self._context.actions += self.monitors.terminate_everything("its deadman has ended everything", only=name)
+            return "a resource monitor's deadman timer expired"
+        self._context.actions += self.monitors.terminate_everything("its deadman timer expired", only=name)
         return ""
 
     def _everything_terminated(self, name: str, report: EverythingTerminated) -> None:
@@ -207,13 +207,16 @@ class LocalResources:
         if context.admission.active:
             self.groups.monitor_died(name, death.why, context.now_ms)
             self.report_due = True
-        message = f"{death.why[0].upper()}{death.why[1:]}; another one is started."
+        message = f"{death.why[0].upper()}{death.why[1:]}; starting a new one."
         context.log("monitor.died", message, 1146, Severity.ERROR)
-        harm = "kept all others in it from running" if report.held else "was at work each time when it ended"
+        harm = (
+            "blocked all other resources in the default one"
+            if report.held
+            else "was active each time the default one died"
+        )
         for resource in death.isolated:
             message = (
-                f"Resource {resource.name!r} gets a resource monitor of its own on {context.name},"
-                f" since it {harm}; the others share the default one as before."
+                f"Resource {resource.name!r} gets a separate resource monitor on {context.name} because it {harm}."
             )
             context.log("monitor.isolated", message, 0, Severity.WARNING)
 
@@ -223,7 +226,7 @@ class LocalResources:
             return
         if not self._properties.add(report):
             owner = config.resources[report.resource].name
-            message = f"Property {report.name} of resource {owner} was not stored: too many changes wait already."
+            message = f"Property {report.name} of resource {owner} was not stored: too many changes are pending."
             self._context.log("property.lost", message, 0, Severity.ERROR)
 
     # --- a member's work after each event ---------------------------------------------------------------------------
@@ -324,7 +327,7 @@ class LocalResources:
         self._failures.settled(request, recorded=refusal is None)
         change = self._properties.settled(request)
         if change is not None and refusal is not None:
-            message = f"What a resource set itself was not stored: {refusal.message}"
+            message = f"A property set by a resource was not stored: {refusal.message}"
             context.log("property.lost", message, 0, Severity.ERROR)
             if config is not None and is_checkpoint(change.name, change.resource):
                 self._notices.add(EventReported(resource=change.resource, text=refusal.message, error=True), config)

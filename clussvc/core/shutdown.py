@@ -54,7 +54,7 @@ class StopSequence:
         elif context.now_ms >= (admission.until_ms or 0):
             if monitors.may_run:
                 context.actions.append(FenceSelf(why="resources were not terminated while the service stopped"))
-            self.finish("not everything could be terminated")
+            self.finish("some resources could not be terminated")
 
     def finish(self, why: str) -> None:
         """Exit the service, releasing the quorum disk first if no resources are left."""
@@ -72,7 +72,7 @@ class StopSequence:
         assert context.config is not None
         if overdue or (member.stopping and not context.config.groups_owned_by(context.node)):
             context.admission.handed_over(context.now_ms + TERMINATE_TIMEOUT_MS)
-            context.actions += self._resources.monitors.terminate_everything("the service stops")
+            context.actions += self._resources.monitors.terminate_everything("the service is stopping")
 
     def _leave_cluster(self) -> None:
         context, config, member = self._context, self._context.config, self._context.member

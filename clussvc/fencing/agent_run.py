@@ -46,8 +46,8 @@ class AgentRun:
     @property
     def detail(self) -> str:
         """The exit status and the agent's error text, as one human-readable line."""
-        ended = f"exit status {self.status}" if self.status >= 0 else f"ended by signal {-self.status}"
-        return f"{ended}: {self.error_text or 'it said nothing'}"
+        ended = f"exit status {self.status}" if self.status >= 0 else f"killed by signal {-self.status}"
+        return f"{ended}: {self.error_text or 'no output'}"
 
     @property
     def error_text(self) -> str:
@@ -69,7 +69,8 @@ def find_agent(agent: str) -> str:
     if path is None:
         raise ClusterError(
             "agent-not-found",
-            f"there is no fence agent {agent!r} on this node; install it (package fence-agents) or give its whole path",
+            f"fence agent {agent!r} was not found on this node; install it (package fence-agents) or give its full "
+            "path",
         )
     return path
 
@@ -109,7 +110,7 @@ def run_agent(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> 
             with contextlib.suppress(OSError):
                 stream.close()
     if not ended:
-        raise ClusterError("agent-timeout", f"fence agent {agent} did not end within {timeout_ms} ms and was killed")
+        raise ClusterError("agent-timeout", f"fence agent {agent} did not finish within {timeout_ms} ms and was killed")
     return AgentRun(
         status=status,
         output=output.decode("utf-8", "replace"),

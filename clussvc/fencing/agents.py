@@ -85,22 +85,25 @@ def read_metadata(agent: str, *, timeout_ms: int = 10_000) -> AgentMetadata:
     """
     run = run_agent(agent, {"action": "metadata"}, timeout_ms=timeout_ms)
     if run.status != 0:
-        raise ClusterError("agent-failed", f"fence agent {agent} does not tell its parameters ({run.detail})")
+        raise ClusterError("agent-failed", f"fence agent {agent} failed to print its metadata ({run.detail})")
     if run.truncated:
         raise ClusterError(
-            "agent-failed", f"fence agent {agent} prints more than {OUTPUT_BYTES_MAX // 1024} KiB for its metadata"
+            "agent-failed", f"fence agent {agent} prints more than {OUTPUT_BYTES_MAX // 1024} KiB of metadata"
         )
     if not run.output.strip():
-        raise ClusterError("agent-failed", f"fence agent {agent} prints nothing for its metadata")
+        raise ClusterError("agent-failed", f"fence agent {agent} prints no metadata")
     if "<!ENTITY" in run.output or "<!DOCTYPE" in run.output:
         # Nested entities could exhaust the memory.
         raise ClusterError(
-            "agent-failed", f"fence agent {agent} prints metadata with a document type; that is not read"
+            "agent-failed",
+            f"fence agent {agent} prints metadata with a document type declaration, which is not supported",
         )
     try:
         root = ElementTree.fromstring(run.output)  # noqa: S314 -- no document type, bounded, and root's own program
     except ElementTree.ParseError as error:
-        raise ClusterError("agent-failed", f"fence agent {agent} prints no metadata in XML ({error})") from error
+        raise ClusterError(
+            "agent-failed", f"fence agent {agent} prints metadata that is not valid XML ({error})"
+        ) from error
     return _parse_metadata(root, agent)
 
 
@@ -160,7 +163,7 @@ def switch_off(
         guard()
         run = run_agent(agent, {**parameters, "action": "reboot"}, timeout_ms=timeout_ms)
     if run.status != 0:
-        raise ClusterError("fence-failed", f"fence agent {agent} could not switch it off ({run.detail})")
+        raise ClusterError("fence-failed", f"fence agent {agent} could not power off the node ({run.detail})")
     while verify:
         run = run_agent(agent, {**parameters, "action": "status"}, timeout_ms=timeout_ms)
         if run.status == OFF:
@@ -168,7 +171,7 @@ def switch_off(
         if time.monotonic() + STATUS_PAUSE_S >= end_s:
             raise ClusterError(
                 "fence-failed",
-                f"fence agent {agent} said that it switched it off, but its status does not say so ({run.detail})",
+                f"fence agent {agent} reported success, but its status does not show the node as off ({run.detail})",
             )
         time.sleep(STATUS_PAUSE_S)
 
@@ -188,7 +191,7 @@ def switch_on(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> 
     """Power on a machine. Raises ClusterError like :func:`switch_off`."""
     run = run_agent(agent, {**parameters, "action": "on"}, timeout_ms=timeout_ms)
     if run.status != 0:
-        raise ClusterError("fence-failed", f"fence agent {agent} could not switch it on again ({run.detail})")
+        raise ClusterError("fence-failed", f"fence agent {agent} could not power the node on again ({run.detail})")
 
 
 def check_device(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> None:
@@ -205,6 +208,6 @@ def is_off(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> boo
     if run.status not in (0, OFF):
         raise ClusterError(
             "fence-failed",
-            f"fence agent {agent} reaches its device, but cannot tell the machine's state ({run.detail})",
+            f"fence agent {agent} reaches its device, but cannot determine the power state ({run.detail})",
         )
     return run.status == OFF

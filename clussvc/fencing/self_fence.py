@@ -49,7 +49,7 @@ def parse_methods(entries: Sequence[str]) -> tuple[SelfFenceMethod, ...]:
     """Parse the entries of ``self_fence``. Raises ClusterError(``self-fence-bad``), which names the entry."""
     found = [_parse(entry.strip()) for entry in entries if entry.strip().casefold() not in ("", "none")]
     if sum(means.kind == "watchdog" for means in found) > 1:
-        raise ClusterError("self-fence-bad", "self_fence names two watchdogs; a node feeds one")
+        raise ClusterError("self-fence-bad", "self_fence lists two watchdogs; only one is supported")
     return tuple(found)
 
 
@@ -76,14 +76,14 @@ def problem_of(means: SelfFenceMethod, *, sysrq: Path = SYSRQ) -> str:
     Watchdogs are not checked here, because opening one arms it.
     """
     if means.kind == "sysrq" and not os.access(sysrq, os.W_OK):
-        return f"{sysrq} cannot be written; the service needs to be root, in a system that has it"
+        return f"{sysrq} is not writable; the service must run as root on a kernel with sysrq"
     if means.kind == "command":
         try:
             words = list(shlex.shlex(means.command, posix=True, punctuation_chars=True))
         except ValueError as error:
-            return f"the shell will not understand it ({error})"
+            return f"it is not a valid shell command ({error})"
         if words and "=" not in words[0] and shutil.which(words[0]) is None and words[0] not in _BUILT_IN:
-            return f"there is no program {words[0]!r}"
+            return f"program {words[0]!r} was not found"
     return ""
 
 
@@ -112,7 +112,7 @@ def fence_self(
         try:
             if each.kind == "watchdog":
                 expire_watchdog()
-                report(str(each), "it is not fed any more")
+                report(str(each), "it is no longer fed")
                 continue
             if each.kind == "sysrq":
                 trigger = os.open(sysrq, os.O_WRONLY | os.O_CLOEXEC)
@@ -120,7 +120,7 @@ def fence_self(
                 os.close(trigger)
             else:
                 threading.Thread(target=_run, args=(each.command,), name="self-fence-command", daemon=True).start()
-            report(str(each), "it was used")
+            report(str(each), "it was triggered")
         except OSError as error:
             report(str(each), f"it failed: {error.strerror}")
             continue

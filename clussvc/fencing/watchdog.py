@@ -64,8 +64,8 @@ class Watchdog:
         except OSError as error:
             raise ClusterError(
                 "watchdog-unusable",
-                f"the watchdog {device} cannot be opened ({error.strerror}); load its driver (softdog, if the machine"
-                " has none), and make sure that no other program has it open",
+                f"the watchdog {device} cannot be opened ({error.strerror}); load its driver (softdog if the machine "
+                "has no hardware watchdog), and check that no other program has it open",
             ) from error
         self.can_be_stopped = True
         """False if it must be fed until the machine shuts down (``nowayout``)."""
@@ -77,8 +77,8 @@ class Watchdog:
             self.disarm()
             raise ClusterError(
                 "watchdog-unusable",
-                f"{device} does not take a time-out of {timeout_s} s like a watchdog ({error.strerror}); name the"
-                " device file of a watchdog, or another time-out",
+                f"{device} does not accept a watchdog timeout of {timeout_s} s ({error.strerror}); check that it is a "
+                "watchdog device, or choose another timeout",
             ) from error
 
     def _tries_to_stop(self) -> bool:

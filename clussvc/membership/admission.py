@@ -33,12 +33,12 @@ STOP_TIMEOUT_MS = 60_000
 class Trigger(Enum):
     """An occurrence that ends a phase."""
 
-    CLEAN = "every monitor runs, and has confirmed that nothing of an earlier incarnation is left"
-    UNCLEAN = "a monitor died, or the log told of one more that may have left something"
-    ADMITTED = "the log answers the open question"
-    OVER = "the lease was lost, the others declared the node down, or it is to let go for another reason"
-    HANDED_OVER = "no group is left on a node that is to stop, or the time for that is over"
-    ENDED = "the service is to end, and has nothing left to do"
+    CLEAN = "every monitor is running and has confirmed that nothing from an earlier incarnation is left"
+    UNCLEAN = "a monitor died, or the log revealed another monitor that may have leftovers"
+    ADMITTED = "the log grants the open admission request"
+    OVER = "the lease was lost, the node was declared down, or it must release for another reason"
+    HANDED_OVER = "no group is left on a stopping node, or the time for handing over has expired"
+    ENDED = "the service is stopping and has nothing left to do"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,23 +62,23 @@ class PhaseSpec:
 
 
 _TO_RELEASING: Final = Transition(
-    to=NodePhase.RELEASING, rule="R2: without a lease nothing runs; R3: who is declared down is over"
+    to=NodePhase.RELEASING, rule="R2: nothing runs without a lease; R3: being declared down ends the incarnation"
 )
 _TO_ASKING: Final = Transition(
-    to=NodePhase.ASKING, rule="R1: who asks says that nothing of an earlier incarnation runs"
+    to=NodePhase.ASKING, rule="R1: requesting admission asserts that nothing from an earlier incarnation runs"
 )
 _TO_STOPPED: Final = Transition(to=NodePhase.STOPPED)
 
 PHASES: Final[Mapping[NodePhase, PhaseSpec]] = {
     NodePhase.STARTING: PhaseSpec(
-        waits_for="it waits for {monitors} to start and to clean up",
+        waits_for="it is waiting for {monitors} to start and clean up",
         transitions={Trigger.CLEAN: _TO_ASKING, Trigger.ENDED: _TO_STOPPED},
     ),
     NodePhase.ASKING: PhaseSpec(
-        waits_for="it waits for {lacks}",
+        waits_for="it is waiting for {lacks}",
         transitions={
             Trigger.ADMITTED: Transition(
-                to=NodePhase.MEMBER, rule="R2: only a NodeUp lets a node act, if no gap lies before it"
+                to=NodePhase.MEMBER, rule="R2: only a NodeUp with no lease gap before it makes a node active"
             ),
             Trigger.UNCLEAN: Transition(to=NodePhase.STARTING, rule=_TO_ASKING.rule),
             Trigger.OVER: _TO_RELEASING,
@@ -89,7 +89,7 @@ PHASES: Final[Mapping[NodePhase, PhaseSpec]] = {
         transitions={Trigger.OVER: _TO_RELEASING, Trigger.HANDED_OVER: Transition(to=NodePhase.STOPPING)},
     ),
     NodePhase.RELEASING: PhaseSpec(
-        waits_for="it waits until everything is terminated",
+        waits_for="it is waiting for all resources to be terminated",
         transitions={Trigger.CLEAN: _TO_ASKING, Trigger.ENDED: _TO_STOPPED},
     ),
     NodePhase.STOPPING: PhaseSpec(
@@ -183,7 +183,7 @@ class Admission:
             return "this node was evicted"
         if member.up and member.incarnation == self.incarnation:
             return ""
-        return f"the others declared this node down ({member.down_because or 'admitted anew'})"
+        return f"the other nodes declared this node down ({member.down_because or 'it was readmitted'})"
 
     def released(self, why: str, until_ms: int) -> None:
         """End the incarnation. All resources must be terminated by ``until_ms``."""
@@ -196,7 +196,9 @@ class Admission:
             return ""
         self.until_ms = None
         if self.phase is NodePhase.STARTING:
-            return f"what an earlier life of the service left was not terminated within {LEFTOVERS_TIMEOUT_MS} ms"
+            return (
+                f"resources left by the previous service process were not terminated within {LEFTOVERS_TIMEOUT_MS} ms"
+            )
         return "resources were not terminated within the release budget"
 
     def paused(self, until_ms: int) -> None:
@@ -225,7 +227,7 @@ class Admission:
 
     def handed_over(self, until_ms: int) -> None:
         """Enter STOPPING. The remaining resources must be terminated by ``until_ms``."""
-        self._transition(Trigger.HANDED_OVER, "it is being stopped")
+        self._transition(Trigger.HANDED_OVER, "it is stopping")
         self.until_ms = until_ms
 
     def ended(self) -> None:

@@ -105,7 +105,7 @@ def why_failed(config: Config, network: Network, node: NodeId) -> str:
     """Return why an interface has failed, as a clause."""
     member = config.nodes[node]
     trouble = reported_interface(member, network.position).trouble
-    return trouble or f"{member.name} reaches nobody on {network.name}, where others reach each other"
+    return trouble or f"{member.name} reaches no other node on {network.name}, although the others reach each other"
 
 
 def connected_pairs(config: Config) -> frozenset[frozenset[NodeId]]:

@@ -162,7 +162,7 @@ class FenceCoordinator:
         """
         self._in_progress = {ticket: held for ticket, held in self._in_progress.items() if now_ms < held[1]}
         return {
-            member.id: f"fence device {device.name} is still switching it off"
+            member.id: f"fence device {device.name} is still powering it off"
             for device, _, _ in self._in_progress.values()
             if (member := config.nodes.get(device.node))
             and (not member.up or requests_readmission(config, table, member, now_ms))
@@ -176,7 +176,7 @@ class FenceCoordinator:
             if member is None:
                 continue
             if attempt.off_ms is not None and self._silent(table, member, config.timing.lease_ms, now_ms):
-                because = f"fence device {attempt.device} switched it off, since {attempt.why}"
+                because = f"fence device {attempt.device} powered it off because {attempt.why}"
                 found.append(NodeFenced(node=node, incarnation=attempt.incarnation, because=because))
             if attempt.reported_failure and attempt.reported_failure != member.fence_failure:
                 found.append(
@@ -209,7 +209,7 @@ class FenceCoordinator:
         silence_ms = proven_silence_ms(config, table, member, self._failure_quorum, now_ms)
         if silence and silence_ms >= limit_ms:
             who = "the owner of the quorum disk" if config.quorum.on_disk else "a majority of the voters"
-            return f"{who} had heard nothing from it for {silence_ms} ms"
+            return f"{who} had received no heartbeat from it for {silence_ms} ms"
         silent_ms = table.silent_ms(member.id, now_ms)
         if silent_ms is None or silent_ms > timing.lease_ms:
             return ""
@@ -228,7 +228,9 @@ class FenceCoordinator:
         """Return the order for the next level, if one is due."""
         if attempt.off_ms is not None and self._heard_after(table, member, attempt.off_ms):
             # The device reports false results, or powers off another machine.
-            attempt.failures.append(f"{attempt.device}: it said that {member.name} is off, but {member.name} was heard")
+            attempt.failures.append(
+                f"{attempt.device}: it reported {member.name} as off, but {member.name} is still sending heartbeats"
+            )
             attempt.off_ms = None
         if attempt.ticket is not None or attempt.off_ms is not None:
             return None
@@ -245,7 +247,7 @@ class FenceCoordinator:
         levels = fence_levels(config, member.id)
         left = [level for level in levels if any(device.id not in attempt.tried for device in level)]
         if not left:
-            failures = "; ".join(attempt.failures) or "it has no fence device any more"
+            failures = "; ".join(attempt.failures) or "it no longer has a fence device"
             attempt.reported_failure = failures[:WHY_LENGTH_MAX]
             attempt.retry_ms = now_ms + RETRY_MS
             return None
@@ -285,7 +287,7 @@ def declare_waiting_down(config: Config, blocked: Mapping[NodeId, str]) -> list[
             node=node,
             incarnation=config.nodes[node].incarnation,
             voters_version=config.voters_version,
-            because=f"it has let go of everything, and {why}",
+            because=f"it has stopped all its resources, and {why}",
         )
         for node, why in blocked.items()
         if config.nodes[node].up

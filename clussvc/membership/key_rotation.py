@@ -38,7 +38,9 @@ def next_step(nodes: Mapping[str, RotationState]) -> tuple[RotationState, list[s
     behind = [name for name, each in nodes.items() if each.steps == least]
     offers = {name: each.next_keys for name, each in nodes.items() if each.steps == least - least % STEPS + 1}
     if len(set(offers.values())) > 1:
-        raise ClusterError("keys-differ", f"{', '.join(offers)} have different new keys; evict and join all but one")
+        raise ClusterError(
+            "keys-differ", f"{', '.join(offers)} have different new keys; evict all but one of them and add them again"
+        )
     if least % STEPS:
         return RotationState(least + 1), behind
     if offers:

@@ -73,28 +73,28 @@ def diagnose_peer(
         if fault is not HealthFault.NONE:
             return LinkProblem(
                 kind=fault.value,
-                text=f"{_describe_fault(label.name, fault, why)}; it has let go of everything and waits",
+                text=f"{_describe_fault(label.name, fault, why)}; it has stopped all its resources until it recovers",
             )
         if why is not None:
             return _key_mismatch(label.name, my_name, why)
         if table.unheard_ms(peer, now_ms) < max(NO_HEARTBEAT_MS, 2 * timing.lease_ms):
             return None
         return LinkProblem(
-            kind="not heard",
-            text=f"{label.name} is reached over TCP port {label.port}, but none of its heartbeats (UDP port"
-            f" {label.port}) arrives at {my_name}: open that port in the firewalls between them, unless the service on"
-            f" {label.name} stands still",
+            kind="no heartbeats",
+            text=f"{label.name} is reachable on TCP port {label.port}, but its heartbeats (UDP port {label.port}) "
+            f"do not arrive at {my_name}: open that port in the firewalls between them, or check whether the "
+            f"service on {label.name} hangs",
         )
     if fault is not HealthFault.NONE:
         return LinkProblem(kind=fault.value, text=_describe_fault(label.name, fault, why))
     if why is not None:
-        text = f"{label.name} sends heartbeats, but cannot be reached for anything else: {why}"
-        return LinkProblem(kind="not reached", text=text)
+        text = f"{label.name} sends heartbeats, but its TCP connection fails: {why}"
+        return LinkProblem(kind="no connection", text=text)
     if not _receives_from(heartbeat, me, timing):
         return LinkProblem(
-            kind="hears nothing",
-            text=f"{label.name} is heard, but hears no heartbeat (UDP port {label.port}) of {my_name}: open that port"
-            " in the firewalls between them",
+            kind="receives no heartbeats",
+            text=f"{label.name} sends heartbeats, but receives none (UDP port {label.port}) from {my_name}: open "
+            "that port in the firewalls between them",
         )
     return None
 
@@ -109,7 +109,7 @@ def _key_mismatch(name: str, my_name: str, why: str) -> LinkProblem | None:
     else:
         return None
     return LinkProblem(
-        kind="other keys",
+        kind="different keys",
         text=f"{problem} ({why}). A node that was restored to a state before 'cluster /rotatekeys' cannot rejoin: evict"
         " it, run 'cluster node /forcecleanup' on it, and add it again",
     )
@@ -118,7 +118,7 @@ def _key_mismatch(name: str, my_name: str, why: str) -> LinkProblem | None:
 def _describe_fault(name: str, fault: HealthFault, why: str | None) -> str:
     """Describe a fault, with the connection error that this node sees if it is relevant."""
     seen = f" ({why})" if why is not None and fault in (HealthFault.DEAF, HealthFault.MUTE) else ""
-    return f"{name} cannot act: {fault.value}{seen}"
+    return f"{name} is unhealthy: {fault.value}{seen}"
 
 
 def _receives_from(heartbeat: Heartbeat, node: NodeId, timing: Timing) -> bool:
@@ -133,10 +133,10 @@ def diagnose_self(me: NodeLabel, fault: HealthFault, probe: HealthProbe, leader:
         return None
     why = probe.unwritable if fault in (HealthFault.UNWRITABLE, HealthFault.STUCK) else ""
     if fault is HealthFault.DEAF:
-        why = f"its TCP port {me.port} has to be open for all other nodes"
+        why = f"its TCP port {me.port} must be open to all other nodes"
     elif fault is HealthFault.MUTE and leader is not None:
         why = probe.unreachable.get(leader, "")
-    return LinkProblem(kind=fault.value, text=f"{me.name} cannot act: {fault.value}{f' ({why})' if why else ''}")
+    return LinkProblem(kind=fault.value, text=f"{me.name} is unhealthy: {fault.value}{f' ({why})' if why else ''}")
 
 
 class LinkDiagnosis:
@@ -194,7 +194,7 @@ class LinkDiagnosis:
         """Summarize the problems in one sentence, for the status of a node that is not a member."""
         first = list(self.problems.values())[:SUMMARY_MAX]
         more = len(self.problems) - len(first)
-        return "; ".join([*first, *([f"and the same with {more} more"] if more else [])])
+        return "; ".join([*first, *([f"and {more} more with problems"] if more else [])])
 
 
 class LogLag:
@@ -230,7 +230,7 @@ def unhealthy_nodes(
     for member in config.nodes.values():
         if member.id == node:
             if own is not HealthFault.NONE:
-                found[node] = f"{member.name} cannot act: {own.value}"
+                found[node] = f"{member.name} is unhealthy: {own.value}"
             continue
         heartbeat = table.last(member.id)
         if heartbeat is None:
@@ -238,7 +238,7 @@ def unhealthy_nodes(
         if heartbeat.fault is not HealthFault.NONE:
             found[member.id] = _describe_fault(member.name, heartbeat.fault, probe.unreachable.get(member.id))
         elif member.id in probe.unreachable and not heartbeat.healthy:
-            found[member.id] = f"{member.name} is not reached: {probe.unreachable[member.id]}"
+            found[member.id] = f"{member.name} is unreachable: {probe.unreachable[member.id]}"
         elif lag.behind(heartbeat.index):
-            found[member.id] = f"{member.name} does not keep up with the log"
+            found[member.id] = f"{member.name} lags behind the replicated log"
     return found

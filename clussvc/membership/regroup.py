@@ -54,20 +54,20 @@ def declare_down(
 def _why_down(config: Config, table: HeartbeatTable, member: Node, failure_quorum: FailureQuorum, now_ms: int) -> str:
     """Return the proof that the node's incarnation has ended and runs nothing, or an empty string."""
     if last_will_received(table, member):
-        return f"the service of {member.name} ended, and its resource monitors have terminated everything"
+        return f"the service on {member.name} exited, and its resource monitors have terminated all resources"
     if withdrawal_received(table, member):
-        return "it has let go of everything"
+        return "it has stopped all its resources"
     needed_ms = silence_needed_ms(config, table, member) + SELF_FENCE_MS
     silence_ms = proven_silence_ms(config, table, member, failure_quorum, now_ms)
     released_ms = failure_quorum.not_before_ms(member.id, silence_ms=needed_ms, lease_ms=config.timing.lease_ms)
     proven = silence_ms >= needed_ms and now_ms >= released_ms
     if proven and not (config.fencing_required and config.fence_devices_of(member.id)):
         who = "the owner of the quorum disk" if config.quorum.on_disk else "a majority of the voters"
-        return f"{who} has heard nothing from {member.name} for {silence_ms} ms (limit {needed_ms} ms)"
+        return f"{who} has received no heartbeat from {member.name} for {silence_ms} ms (limit {needed_ms} ms)"
     if stuck_ms := _stuck_ms(config, table, member, now_ms):
         return (
-            f"its service was started anew {stuck_ms} ms ago and has not asked to be admitted since;"
-            f" see the service log of {member.name}"
+            f"its service was restarted {stuck_ms} ms ago and has not requested admission; see the service log of "
+            f"{member.name}"
         )
     return ""
 
@@ -122,17 +122,17 @@ def why_level_cannot_rise(config: Config, table: HeartbeatTable, level: int, *, 
     level cannot be lowered again.
     """
     if level <= config.level:
-        return f"it is {config.level} already"
+        return f"it is already {config.level}"
     for member in config.nodes.values():
         if member.id == node:
             known = LEVEL_MAX
         else:
             heartbeat, silent_ms = table.last(member.id), table.silent_ms(member.id, now_ms)
             if heartbeat is None or silent_ms is None or silent_ms > config.timing.lease_ms or not member.up:
-                return f"{member.name} is not up, and nobody can tell its release; start it, or evict it, first"
+                return f"{member.name} is not up, so its release is unknown; start it or evict it first"
             known = heartbeat.level
         if known < level:
-            return f"{member.name} runs a release that knows level {known} at most; bring it to this release first"
+            return f"{member.name} runs a release that supports only level {known}; upgrade it first"
     return ""
 
 
@@ -226,7 +226,7 @@ def admit(
                 incarnation=member.incarnation,
                 boot=boot,
                 attempt=attempt,
-                because=f"{member.name} asked to be admitted and holds nothing",
+                because=f"{member.name} requested admission and runs no resources",
             )
         )
     return tuple(found)

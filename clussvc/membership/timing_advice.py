@@ -83,11 +83,11 @@ def _advice(timing: Timing, measured: TimingMeasured) -> ProfileAdvice:
     if too_far := ruled_out(timing, measured.round_trips_ms):
         problems.append(too_far)
     elif measured.jitter_ms > jitter_max_ms:
-        problems.append(f"heartbeats were up to {measured.jitter_ms} ms late, and it bears {jitter_max_ms} ms")
+        problems.append(f"heartbeats were up to {measured.jitter_ms} ms late, and it tolerates {jitter_max_ms} ms")
     if measured.core_late_ms > core_max_ms:
-        problems.append(f"the service was up to {measured.core_late_ms} ms late, and it bears {core_max_ms} ms")
+        problems.append(f"the service was up to {measured.core_late_ms} ms late, and it tolerates {core_max_ms} ms")
     because = "; ".join(problems) or (
-        f"it bears heartbeats that are {jitter_max_ms} ms late ({measured.jitter_ms} ms seen) and a service that is"
-        f" {core_max_ms} ms late ({measured.core_late_ms} ms seen)"
+        f"it tolerates a heartbeat delay of {jitter_max_ms} ms ({measured.jitter_ms} ms measured) and a service delay "
+        f"of {core_max_ms} ms ({measured.core_late_ms} ms measured)"
     )
     return ProfileAdvice(profile=timing.profile, fits=not problems, because=because)

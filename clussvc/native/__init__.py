@@ -35,8 +35,8 @@ except ImportError as error:
 
 if getattr(_native, "INTERFACE", 1) != INTERFACE:
     raise ImportError(
-        f"the compiled extension {_native.__file__} belongs to another release of clussvc; build it anew: run"
-        " script/demo, or 'pip install .' in the clone"
+        f"the compiled extension {_native.__file__} is from another release of clussvc; rebuild it with script/demo, "
+        "or with 'pip install .' in the clone"
     )
 
 __all__ = [

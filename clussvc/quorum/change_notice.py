@@ -44,7 +44,7 @@ class StateChunk:
 def split_state(*, generation: int, index: int, snapshot: bool, data: bytes) -> list[StateChunk]:
     """Split the state into chunks that fit into frames."""
     total = max(1, -(-len(data) // CHUNK_BYTES))
-    assert total <= CHUNKS_MAX, f"news of {len(data)} bytes"
+    assert total <= CHUNKS_MAX, f"a state of {len(data)} bytes"
     return [
         StateChunk(
             generation=generation,

@@ -43,8 +43,8 @@ class QuorumAccess:
         if "/forcequorum" in problem:
             return problem
         return (
-            f"{problem}. If no node can use it any more, stop the service on all nodes and start this one with"
-            f" 'clussvc run /forcequorum:{name}'"
+            f"{problem}. If no node can use it, stop the service on all nodes and start this one with 'clussvc run "
+            f"/forcequorum:{name}'"
         )
 
     def to_report(

@@ -25,10 +25,10 @@ def why_log_cannot_switch(
         if member.id != node:
             heartbeat, silent_ms = table.last(member.id), table.silent_ms(member.id, now_ms)
             if heartbeat is None or silent_ms is None or silent_ms > fresh_ms:
-                return f"nothing is heard of {member.name} at this moment; wait until it is heard, or known to be down"
+                return f"{member.name} is unreachable; wait until it is reachable or has been declared down"
             announced = heartbeat.voters_version
         if announced != config.voters_version:
-            return f"{member.name} does not act by the newest voters and timings yet; try again in a few seconds"
+            return f"{member.name} has not adopted the current voters and timing yet; try again in a few seconds"
     if not to_majority:
         return ""
     for receiver in up:
@@ -36,7 +36,7 @@ def why_log_cannot_switch(
             if receiver is not sender and not receives_from(
                 config, table, receiver.id, sender.id, node=node, now_ms=now_ms
             ):
-                return f"{receiver.name} does not hear {sender.name}; all nodes that are up must hear each other"
+                return f"{receiver.name} gets no heartbeats from {sender.name}; all members must reach each other"
     if not is_majority({member.id for member in up}, config.voters):
         missing = ", ".join(config.node_name(each) for each in sorted(config.voters) if not config.nodes[each].up)
         return f"no majority of the voters is up; start {missing} first"

@@ -115,7 +115,7 @@ def change_refused(members: Collection[int], decision: WitnessDecision | None, m
             dropped = decision.dropped
         if dropped == member and (not adding or (dropped_by(virtual_voter) is not None and len(nodes) % 2)):
             return ""
-        return "a tie-breaker is in force, which has to go first"
+        return "a tie-breaker is in force and must be removed first"
     if not adding:
         return ""
     if virtual_voter is not None:
@@ -124,5 +124,5 @@ def change_refused(members: Collection[int], decision: WitnessDecision | None, m
     if dropped is None:
         return "an odd number of members needs no tie-breaker" if len(nodes) % 2 else ""
     if (dropped in nodes) == len(nodes) % 2:
-        return f"with node {dropped} the members would be an odd number, which needs no tie-breaker"
+        return f"with node {dropped} the number of members would be odd, which needs no tie-breaker"
     return ""

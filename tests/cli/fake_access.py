@@ -292,15 +292,15 @@ class FakeAccess:
         if not path.startswith("/mnt/") and not force:
             raise ClusterError(
                 "witness-refused",
-                f"{path} lies on a file system of this machine alone (ext4), and a witness must outlive every node;"
-                " choose another share, or use /force if you know better",
+                f"{path} is on a local file system (ext4), but a witness must survive the loss of any node;"
+                " choose another share, or use /force to accept it",
             )
         self.witnesses.append((path, token))
 
     def fence_agent(self, agent: str) -> AgentMetadata:
         """Describe one of two agents: for a single machine (IPMI), or for a power strip."""
         if agent not in ("fence_ipmilan", "fence_apc"):
-            raise ClusterError("agent-not-found", f"there is no fence agent {agent!r} on this node")
+            raise ClusterError("agent-not-found", f"fence agent {agent!r} was not found on this node")
         strip = agent == "fence_apc"
         return AgentMetadata(
             description="APC" if strip else "IPMI",

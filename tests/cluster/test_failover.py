@@ -131,7 +131,7 @@ def test_a_node_is_stopped_in_order(cluster: Cluster, probe: Probe) -> None:
     assert [] == cluster.traces(first)
     assert [] == first.monitors()
     probe.wait_answered(since_s=stop_s)
-    assert "heard nothing" not in cluster.command("events", "/limit:6", on=second)
+    assert "received no heartbeat" not in cluster.command("events", "/limit:6", on=second)
 
     first.start_service()
     cluster.wait_group(first.name, on=second)

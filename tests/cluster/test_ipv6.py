@@ -103,7 +103,7 @@ def test_its_loss_is_seen(cluster: Cluster) -> None:
     first, second, _ = cluster.lab.nodes
     first.mute(SIX)
     wait_states(cluster, HEART, "Up", "Failed", "Up", "Up", on=second)
-    why = "NODE1 reaches nobody on Heart"
+    why = "NODE1 reaches no other node on Heart"
     eventually(lambda: why in cluster.command("events", "/limit:50", on=second), f"the history says: {why}")
     assert cluster.node_states(second) == {"NODE1": "Up", "NODE2": "Up", "NODE3": "Up"}
     first.heal(SIX)
@@ -118,7 +118,7 @@ def test_ping_targets(cluster: Cluster) -> None:
     cluster.command("net", HEART, "/priv", f"PingTargets={target}")
     first.mute(SIX)
     wait_states(cluster, HEART, "Up", "Failed", "Up", "Up", on=second)
-    why = f"no ping target answers ({target})"
+    why = f"no ping target replies ({target})"
     eventually(lambda: why in cluster.command("events", "/limit:50", on=second), f"the history says: {why}")
     first.heal(SIX)
     everything_works(cluster)

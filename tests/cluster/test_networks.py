@@ -132,7 +132,10 @@ def test_the_history_says_why(cluster: Cluster) -> None:
     first.mute(0)
     cluster.wait_group(second.name, on=second)
     told = events(cluster)
-    assert f"NODE1 has lost {PUBLIC} (NODE1 reaches nobody on {PUBLIC}, where others reach each other)" in told
+    assert (
+        f"NODE1 has lost {PUBLIC} (NODE1 reaches no other node on {PUBLIC}, although the others reach each other)"
+        in told
+    )
     assert f"The interface of node NODE1 on network {PUBLIC} failed" in told
     explained = cluster.command("explain", "WEB", on=second)
     assert f"NODE1 can take it as a last resort: NODE1 has lost {PUBLIC}" in explained
@@ -181,7 +184,7 @@ def test_ping_targets(cluster: Cluster) -> None:
     first.mute(0)
     wait_states(cluster, PUBLIC, "Up", "Failed", "Up", "Up")
     cluster.wait_group(second.name, on=second)
-    assert f"no ping target answers ({CLIENT_ADDRESS})" in events(cluster)
+    assert f"no ping target replies ({CLIENT_ADDRESS})" in events(cluster)
     first.heal(0)
     wait_states(cluster, PUBLIC, "Up", "Up", "Up", "Up")
     cluster.command("net", PUBLIC, "/priv:PingTargets", "/usedefault")

@@ -70,8 +70,8 @@ def test_a_service_that_dies_takes_its_resources_with_it(cluster: Cluster) -> No
     assert [] == cluster.traces(first)
     # The monitor says that it has let go; on a busy machine the silence may be long enough before that.
     events = cluster.command("events", "/limit:40", on=second)
-    said = f"the service of {first.name} ended, and its resource monitors have terminated everything"
-    assert said in events or "has heard nothing" in events
+    said = f"the service on {first.name} exited, and its resource monitors have terminated all resources"
+    assert said in events or "has received no heartbeat" in events
     eventually(lambda: not first.monitors(), "the monitor ends")
 
     first.wait_service_ended()

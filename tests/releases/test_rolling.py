@@ -81,7 +81,7 @@ def test_a_rolling_upgrade_under_load(cluster: Cluster, old: Path, release: Rele
             cluster.command("group", name, "/delete", on=asked)
             asked.release = before
         if replaced is lab[2]:
-            assert f"knows level {release.level} at most" in lab[2].cluster("/upgrade").stderr
+            assert f"supports only level {release.level}" in lab[2].cluster("/upgrade").stderr
     cluster.command("group", GROUP, f"/moveto:{lab[2].name}", "/wait:60")
     probe.wait_answered(since_s=time.monotonic())
     gap = longest_gap(probe.end(), since_s=begun_s)

@@ -164,7 +164,7 @@ def test_the_monitors_of_a_crashed_service_say_when_they_have_let_go(world: Worl
     world.run_until(lambda: world.online_on(group) not in {name, None}, limit_ms=5_000)
 
     assert world.now_ms - begin_ms < world.timing.silence_ms()
-    assert "monitors have terminated everything" in world.config.nodes[world.node(name).id].down_because
+    assert "monitors have terminated all resources" in world.config.nodes[world.node(name).id].down_because
     world.start(name)
     world.settle(limit_ms=10_000)
 
@@ -208,7 +208,7 @@ def test_a_will_that_nobody_hears_costs_only_time(world: World) -> None:
     world.partition({"n1"}, {"n2", "n3"})
     world.crash_service("n1", noticed=True)
     world.run_until(lambda: world.online_on(group) in {"n2", "n3"}, limit_ms=5_000)
-    assert "has heard nothing" in world.config.nodes[NodeId(1)].down_because
+    assert "has received no heartbeat" in world.config.nodes[NodeId(1)].down_because
     world.heal()
     world.start("n1")
     world.settle(limit_ms=10_000)
@@ -566,7 +566,7 @@ def test_a_fenced_node_is_not_waited_for() -> None:
     world.run_until(lambda: world.online_on(group) in {"n2", "n3"}, limit_ms=60_000)
 
     assert world.now_ms - began_ms < WAN.silence_ms()
-    assert "fence device pdu switched it off" in world.config.nodes[NodeId(1)].down_because
+    assert "fence device pdu powered it off" in world.config.nodes[NodeId(1)].down_because
 
 
 def test_a_machine_that_stood_still_cannot_run_beside_the_new_owner(world: World) -> None:
@@ -630,7 +630,7 @@ def test_a_machine_that_starts_quicker_than_its_device_switches_is_hit_once(worl
     world.start("n1")
     boots = n1.boots
     world.run_until(lambda: world.online_on(group) not in (None, "n1"), limit_ms=1_500)
-    assert "fence device slow is still switching it off" in world.config.nodes[n1.id].down_because
+    assert "fence device slow is still powering it off" in world.config.nodes[n1.id].down_because
 
     world.run_for(20_000)
     assert n1.boots == boots + 1

@@ -54,7 +54,7 @@ def test_a_node_that_no_stream_reaches_loses_its_groups(world: World, ways: dict
     world.run_until(lambda: world.online_on(group) not in (None, deaf), limit_ms=20_000)
 
     assert deaf not in world.members()
-    assert "cannot act" in world.config.nodes[world.node(deaf).id].down_because
+    assert "is unhealthy" in world.config.nodes[world.node(deaf).id].down_because
     world.run_for(15_000)
     assert world.online_on(group) not in (None, deaf)
     world.open_ports()

@@ -280,7 +280,7 @@ def test_a_change_to_a_majority_is_refused_when_it_would_take_the_quorum() -> No
         world.crash(*rest)
         world.run_for(500)
         refused = change(world, MAJORITY, on=owner.name)
-        assert refused is not None and "nothing is heard of" in refused.message
+        assert refused is not None and "is unreachable" in refused.message
         world.run_until(lambda: sum(node.up for node in world.config.nodes.values()) == 1)
         refused = change(world, MAJORITY, on=owner.name)
         assert refused is not None and all(name in refused.message for name in rest)
@@ -290,7 +290,7 @@ def test_a_change_to_a_majority_is_refused_when_it_would_take_the_quorum() -> No
         world.network_changed()
         world.run_for(1_000)
         refused = change(world, MAJORITY, on=owner.name)
-        assert refused is not None and "does not hear" in refused.message
+        assert refused is not None and "gets no heartbeats from" in refused.message
 
 
 SEEDS = range(CHANGES_FROM + 1, CHANGES_FROM + 4)

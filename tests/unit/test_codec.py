@@ -243,7 +243,7 @@ def test_a_precondition_is_never_skipped_by_a_release_that_does_not_know_it(upda
     data = codec.encode_proposal(a_proposal(update))
     assert 2 == data[0]
     assert a_proposal(update) == codec.decode_proposal(data)
-    assert "form 1 does not have" in decoding_fails(b"\x01" + data[1:]).message
+    assert "format version 1 does not have" in decoding_fails(b"\x01" + data[1:]).message
 
 
 def test_an_unknown_update_is_refused_by_name() -> None:

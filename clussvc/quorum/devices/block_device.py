@@ -25,10 +25,10 @@ class BlockDevice(SharedFile):
             super().__init__(path, os.O_EXCL)
         except ClusterError as error:
             if isinstance(error.__cause__, OSError) and error.__cause__.errno == errno.EBUSY:
-                used_by = examine(path).used_by or "another program, or this node's cluster service, has it open"
+                used_by = examine(path).used_by or "another program or this node's cluster service has it open"
                 raise ClusterError(
                     "device-unsuitable",
-                    f"{path} is in use on this node: {used_by}. End that use, or choose another disk",
+                    f"{path} is in use on this node: {used_by}. Free it, or choose another disk",
                 ) from error
             raise
         self._kernel = Reservations(self._file, f"quorum disk {path}", lambda error: device_error(path, error), ioctl)

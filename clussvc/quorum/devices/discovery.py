@@ -77,19 +77,19 @@ def storage_hints(system: FileSystem) -> tuple[str, ...]:
         return ()
     if not system.shared:
         return (
-            f"it lies on {system.kind}, a file system of this machine alone; other nodes must find the same file under"
-            " that name, or they can never own the quorum",
+            f"it is on {system.kind}, a local file system; other nodes must see the same file at that path, or they "
+            "can never own the quorum",
         )
     hints = []
     if system.kind.startswith("nfs"):
         if "noac" not in system.options:
-            hints.append("it lies on NFS that is mounted without 'noac'; mount it with noac,hard")
+            hints.append("it is on NFS mounted without 'noac'; mount it with noac,hard")
         if "soft" in system.options:
-            hints.append("it lies on NFS that is mounted 'soft', so writes may be lost; mount it with noac,hard")
+            hints.append("it is on NFS mounted 'soft', so writes may be lost; mount it with noac,hard")
     if system.kind in ("cifs", "smb3") and "cache=none" not in system.options:
-        hints.append("it lies on a share of SMB that may show old content; mount it with cache=none")
+        hints.append("it is on an SMB share that may return stale data; mount it with cache=none")
     if system.kind in ("cifs", "smb3") and "echo_interval=1" not in system.options:
-        hints.append("a server of SMB that is gone is noticed after minutes; mount it with echo_interval=1")
+        hints.append("a failed SMB server is noticed only after minutes; mount the share with echo_interval=1")
     return tuple(hints)
 
 
@@ -107,7 +107,7 @@ def examine(path: str) -> DeviceFacts:
         used_by = block_used_by(number, sys, None, swaps) or used_by
         size_bytes = _block_bytes(number, sys)
         if (stable := stable_name(path)) != path and re.fullmatch(r"/dev/(sd|nvme|vd|dm-)[^/]*", path):
-            hints = (f"{path} may be another disk after the next start; {stable} never is",)
+            hints = (f"{path} may be a different disk after a reboot; {stable} is a stable name",)
     else:
         size_bytes, hints = mode.st_size, storage_hints(file_system_of(path))
     return DeviceFacts(path=path, size_bytes=size_bytes, used_by=used_by, signature=_signature(path), hints=hints)
@@ -127,7 +127,7 @@ def loop_device_using(path: str, sys: Path) -> str:
     for told in sorted((sys / "block").glob("loop*/loop/backing_file")):
         try:
             if os.path.realpath(told.read_text().rstrip("\n")) == wanted:
-                return f"the loop device /dev/{told.parent.parent.name} is made of it"
+                return f"it backs the loop device /dev/{told.parent.parent.name}"
         except OSError:
             continue
     return ""
@@ -162,7 +162,7 @@ def block_used_by(number: tuple[int, int], sys: Path, mountinfo: str | None, swa
             return f"{name} is used as swap"
         holders = sorted(entry.name for entry in (part / "holders").glob("*"))
         if holders:
-            return f"{name} is a part of {', '.join(holders)}"
+            return f"{name} is part of {', '.join(holders)}"
     return ""
 
 
@@ -181,10 +181,10 @@ def signature_of(text: str) -> str:
     """Describe the output of blkid."""
     told = dict(line.split("=", 1) for line in text.splitlines() if "=" in line)
     if "TYPE" in told:
-        label = f" called {told['LABEL']!r}" if told.get("LABEL") else ""
+        label = f" labeled {told['LABEL']!r}" if told.get("LABEL") else ""
         return f"a {told['TYPE']} ({told.get('USAGE', 'data')}){label}"
     if "PTTYPE" in told:
-        return f"a table of partitions ({told['PTTYPE']})"
+        return f"a partition table ({told['PTTYPE']})"
     return ""
 
 

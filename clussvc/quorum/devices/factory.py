@@ -45,8 +45,8 @@ def open_device(spec: str, *, initiator: str, timeout_ms: int) -> QuorumDevice:
     if not os.path.isabs(spec):
         raise ClusterError(
             "device-unsuitable",
-            f"{spec!r} is no quorum device: give the absolute path of a device or of a file on shared storage,"
-            " iscsi://HOST/TARGET/LUN, or TYPE://ARGUMENT",
+            f"{spec!r} is not a quorum device; give the absolute path of a device or of a file on shared storage, "
+            "iscsi://HOST/TARGET/LUN, or TYPE://ARGUMENT",
         )
     try:
         mode = os.stat(spec).st_mode

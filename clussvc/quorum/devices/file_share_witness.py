@@ -87,8 +87,8 @@ class FileShareWitness:
             if _read_record(directory, f".marker-{marker}") is None:
                 raise ClusterError(
                     "witness-lost",
-                    f"{self._directory.parent} does not show what another node has written there, so it is a copy;"
-                    " mount the same share on every node",
+                    f"{self._directory.parent} does not show what another node has written there, so it is a copy; "
+                    "mount the same share on every node",
                 )
 
     def remove_marker(self, marker: int) -> None:
@@ -106,8 +106,9 @@ class FileShareWitness:
         if self.decide(known) != known:
             raise ClusterError(
                 "witness-damaged",
-                f"{self._directory.parent} was restored from a copy and has decided one tie in two ways, so both halves"
-                " may be running; stop one of them, and choose the witness again with 'cluster /quorum /witness:PATH'",
+                f"{self._directory.parent} was restored from a copy and has decided one tie in two ways, so both "
+                "halves may be running (split brain); stop one of them, and set the witness again with 'cluster "
+                "/quorum /witness:PATH'",
             )
         return True
 
@@ -149,7 +150,9 @@ class FileShareWitness:
             try:
                 record = _read_record(directory, "identity")
                 if record is None or record.get("cluster") != self._cluster or record.get("token") != self._token:
-                    raise ClusterError("witness-lost", f"{self._directory / self._token} belongs to something else")
+                    raise ClusterError(
+                        "witness-lost", f"{self._directory / self._token} belongs to another cluster or witness"
+                    )
                 yield directory
             finally:
                 os.close(directory)
@@ -160,7 +163,7 @@ class FileShareWitness:
             ) from error
         except OSError as error:
             raise ClusterError(
-                "witness-lost", f"{self._directory.parent} does not answer: {error.strerror or error}"
+                "witness-lost", f"{self._directory.parent} is not accessible: {error.strerror or error}"
             ) from error
 
     def _read(self, directory: int, version: int) -> WitnessDecision | None:
@@ -171,8 +174,8 @@ class FileShareWitness:
         if decision is None or decision.version != version:
             raise ClusterError(
                 "witness-damaged",
-                f"{self._directory / self._token / _name(version)} is no decision that this service wrote; nobody can"
-                " break this tie. Have a majority of the nodes up, and choose the witness anew",
+                f"{self._directory / self._token / _name(version)} is damaged, so this tie cannot be broken. Start a "
+                "majority of the nodes, and set the witness again",
             )
         return decision
 
@@ -187,11 +190,11 @@ def prepare(
     """
     where = Path(path)
     if not where.is_absolute():
-        raise ClusterError("witness-refused", f"{path} is no absolute path; every node must find it under one name")
+        raise ClusterError("witness-refused", f"{path} is not an absolute path; every node must use the same one")
     if not where.is_dir():
-        raise ClusterError("witness-refused", f"{path} is no folder on this node; mount the share first")
+        raise ClusterError("witness-refused", f"{path} is not a directory on this node; mount the share first")
     if not force and (why := why_not_independent(path, nodes)):
-        raise ClusterError("witness-refused", f"{path} {why}; choose another share, or use /force if you know better")
+        raise ClusterError("witness-refused", f"{path} {why}; choose another share, or use /force to accept it")
     witness = Witness(path=path, token=token)
     try:
         directory = where / DIRECTORY
@@ -210,7 +213,7 @@ def prepare(
         raise
     except OSError as error:
         raise ClusterError(
-            "witness-refused", f"{path} cannot be written as a witness must be: {error.strerror or error}"
+            "witness-refused", f"{path} does not support the writes that a witness needs: {error.strerror or error}"
         ) from error
     FileShareWitness(witness, cluster, writer).check()
     return witness
@@ -227,7 +230,8 @@ def _claim(directory: Path, cluster: str, name: str) -> None:
             other = record.get("name") if record else "another cluster"
             raise ClusterError(
                 "witness-refused",
-                f"{directory} is the witness of cluster {other}; choose another folder of the share for each cluster",
+                f"{directory} is the witness of cluster {other}; use a separate directory on the share for each "
+                "cluster",
             )
     finally:
         os.close(opened)
@@ -242,7 +246,7 @@ def _check_exclusive_links(directory: int) -> None:
             os.link("trial", "trial-link", src_dir_fd=directory, dst_dir_fd=directory)
         except FileExistsError:
             return
-        raise OSError(errno.EOPNOTSUPP, "a second file may take a name that exists")
+        raise OSError(errno.EOPNOTSUPP, "a hard link can replace an existing name")
     finally:
         for name in ("trial", "trial-link"):
             with suppress(FileNotFoundError):
@@ -255,16 +259,16 @@ def why_not_independent(path: str, nodes: Collection[str]) -> str:
     source = mount_source_of(path)
     if not system.shared:
         kind = system.kind or "an unknown file system"
-        return f"lies on a file system of this machine alone ({kind}), and a witness must outlive every node"
+        return f"is on a local file system ({kind}), but a witness must survive the loss of any node"
     server = server_of(source)
     if not server:
-        return f"is mounted from {source!r}, of which nobody can tell who serves it"
+        return f"is mounted from {source!r}, whose server cannot be determined"
     ours = {node.casefold() for node in nodes}
     addresses = _addresses_of(server)
     if found := sorted({server.casefold(), *addresses} & ours):
-        return f"is served by a node of this cluster ({found[0]}), with which it would be lost"
+        return f"is served by a node of this cluster ({found[0]}) and would be lost with it"
     if found := sorted(filter(_is_own, addresses)):
-        return f"is served by this node itself ({found[0]}), with which it would be lost"
+        return f"is served by this node itself ({found[0]}) and would be lost with it"
     return ""
 
 

@@ -80,8 +80,8 @@ def _library() -> Any:
     else:
         raise ClusterError(
             "device-unsuitable",
-            "a quorum disk on iSCSI needs the library libiscsi, which is missing on this node; install it (Debian and"
-            " Ubuntu: apt install libiscsi7; Fedora and others: dnf install libiscsi)",
+            "an iSCSI quorum disk needs libiscsi, which is missing on this node; install it (Debian and Ubuntu: apt "
+            "install libiscsi7; Fedora and others: dnf install libiscsi)",
         )
     task, context, integer, text = ctypes.c_void_p, ctypes.c_void_p, ctypes.c_int, ctypes.c_char_p
     for function, result, arguments in (
@@ -125,7 +125,7 @@ class IscsiDevice:
         found = _URL.fullmatch(url)
         if found is None:
             raise ClusterError(
-                "device-unsuitable", f"{url!r} names no iSCSI disk; write iscsi://HOST[:PORT]/TARGET/LUN"
+                "device-unsuitable", f"{url!r} is not a valid iSCSI URL; use iscsi://HOST[:PORT]/TARGET/LUN"
             )
         self._url = url
         self._lun = int(found["lun"])
@@ -158,10 +158,11 @@ class IscsiDevice:
             raise self._lost(self._error())
 
     def _capacity(self) -> tuple[int, int]:
-        size, count = scsi.capacity_of(self._query("tell its size", scsi.read_capacity(), scsi.CAPACITY_BYTES))
+        size, count = scsi.capacity_of(self._query("report its size", scsi.read_capacity(), scsi.CAPACITY_BYTES))
         if size not in (512, 1024, 2048, 4096):
             raise ClusterError(
-                "device-unsuitable", f"quorum disk {self._url} has blocks of {size} bytes; choose another one"
+                "device-unsuitable",
+                f"quorum disk {self._url} has an unsupported block size of {size} bytes; choose another disk",
             )
         return size, count
 
@@ -182,7 +183,7 @@ class IscsiDevice:
         elif caching.volatile:
             self._need_flush()
         else:
-            log.info("quorum.device", device=self._url, durable_by="a cache that is written through")
+            log.info("quorum.device", device=self._url, durable_by="write-through cache")
         self._caching_known = True
 
     def _need_flush(self) -> None:
@@ -248,15 +249,15 @@ class IscsiDevice:
         """Flush the write cache. Raises ClusterError(``device-unsuitable``) if the disk does not support that."""
         for command in self._flushes:
             try:
-                self._execute("write its cache back", command)
+                self._execute("flush its cache", command)
                 self._flushes = (command,)
                 return
             except _UnsupportedError:
                 continue
         raise ClusterError(
             "device-unsuitable",
-            f"quorum disk {self._url} may lose what was written: it has a volatile cache and neither forces a write"
-            " (FUA) nor knows SYNCHRONIZE CACHE. Switch its write cache off, or choose another disk",
+            f"quorum disk {self._url} may lose writes: it has a volatile cache and supports neither FUA nor "
+            "SYNCHRONIZE CACHE. Disable its write cache, or choose another disk",
         )
 
     def register(self, key: int) -> None:
@@ -288,7 +289,7 @@ class IscsiDevice:
         self._reserve_out("clear the reservations", scsi.CLEAR, key, 0)
 
     def unregister(self, key: int) -> None:
-        self._reserve_out("end the registration", scsi.REGISTER_AND_IGNORE, key, 0)
+        self._reserve_out("unregister", scsi.REGISTER_AND_IGNORE, key, 0)
 
     def resume(self, key: int) -> None:
         """Recover the registration in a new session.
@@ -332,7 +333,9 @@ class IscsiDevice:
     # --- helpers ------------------------------------------------------------------------------------------------------
 
     def _query_registrants(self, action: int) -> bytes:
-        return self._query("tell its registrants", scsi.persistent_reserve_in(action), scsi.PERSISTENT_RESERVE_IN_BYTES)
+        return self._query(
+            "report its registrants", scsi.persistent_reserve_in(action), scsi.PERSISTENT_RESERVE_IN_BYTES
+        )
 
     def _reserve_out(self, what: str, action: int, key: int, other: int) -> None:
         try:
@@ -362,14 +365,15 @@ class IscsiDevice:
                 return
             if status == scsi.CONFLICT:
                 raise ClusterError(
-                    "reservation-conflict", f"quorum disk {self._url} refuses this node to {what}: another one has it"
+                    "reservation-conflict",
+                    f"quorum disk {self._url} does not allow this node to {what}: another node has reserved it",
                 )
             if status not in (scsi.CHECK_CONDITION, scsi.BUSY, scsi.TASK_SET_FULL):
-                raise self._lost(f"status {status:#x} when asked to {what}")
+                raise self._lost(f"status {status:#x} for the request to {what}")
             if status == scsi.CHECK_CONDITION:
-                why = f"it does not {what}: {text}"
+                why = f"it failed to {what}: {text}"
                 if sense is not None and sense.key == scsi.ILLEGAL_REQUEST:
-                    raise _UnsupportedError(f"quorum disk {self._url} does not {what}: {text}")
+                    raise _UnsupportedError(f"quorum disk {self._url} failed to {what}: {text}")
                 if sense is None or not sense.is_retryable:
                     break
             if status != scsi.CHECK_CONDITION or (sense is not None and sense.key == scsi.NOT_READY):
@@ -407,5 +411,5 @@ class IscsiDevice:
     def _lost(self, why: str) -> ClusterError:
         return ClusterError(
             "device-lost",
-            f"quorum disk {self._url} does not answer ({why}); see that this node reaches the target",
+            f"quorum disk {self._url} does not respond ({why}); check that this node can reach the target",
         )

@@ -28,11 +28,12 @@ def device_error(name: str, error: OSError) -> ClusterError:
     if error.errno in (errno.EACCES, errno.EPERM, errno.EROFS):
         return ClusterError(
             "device-unsuitable",
-            f"this node may not write to the quorum disk {name}: {error.strerror}; give it the right, or choose another"
-            " disk",
+            f"this node may not write to the quorum disk {name}: {error.strerror}; grant write access, or choose "
+            "another disk",
         )
     return ClusterError(
-        "device-lost", f"quorum disk {name} does not answer: {error.strerror}; see that this node reaches the storage"
+        "device-lost",
+        f"quorum disk {name} does not respond: {error.strerror}; check that this node can reach the storage",
     )
 
 
@@ -76,8 +77,8 @@ class SharedFile:
         if system.shared:
             raise ClusterError(
                 "device-unsuitable",
-                f"{self._path} lies on a file system ({system.kind}) that knows no direct access (O_DIRECT): this node"
-                " would be shown old content from its own memory. Choose a block device, or another share",
+                f"{self._path} is on a file system ({system.kind}) without direct I/O (O_DIRECT), so this node would "
+                "read stale data from its cache. Choose a block device or another share",
             )
 
     def _close_after_error(self) -> None:
@@ -108,7 +109,7 @@ class SharedFile:
     def write(self, sector: int, data: bytes) -> None:
         assert len(data) % SECTOR_BYTES == 0, len(data)
         if sector * SECTOR_BYTES + len(data) > self._sectors * SECTOR_BYTES:
-            raise ClusterError("device-lost", f"quorum disk {self._path} is shorter than it was")
+            raise ClusterError("device-lost", f"quorum disk {self._path} has shrunk")
         at, sent = sector * SECTOR_BYTES, 0
         try:
             while sent < len(data):
@@ -117,14 +118,15 @@ class SharedFile:
                 with memoryview(self._buffer) as view, view[: len(piece)] as ready:
                     done = self._put(ready, at + sent)
                 if done == 0 or done % SECTOR_BYTES:
-                    raise OSError(errno.EIO, "it takes parts of sectors only")
+                    raise OSError(errno.EIO, "only part of a sector was written")
                 sent += done
             self._check_name()
         except OSError as error:
             if error.errno == errno.EBADE:
                 # The kernel reports a reservation conflict as EBADE.
                 raise ClusterError(
-                    "reservation-conflict", f"quorum disk {self._path} refuses this node to write: another one has it"
+                    "reservation-conflict",
+                    f"quorum disk {self._path} does not allow this node to write: another node has reserved it",
                 ) from error
             raise self._failure(error) from error
 
@@ -180,4 +182,4 @@ def create_file(path: str, size_bytes: int) -> None:
         finally:
             os.close(file)
     except OSError as error:
-        raise ClusterError("device-unsuitable", f"cannot make {path}: {error.strerror}") from error
+        raise ClusterError("device-unsuitable", f"cannot create {path}: {error.strerror}") from error

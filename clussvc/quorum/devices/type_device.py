@@ -69,7 +69,7 @@ class TypeProcess:
         """
         found = type_protocol.parse_url(url)
         if found is None:
-            raise ClusterError("device-unsuitable", f"{url!r} names no quorum type; write TYPE://ARGUMENT")
+            raise ClusterError("device-unsuitable", f"{url!r} is not a quorum type URL; use TYPE://ARGUMENT")
         self.url = url
         self._parsed: TypeUrl = found
         self._timeout_ms, self._silence_ms = timeout_ms, silence_ms
@@ -121,7 +121,7 @@ class TypeProcess:
             try:
                 self._request(Release(self._next()), max(self._timeout_ms, RELEASE_TIMEOUT_MS))
             except ClusterError as error:
-                log.warning("quorum.type", device=self.url, text=f"it does not let go: {error.message}")
+                log.warning("quorum.type", device=self.url, text=f"it failed to release the quorum: {error.message}")
                 self.kill()
 
     def kill(self) -> None:
@@ -180,11 +180,11 @@ class TypeProcess:
                     case Failed() if message.number == question.number:
                         break
                     case Lost():
-                        self.lost_because = message.because[: type_protocol.TEXT_MAX] or "it does not say why"
+                        self.lost_because = message.because[: type_protocol.TEXT_MAX] or "no reason was given"
                     case Said():
                         self._log_line(message)
                     case _:
-                        raise _ProtocolError(f"it answered {message.number}, and was asked {question.number}")
+                        raise _ProtocolError(f"it replied to request {message.number} instead of {question.number}")
         except (_ProtocolError, OSError, msgspec.MsgspecError) as error:
             self.kill()
             raise self._lost(str(error) or type(error).__name__) from error
@@ -212,7 +212,7 @@ class TypeProcess:
             with contextlib.suppress(BlockingIOError):
                 piece = self._open_socket.recv(count - len(data))
                 if not piece:
-                    raise _ProtocolError("its process has ended")
+                    raise _ProtocolError("its process has exited")
                 data += piece
         return bytes(data)
 
@@ -221,12 +221,12 @@ class TypeProcess:
         poll.register(self._open_socket, event)
         if not poll.poll(max(0, int((deadline_s - time.monotonic()) * 1000))):
             self._hung = True
-            raise _ProtocolError("it did not answer in time")
+            raise _ProtocolError("it did not reply in time")
 
     @property
     def _open_socket(self) -> socket.socket:
         if self._socket is None:
-            raise _ProtocolError("its process has ended")
+            raise _ProtocolError("its process has exited")
         return self._socket
 
     def _log_line(self, line: Said) -> None:
@@ -234,7 +234,9 @@ class TypeProcess:
         getattr(log, level)("quorum.type", device=self.url, text=line.text[: type_protocol.TEXT_MAX])
 
     def _lost(self, why: str) -> ClusterError:
-        return ClusterError("device-lost", f"quorum {self.url} does not answer: {why}; see what its type needs")
+        return ClusterError(
+            "device-lost", f"quorum {self.url} does not respond: {why}; check the requirements of its type"
+        )
 
 
 class _ProtocolError(Exception):
@@ -291,9 +293,9 @@ class TypeDevice:
 
     def _check(self, sector: int, count: int) -> None:
         if not self._won:
-            raise ClusterError("device-lost", f"quorum {self._process.url} was given back")
+            raise ClusterError("device-lost", f"quorum {self._process.url} was released")
         if sector + count > self._sectors:
-            raise ClusterError("device-lost", f"quorum {self._process.url} ends before that")
+            raise ClusterError("device-lost", f"the request exceeds the size of quorum {self._process.url}")
 
     def register(self, key: int) -> None:
         """Do nothing: opening the device has already won the arbitration."""
@@ -303,7 +305,8 @@ class TypeDevice:
     def resume(self, key: int) -> None:
         """Always fail: reopening means that the quorum was lost, and another node may have owned it in between."""
         raise ClusterError(
-            "reservation-conflict", f"quorum {self._process.url} had to be won anew, so this node owns it no longer"
+            "reservation-conflict",
+            f"quorum {self._process.url} had to be arbitrated again, so this node no longer owns it",
         )
 
     def preempt(self, key: int, victim: int) -> None:

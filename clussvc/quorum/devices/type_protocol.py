@@ -127,7 +127,8 @@ def parse_url(url: str) -> TypeUrl | None:
         name, equals, value = part.partition("=")
         if part and (not equals or not name or unquote(name) in properties):
             raise ClusterError(
-                "device-unsuitable", f"{url!r}: write each property once, as in TYPE://ARGUMENT?Name=value&Name=value"
+                "device-unsuitable",
+                f"{url!r} is malformed; give each property once, as in TYPE://ARGUMENT?Name=value&Name=value",
             )
         if part:
             properties[unquote(name)] = unquote(value)

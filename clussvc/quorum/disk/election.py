@@ -90,9 +90,9 @@ class DiskCandidate:
         if wrote is not None and not self._slots.reset_wanted and is_stale(slots, *wrote):
             raise ClusterError(
                 STALE,
-                "the quorum disk that this node sees lacks what the owner has written: it is a copy, or was restored"
-                " from one. Give all nodes the same disk under that name. If no node owns the disk any more, start the"
-                f" last owner with 'clussvc run /resetquorumlog', or {FORCE_QUORUM_HINT}",
+                "the quorum disk that this node sees is missing the owner's writes: it is a copy, or was restored "
+                "from one. Give all nodes the same disk at that path. If the disk no longer has an owner, start the "
+                f"last owner with 'clussvc run /resetquorumlog', or {FORCE_QUORUM_HINT}",
             )
         return slots
 
@@ -115,8 +115,8 @@ class DiskCandidate:
     def _run_election(self, slots: arbitration.Slots) -> Generator[Request, bytes, Elected | None]:
         if self._watch.owner is None and self._applied.index < self._block.base_index:
             behind = (
-                "the quorum disk is empty, and this node lacks entries to begin its log. Start a node that was up when"
-                f" this disk was chosen; if there is none any more, {FORCE_QUORUM_HINT}"
+                "the quorum disk is empty, and this node is too far behind to start its log. Start a node that was "
+                f"up when this disk was chosen; if none is left, {FORCE_QUORUM_HINT}"
             )
             self._out.put_problem("quorum-behind", behind)
             self._health.failed("quorum-behind", behind)

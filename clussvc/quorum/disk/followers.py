@@ -132,9 +132,9 @@ class DiskFollowers:
         if now_ms - self._began_ms < AHEAD_MS or now_ms - follower.ahead_ms >= AHEAD_MS:
             raise ClusterError(
                 "quorum-damaged",
-                f"node {node} has applied entry {index}, and the log on the quorum disk ends at"
-                f" {self._applied.index}: acknowledged entries are lost. Stop all nodes, and start the one that knows"
-                " most with 'clussvc run /resetquorumlog'",
+                f"node {node} has applied entry {index}, but the log on the quorum disk ends at "
+                f"{self._applied.index}: acknowledged entries are lost. Stop all nodes, and start the most up-to-date "
+                "one with 'clussvc run /resetquorumlog'",
             )
         self.send(node, LogMark(epoch=self._lease.epoch, index=index, mark=""))
 

@@ -63,7 +63,7 @@ def inspect_disk(read: ReadSectors, block: Superblock) -> DiskContents:
     image = _read(read, start, location.log_start)[: location.image_bytes]
     damage = ""
     if layout.crc(image) != location.image_crc:
-        image, damage = b"", "the image of the configuration is damaged (its checksum differs)"
+        image, damage = b"", "the configuration snapshot is damaged (checksum mismatch)"
     commands, found = _entries(read, start + location.log_start, block.area_sectors - location.log_start, location)
     return DiskContents(
         owner=owner.node,

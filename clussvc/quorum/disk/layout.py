@@ -178,8 +178,8 @@ def used_sectors(device_sectors: int) -> int:
     if device_sectors * SECTOR_BYTES < DISK_BYTES_MIN:
         raise ClusterError(
             "device-unsuitable",
-            f"the device has {device_sectors * SECTOR_BYTES} bytes; a quorum disk needs at least {DISK_BYTES_MIN}"
-            " (50 MB); choose a larger one",
+            f"the device has {device_sectors * SECTOR_BYTES} bytes, but a quorum disk needs at least {DISK_BYTES_MIN} "
+            "(50 MB); choose a larger one",
         )
     most = FIRST_AREA_SECTOR + AREAS * 2 * (SNAPSHOT_BYTES_MAX // SECTOR_BYTES)
     return min(device_sectors, most)
@@ -211,7 +211,7 @@ def decode_superblock(sector: bytes) -> Superblock | None:
     if magic not in (_SUPERBLOCK_MAGIC, _LEFT_MAGIC):
         return None
     if not _checksum_matches(sector, 8):
-        raise ClusterError("quorum-damaged", "the superblock of the quorum disk is damaged (its checksum differs)")
+        raise ClusterError("quorum-damaged", "the superblock of the quorum disk is damaged (checksum mismatch)")
     return Superblock(
         cluster=cluster.rstrip(b"\0").decode("utf-8", "replace"),
         cluster_name=name.rstrip(b"\0").decode("utf-8", "replace"),
@@ -405,7 +405,7 @@ def decode_batch(data: bytes, location: LogLocation, position: int) -> LogBatch 
         at += _ENTRY.size
         commands.append(payload[at : at + length])
         at += length
-    assert at == len(payload), "a batch with a right checksum is not whole"
+    assert at == len(payload), "a batch with a correct checksum is incomplete"
     return LogBatch(first_index=_FIRST.unpack_from(payload)[0], commands=tuple(commands), sectors=count)
 
 
@@ -415,7 +415,7 @@ def check_end(data: bytes, location: LogLocation, position: int) -> None:
     ``data`` starts there and has BATCH_SECTORS_MAX + 1 sectors, or the rest of the area.
     """
     if position < location.tail:
-        raise LogDamaged(f"sector {position} of the log cannot be read, and {location.tail} were durable")
+        raise LogDamaged(f"sector {position} of the log cannot be read, although {location.tail} were durable")
     for number in range(len(data) // SECTOR_BYTES):
         found = _log_sector(data[number * SECTOR_BYTES : (number + 1) * SECTOR_BYTES], location, position + number)
         if found is not None and found[0] > position:

@@ -173,7 +173,7 @@ class QuorumDiskLog:
         elif leader is None or leader not in self._followers:
             done(CommandResult.NOT_APPLIED, "no owner of the quorum disk is known")
         elif self._forwarded.full:
-            done(CommandResult.NOT_APPLIED, "too many proposals of this node wait already")
+            done(CommandResult.NOT_APPLIED, "too many proposals of this node are pending")
         else:
             request = self._forwarded.add(waiting)
             self._followers.send(leader, Forward(boot=self._boot, request=request, command=command))
@@ -270,7 +270,7 @@ class QuorumDiskLog:
         assert now_ms >= self._context.now_ms, (now_ms, self._context.now_ms)
         self._context.now_ms = now_ms
         if self._lease.role is not DiskRole.FOLLOWING and now_ms >= self._lease.until_ms:
-            self._owner.lose("the quorum disk did not answer in time, so this node's hold on it has ended")
+            self._owner.lose("the quorum disk did not respond in time, so this node's disk lease has expired")
         self._forwarded.expire()
         self._owner.writer.expire()
 

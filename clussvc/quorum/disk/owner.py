@@ -143,7 +143,7 @@ class DiskOwner:
             return
         under_way, now_ms = self._tasks.running_priorities, self._context.now_ms
         if self._tasks.unanswered_ms >= HUNG_MS:
-            self._health.failed("device-lost", f"the quorum disk has not answered for {HUNG_MS // 1000} s")
+            self._health.failed("device-lost", f"the quorum disk has not responded for {HUNG_MS // 1000} s")
         if self._lease.role is DiskRole.FOLLOWING:
             if self._context.election_wanted and not under_way and now_ms >= self._candidate.next_poll_ms:
                 self._tasks.begin(WATCHING, self._poll())
@@ -184,8 +184,7 @@ class DiskOwner:
     def _stop_for_rival(self) -> None:
         if self._rival is not None:
             raise Diverged(
-                f"node {self._rival} owns the quorum disk while this node does too: the two use different copies of the"
-                " disk"
+                f"both node {self._rival} and this node own the quorum disk, so they use different copies of it"
             )
 
     @property
@@ -216,7 +215,7 @@ class DiskOwner:
                 self._reservation.lost()
                 self._rival = None
                 if not follows:
-                    self.lose(f"the quorum disk refuses this node: {error.detail}")
+                    self.lose(f"the quorum disk rejects this node: {error.detail}")
             elif error.code != "device-lost":
                 # The disk is the wrong one or is damaged, and every poll reopens it.
                 self._candidate.next_poll_ms = now_ms + UNSUITABLE_RETRY_MS
@@ -347,8 +346,8 @@ class DiskOwner:
         if not snapshot:
             raise ClusterError(
                 "quorum-damaged",
-                "this node has no configuration from which the log on the quorum disk could be made anew; start another"
-                " node with --resetquorumlog",
+                "this node has no configuration from which to recreate the log on the quorum disk; start another "
+                "node with --resetquorumlog",
             )
         index = max(location.tail_index, location.image_index, self._applied.index) + RESET_INDEX_JUMP
         self._applied.restore(index, snapshot)
@@ -368,7 +367,7 @@ class DiskOwner:
         if self._yielding:
             yield from self._slots.write(lambda mine: replace(mine, held=False, wants=False))
             yield from self._reservation.release()
-            self.lose("it was given back")
+            self.lose("it was released")
             return
         try:
             yield from self._slots.write(self.writer.with_tail)
@@ -381,7 +380,9 @@ class DiskOwner:
             raise
         if self._is_overtaken(slots, epoch):
             self._rival = None
-            self.lose("another node contests the quorum disk, since it has not seen this one renew its hold")
+            self.lose(
+                "another node is taking over the quorum disk because it did not see this node renew its disk lease"
+            )
             return
         if had_rival:
             self._stop_for_rival()

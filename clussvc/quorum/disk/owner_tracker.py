@@ -45,7 +45,7 @@ class OwnerTracker:
         """Record that another node is the owner. None means that no owner is known."""
         if (leader, epoch) == (self.leader, self.epoch):
             return
-        self._forwarded.fail("the owner of the quorum disk has changed, or cannot be reached")
+        self._forwarded.fail("the owner of the quorum disk has changed or is unreachable")
         self.leader, self.epoch = leader, epoch
         self._receiving = None
         self._out.put(OwnerKnown(node=leader))

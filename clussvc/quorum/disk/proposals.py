@@ -67,7 +67,7 @@ class ForwardedCommands:
         """Fail the commands whose deadline has passed."""
         now_ms = self._context.now_ms
         for request in [request for request, each in self._waiting.items() if now_ms >= each.deadline_ms]:
-            _abandon(self._waiting.pop(request), "the owner of the quorum disk has not answered in time")
+            _abandon(self._waiting.pop(request), "the owner of the quorum disk did not reply in time")
 
     def fail(self, why: str) -> None:
         """Fail all commands, because the owner will not reply."""

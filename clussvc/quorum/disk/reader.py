@@ -50,7 +50,7 @@ class LogReader:
             self._applied.check_snapshot(location.image_index, snapshot)
         if location.image_index > self._applied.index:
             if not intact:
-                _damaged("the image of the configuration is damaged (its checksum differs)")
+                _damaged("the configuration snapshot is damaged (checksum mismatch)")
             self._applied.restore(location.image_index, snapshot)
 
     def _replay(self, location: LogLocation) -> Task:
@@ -100,12 +100,12 @@ class LogReader:
         except LogDamaged as damage:
             _damaged(str(damage))
         if index < self._applied.index:
-            _damaged(f"the log ends at entry {index}, and this node has applied entry {self._applied.index}")
+            _damaged(f"the log ends at entry {index}, but this node has applied entry {self._applied.index}")
 
 
 def _damaged(what: str) -> NoReturn:
     raise ClusterError(
         "quorum-damaged",
-        f"the log on the quorum disk cannot be taken over: {what}. Have a node start with --resetquorumlog, which"
-        f" makes it anew from that node's own configuration, or {FORCE_QUORUM_HINT}",
+        f"the log on the quorum disk cannot be taken over: {what}. Start a node with --resetquorumlog to recreate the "
+        f"log from that node's configuration, or {FORCE_QUORUM_HINT}",
     )

@@ -86,9 +86,9 @@ class SlotAccess:
             # A disk that the cluster has left may have been reinitialized without this node's knowledge.
             raise ClusterError(
                 "device-unsuitable",
-                "the quorum disk was prepared anew, for another cluster or another quorum. Start any other node, from"
-                f" which this one learns where the quorum is now; if there is none, {FORCE_QUORUM_HINT}; if this node"
-                " is to leave its cluster, 'cluster node /forcecleanup'",
+                "the quorum disk was reinitialized for another cluster or quorum. Start any other node, from which "
+                f"this one learns the current quorum; if there is none, {FORCE_QUORUM_HINT}. To remove this node from "
+                "its cluster, run 'cluster node /forcecleanup'",
             )
         data = data[FIRST_SLOT_SECTOR * SECTOR_BYTES :]
         copies = layout.decode_copies(data, self._node, self._block.disk)

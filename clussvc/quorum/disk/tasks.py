@@ -111,7 +111,7 @@ class TaskScheduler:
     def answered(self, answer: bytes | DiskFailed) -> None:
         """Pass the device's reply to the task that issued the request."""
         running, self._busy = self._busy, None
-        assert running is not None, "nothing was asked"
+        assert running is not None, "no request is outstanding"
         self._advance(running, answer)
 
     def issue_request(self, encode_write: Callable[[WriteSlot], Write | int]) -> None:

@@ -24,7 +24,7 @@ from clussvc.quorum.disk.proposals import QUEUE_MAX, PendingCommand
 from clussvc.quorum.disk.slots import SlotAccess
 from clussvc.quorum.disk.tasks import DiskContext, Request, Task
 
-QUORUM_CHANGED = "the cluster has another quorum now"
+QUORUM_CHANGED = "the cluster has switched to another quorum"
 
 
 class LogWriter:
@@ -74,14 +74,14 @@ class LogWriter:
     def enqueue(self, waiting: PendingCommand) -> None:
         """Queue a command, or fail it if the queue is full."""
         if len(self._queue) >= QUEUE_MAX:
-            waiting.done(CommandResult.NOT_APPLIED, "too many commands wait for the quorum disk already")
+            waiting.done(CommandResult.NOT_APPLIED, "too many commands are waiting for the quorum disk")
         else:
             self._queue.append(waiting)
 
     def expire(self) -> None:
         """Fail the commands whose deadline has passed."""
         while self._queue and self._context.now_ms >= self._queue[0].deadline_ms:
-            self._queue.popleft().done(CommandResult.NOT_APPLIED, "the quorum disk has not answered in time")
+            self._queue.popleft().done(CommandResult.NOT_APPLIED, "the quorum disk did not respond in time")
 
     def fail(self, because: str) -> None:
         """Fail all commands because this node has stopped writing. Those being written may still be committed."""
@@ -169,8 +169,8 @@ class LogWriter:
         if least > self._block.area_sectors:
             raise ClusterError(
                 "quorum-full",
-                f"the configuration has {len(snapshot)} bytes and does not fit onto the quorum disk; choose a larger"
-                " one: 'cluster /quorum /path:PLACE'",
+                f"the configuration has {len(snapshot)} bytes and does not fit on the quorum disk; choose a larger "
+                "disk with 'cluster /quorum /path:PATH'",
             )
         start = layout.area_start(self._block, area)
         padded = snapshot.ljust(location.log_start * SECTOR_BYTES, b"\0")

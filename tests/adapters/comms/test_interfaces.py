@@ -155,7 +155,7 @@ def test_a_duplicate_address_is_a_fault(interface: str) -> None:
     watched = Watched(f"2001:db8:77::8%{interface}")
     watched.watcher.start()
     try:
-        expected = f"another host of the network has the address 2001:db8:77::8%{interface}"
+        expected = f"another host on the network has the address 2001:db8:77::8%{interface}"
         wait_until(lambda: (link := watched.link()) and link.trouble == expected, "the other one is noticed")
     finally:
         watched.watcher.stop()
@@ -249,7 +249,7 @@ def test_the_watcher_reports_silent_ping_targets(interface: str) -> None:
     watched.watcher.start()
     try:
         wait_until(
-            lambda: (link := watched.link()) and link.trouble == "no ping target answers (192.0.2.100)",
+            lambda: (link := watched.link()) and link.trouble == "no ping target replies (192.0.2.100)",
             "nobody answers",
         )
         watched.watcher.ping({})

@@ -110,7 +110,7 @@ def test_a_false_power_off_is_rechecked_until_the_timeout(make: Maker) -> None:
     agent = make("exit 0")
     error = failure_of(lambda: switch_off(agent, {}, timeout_ms=500, verify=True))
     assert error.code == "fence-failed"
-    assert "its status does not say so" in error.message
+    assert "does not show the node as off" in error.message
     switch_off(agent, {}, timeout_ms=500, verify=False)
 
 
@@ -161,12 +161,12 @@ def test_a_missing_or_non_executable_agent_is_not_found(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("body", "says"),
     [
-        ("exit 1", "does not tell its parameters"),
-        ("echo hello", "prints no metadata in XML"),
+        ("exit 1", "failed to print its metadata"),
+        ("echo hello", "not valid XML"),
         ("echo '<!DOCTYPE a [<!ENTITY b \"c\">]><a>&b;</a>'", "document type"),
         ("printf '<a'; head -c 500000 /dev/zero", "prints more than 256 KiB"),
-        ("exit 0", "prints nothing"),
-        ("printf '<a b=\"\\\\0377\">'", "prints no metadata in XML"),
+        ("exit 0", "prints no metadata"),
+        ("printf '<a b=\"\\\\0377\">'", "not valid XML"),
     ],
 )
 def test_bad_metadata(make: Maker, body: str, says: str) -> None:

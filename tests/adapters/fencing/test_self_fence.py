@@ -35,11 +35,11 @@ def test_two_watchdogs_are_refused() -> None:
 def test_an_unusable_method_is_detected_in_advance(tmp_path: Path) -> None:
     trigger = tmp_path / "trigger"
     (sysrq,) = parse_methods(["sysrq"])
-    assert "cannot be written" in problem_of(sysrq, sysrq=trigger)
+    assert "is not writable" in problem_of(sysrq, sysrq=trigger)
     trigger.touch()
     assert problem_of(sysrq, sysrq=trigger) == ""
-    assert "no program" in problem_of(SelfFenceMethod(kind="command", command="a-program-that-nobody-has --now"))
-    assert "will not understand" in problem_of(SelfFenceMethod(kind="command", command='echo "'))
+    assert "was not found" in problem_of(SelfFenceMethod(kind="command", command="a-program-that-nobody-has --now"))
+    assert "not a valid shell command" in problem_of(SelfFenceMethod(kind="command", command='echo "'))
     assert problem_of(SelfFenceMethod(kind="command", command="/bin/true; exec /bin/false")) == ""
 
 
@@ -58,7 +58,7 @@ def test_all_methods_are_used_with_the_watchdog_first(tmp_path: Path) -> None:
     )
     assert trigger.read_text() == "b"
     assert order[0] == "expired"
-    assert order[2] == "sysrq: it was used"
+    assert order[2] == "sysrq: it was triggered"
     end_s = time.monotonic() + 30
     while not mark.exists():
         assert time.monotonic() < end_s

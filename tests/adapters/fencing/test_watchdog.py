@@ -171,7 +171,7 @@ def test_a_path_that_is_not_a_watchdog_is_refused(tmp_path: Path) -> None:
     assert caught.value.code == "watchdog-unusable"
     ordinary = tmp_path / "file"
     ordinary.touch()
-    with pytest.raises(ClusterError, match="like a watchdog"):
+    with pytest.raises(ClusterError, match="does not accept a watchdog timeout"):
         Watchdog(ordinary)
 
 

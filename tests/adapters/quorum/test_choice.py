@@ -217,7 +217,7 @@ def test_a_mounted_device_and_its_backing_file_are_refused(file: NodeConfig, tmp
             before = image.read_bytes()
             assert f"mounted at {point}" in refused(QuorumRequest(place=place, force=force), file).message
             said = refused(QuorumRequest(place=str(image), force=force), file).message
-            assert f"the loop device {place} is made of it" in said
+            assert f"it backs the loop device {place}" in said
             assert image.read_bytes() == before
         finally:
             subprocess.run(["umount", str(point)], check=True)

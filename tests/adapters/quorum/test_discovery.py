@@ -105,7 +105,7 @@ def test_a_disk_is_in_use_if_a_partition_is(sys: Path) -> None:
     assert block_used_by((8, 16), sys, mounts, "") == "sdb2 is mounted at /srv"
     assert block_used_by((8, 16), sys, "", swaps) == "sdb1 is used as swap"
     (sys / "block" / "sdb" / "holders" / "dm-3").mkdir()
-    assert block_used_by((8, 16), sys, "", "") == "sdb is a part of dm-3"
+    assert block_used_by((8, 16), sys, "", "") == "sdb is part of dm-3"
 
 
 @pytest.mark.parametrize(
@@ -113,7 +113,7 @@ def test_a_disk_is_in_use_if_a_partition_is(sys: Path) -> None:
     [
         ("", ""),
         ("DEVNAME=/dev/sdb\nUUID=1\nTYPE=ext4\nUSAGE=filesystem\nLABEL=data\n", "a ext4 (filesystem) called 'data'"),
-        ("DEVNAME=/dev/sdb\nPTUUID=1\nPTTYPE=gpt\n", "a table of partitions (gpt)"),
+        ("DEVNAME=/dev/sdb\nPTUUID=1\nPTTYPE=gpt\n", "a partition table (gpt)"),
     ],
 )
 def test_blkid_output_is_described(told: str, words: str) -> None:
@@ -135,7 +135,7 @@ def test_a_file_or_device_below_a_loop_device_is_in_use(sys: Path, tmp_path: Pat
     told = sys / "block" / "loop3" / "loop"
     told.mkdir(parents=True)
     (told / "backing_file").write_text(f"{file}\n")
-    assert loop_device_using(str(file), sys) == "the loop device /dev/loop3 is made of it"
+    assert loop_device_using(str(file), sys) == "it backs the loop device /dev/loop3"
     assert loop_device_using(str(tmp_path / "other"), sys) == ""
 
 
@@ -165,10 +165,10 @@ MOUNTS = """\
 @pytest.mark.parametrize(
     ("path", "kind", "hints"),
     [
-        ("/var/quorum", "ext4", ["this machine alone"]),
+        ("/var/quorum", "ext4", ["a local file system"]),
         ("/srv/quorum", "nfs4", ["without 'noac'"]),
         ("/srv/quiet/quorum", "nfs4", []),
-        ("/srvother/quorum", "ext4", ["this machine alone"]),
+        ("/srvother/quorum", "ext4", ["a local file system"]),
         ("/two words/quorum", "cifs", ["cache=none", "echo_interval=1"]),
         ("/soft/quorum", "nfs", ["mounted 'soft'"]),
         ("/over/quorum", "ocfs2", []),
@@ -203,8 +203,8 @@ def test_a_disk_that_a_volume_is_built_on_is_in_use(tmp_path: Path) -> None:
         table = f"0 {8 * MB // 512} linear {place} 0"
         dmsetup("create", name, "--table", table)
         try:
-            assert " is a part of dm-" in examine(place).used_by
-            with pytest.raises(ClusterError, match=r"is in use on this node: loop\d+ is a part of dm-"):
+            assert " is part of dm-" in examine(place).used_by
+            with pytest.raises(ClusterError, match=r"is in use on this node: loop\d+ is part of dm-"):
                 open_device(place, initiator="", timeout_ms=5_000)
         finally:
             dmsetup("remove", name)

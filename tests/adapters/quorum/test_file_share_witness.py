@@ -111,7 +111,7 @@ def test_a_decision_stands_even_if_its_reply_was_lost(witness: Witness, monkeypa
 
     with monkeypatch.context() as patched:
         patched.setattr(os, "link", loses)
-        with pytest.raises(ClusterError, match="does not answer"):
+        with pytest.raises(ClusterError, match="is not accessible"):
             seen_by(witness, 1).decide(wanted(N2))
     assert seen_by(witness, 2).decide(wanted(N1)) == wanted(N2)
 
@@ -130,20 +130,20 @@ def test_an_empty_mount_point_is_not_taken_for_the_share(witness: Witness, tmp_p
 
 def test_another_cluster_or_a_foreign_directory_is_refused(witness: Witness, tmp_path: Path) -> None:
     assert "witness of cluster PAYROLL" in refused(tmp_path, cluster="cluster-2").message
-    with pytest.raises(ClusterError, match="belongs to something else"):
+    with pytest.raises(ClusterError, match="belongs to another cluster"):
         FileShareWitness(witness, "cluster-2", writer(1)).read(7)
 
 
 def test_a_missing_or_unwritable_directory_is_refused(tmp_path: Path) -> None:
     assert "mount the share first" in refused(tmp_path, path=str(tmp_path / "nothing")).message
     assert "absolute" in refused(tmp_path, path="share").message
-    assert "cannot be written" in refused(tmp_path, path="/proc/self").message
+    assert "does not support the writes" in refused(tmp_path, path="/proc/self").message
 
 
 def test_a_share_without_exclusive_links_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "link", lambda *_, **__: None)
 
-    assert "may take a name that exists" in refused(tmp_path).message
+    assert "can replace an existing name" in refused(tmp_path).message
 
 
 @pytest.mark.parametrize("content", [b"", b"{}", b'{"version": 7}\n00000000', b"\xff" * 5_000])
@@ -201,7 +201,7 @@ def test_the_server_of_the_share_is_checked(monkeypatch: pytest.MonkeyPatch) -> 
 
     assert why_not_independent("/mnt/nfs/folder", ("NODE1", "192.0.2.1")) == ""
     assert why_not_independent("/mnt/smb", ("NODE1", "192.0.2.1")) == ""
-    assert "of this machine alone (ext4)" in why_not_independent("/srv", ())
+    assert "on a local file system (ext4)" in why_not_independent("/srv", ())
     assert "served by a node of this cluster (192.0.2.90)" in why_not_independent("/mnt/nfs", ("NODE1", "192.0.2.90"))
     assert "served by a node of this cluster (192.0.2.2)" in why_not_independent("/mnt/own", ("NODE2", "192.0.2.2"))
     assert "served by a node of this cluster (filer)" in why_not_independent("/mnt/smb", ("FILER",))

@@ -226,7 +226,7 @@ def test_the_clusters_own_registrations_are_no_obstacle(file: NodeConfig, disk: 
 def test_a_disk_in_use_on_this_machine_is_never_taken(
     file: NodeConfig, disk: MemoryDisk, force: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for use in ("sdb1 is mounted at /srv", "sdb is used as swap", "sdb is a part of md0", "/dev/loop3 is made of it"):
+    for use in ("sdb1 is mounted at /srv", "sdb is used as swap", "sdb is part of md0", "it backs /dev/loop3"):
         monkeypatch.setattr(quorum_choice, "examine", lambda place, use=use: DeviceFacts(path=place, used_by=use))
         said = refused(replace(WANTED, force=force), file, lambda seconds: None)
         assert use in said and "another disk" in said

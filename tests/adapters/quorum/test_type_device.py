@@ -154,7 +154,7 @@ def test_type_urls_are_parsed(place: str, found: tuple[str, dict[str, str]] | No
 
 @pytest.mark.parametrize("place", ["a://x?y", "a://x?=1", "a://x?b=1&b=2"])
 def test_a_malformed_url_is_refused(place: str) -> None:
-    with pytest.raises(ClusterError, match="write each property once") as caught:
+    with pytest.raises(ClusterError, match="give each property once") as caught:
         parse_url(place)
     assert caught.value.code == "device-unsuitable"
 
@@ -316,7 +316,7 @@ def test_a_hanging_arbitration_times_out(
 ) -> None:
     monkeypatch.setattr(type_device, "ARBITRATE_TIMEOUT_MS", 2_000)
     process = started("odd-quorum://sleep")
-    with pytest.raises(ClusterError, match="did not answer in time") as caught:
+    with pytest.raises(ClusterError, match="did not reply in time") as caught:
         TypeDevice(process, ends=False)
     assert (caught.value.code, process.pid) == ("device-lost", None)
 
@@ -324,8 +324,8 @@ def test_a_hanging_arbitration_times_out(
 @pytest.mark.parametrize(
     ("does", "code", "words", "ended"),
     [
-        ("hang", "device-lost", "did not answer in time", True),
-        ("crash", "device-lost", "its process has ended", True),
+        ("hang", "device-lost", "did not reply in time", True),
+        ("crash", "device-lost", "its process has exited", True),
         ("lose", "reservation-conflict", "somebody else came", False),
         ("fail", "device-lost", "OSError: a broken disk (odd_quorum.py line", False),
         ("short", "device-lost", "1 bytes instead of 4096", False),
@@ -574,8 +574,8 @@ def give_back(first: Member, tmp_path: Path) -> None:
     [
         (take_the_file_away, "this node has lost the quorum"),
         (kill, ""),
-        (freeze, "hold on it has ended"),
-        (give_back, "given back"),
+        (freeze, "disk lease has expired"),
+        (give_back, "released"),
     ],
     ids=["lost", "crashes", "hangs", "gives-back"],
 )

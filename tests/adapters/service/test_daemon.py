@@ -314,7 +314,7 @@ def test_a_token_admits_its_node_once(one: Machine, machines: tuple[Machine, Mac
     refused = two.join(token)
     assert refused.returncode == 1
     assert "token" in refused.stderr
-    assert "copy it again" in two.join(token[:-5]).stderr
+    assert "copy the whole token again" in two.join(token[:-5]).stderr
     two.name = "NODE2"
     joined = two.join(token)
     assert joined.returncode == 0, joined.stderr

@@ -48,7 +48,7 @@ def renewed(client: ClusterClient) -> bool:
     try:
         client.change("Cluster", "renew_log")
     except CommandRefused as refused:
-        if not any(advice in refused.report.message for advice in ("try again", "wait until it is heard")):
+        if not any(advice in refused.report.message for advice in ("try again", "wait until it is reachable")):
             raise
         return False
     return True

@@ -118,7 +118,7 @@ def test_what_nobody_on_its_machine_can_end_is_ended_before_it_runs_elsewhere(
     stop_processes(first)
     cluster.wait_group(second.name, on=second)
     assert strip.switched == [first.name]
-    assert "fence device STRIP NODE1 switched it off" in cluster.command("events", on=second)
+    assert "fence device STRIP NODE1 powered it off" in cluster.command("events", on=second)
 
 
 def test_fencing_by_hand(cluster: Cluster, strip: PowerStrip) -> None:

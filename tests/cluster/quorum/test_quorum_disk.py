@@ -141,7 +141,7 @@ def test_an_owner_that_reaches_no_clients_gives_way(cluster: Cluster, storage: S
     cluster.wait_group(other.name, on=other)
     assert [] == cluster.traces(owner)
     assert cluster.coordinator(other) == other.name
-    assert f"it gives the quorum disk to {other.name}, which reaches clients" in owner.log.read_text()
+    assert f"it yields the quorum disk to {other.name}, which reaches clients" in owner.log.read_text()
 
     owner.heal()
     cluster.wait_all_up()
@@ -209,7 +209,7 @@ def test_a_disk_that_is_lost_by_all_and_comes_back(cluster: Cluster, storage: St
     for node in (owner, other):
         storage.keep_from(node)
     eventually(lambda: not cluster.traces(owner) and not cluster.traces(other), "both have let go of the group")
-    eventually(lambda: "quorum disk" in owner.tail() and "does not answer" in owner.tail(), "its log says why")
+    eventually(lambda: "quorum disk" in owner.tail() and "does not respond" in owner.tail(), "its log says why")
     storage.give_to(other)
     eventually(lambda: cluster.coordinator(other) == other.name, "who reaches the disk owns it")
     # The one without the disk is a member again as well, and may have been quicker to take its group back.
@@ -253,7 +253,7 @@ def test_a_session_that_breaks_costs_nothing(cluster: Cluster, storage: Storage 
         cluster.command("group", f"THROUGH{number}", "/create", on=other)
     assert disk_owner(cluster)[0] is owner
     said = owner.log.read_text(errors="replace")[said_before:]
-    assert "owns the quorum disk no more" not in said
+    assert "no longer owns the quorum disk" not in said
 
 
 @pytest.mark.usefixtures("any_disk")

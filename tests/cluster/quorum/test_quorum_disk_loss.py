@@ -63,7 +63,7 @@ def test_a_standby_without_the_disk_is_reported_everywhere(formed: Cluster, disk
     assert "NODE2 cannot use the new quorum disk" in output(first, "/quorum:disk", f"/path:{disk}")
 
     eventually(lambda: "NODE2 cannot use the quorum disk" in output(first, "events"), "there is an event")
-    assert f"Seen by NODE1 reached Seen by NODE2 quorum disk {disk} does not answer" in output(first, "/quorum")
+    assert f"Seen by NODE1 reached Seen by NODE2 quorum disk {disk} does not respond" in output(first, "/quorum")
     validation = output(first, "validate")
     assert "FAIL quorum NODE2 cannot use the quorum disk" in validation
     assert "The cluster tolerates the failure of any one node" not in validation
@@ -116,7 +116,7 @@ def test_one_of_two_owners_stops_when_they_meet_and_rejoins_with_the_other_histo
     formed.lab.join_again(rival)
 
     owner.wait_service_ended()
-    assert "use different copies of the disk" in owner.log.read_text()
+    assert "so they use different copies of it" in owner.log.read_text()
     owner.start_service()
     formed.wait_all_up(on=rival)
     assert {name for name in groups(formed, owner) if name.startswith("OF-")} == {f"OF-{rival.name}"}

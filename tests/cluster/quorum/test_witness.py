@@ -34,7 +34,7 @@ def formed(lab: Lab, share: Path) -> Cluster:
     cluster.form("loopback")
     refused = lab[1].cluster("/quorum", f"/witness:{share}")
     assert refused.returncode != 0
-    assert "of this machine alone" in refused.stdout + refused.stderr
+    assert "on a local file system" in refused.stdout + refused.stderr
     cluster.command("/quorum", f"/witness:{share}", "/force")
     wait_open(cluster)
     cluster.create_web_group(failback=False)

@@ -9,5 +9,5 @@ event: [NODE1 misses everybody on PUBLIC, NODE2 misses NODE1 on PUBLIC, NODE3 mi
 plan:
   - move WEB NODE1 -> NODE2 (a client network failed)
 because:
-  - NODE1 has lost PUBLIC (NODE1 reaches nobody on PUBLIC, where others reach each other); NODE2 is the next preferred owner that can take it
+  - NODE1 has lost PUBLIC (NODE1 reaches no other node on PUBLIC, although the others reach each other); NODE2 is the next preferred owner that can take it
 then: {WEB: NODE2}

@@ -300,9 +300,9 @@ def test_the_status_shows_what_each_phase_waits_for(bench: NodeHarness) -> None:
     notes.append(bench.core.view(bench.now_ms).note)
 
     assert notes == [
-        "the service is starting; it waits for the default monitor to start and to clean up",
-        "it waits for a majority",
-        "it waits for the coordinator to admit it",
+        "the service is starting; it is waiting for the default monitor to start and clean up",
+        "it is waiting for a majority",
+        "it is waiting for the coordinator to admit it",
     ]
 
 
@@ -311,8 +311,8 @@ def test_the_message_about_a_dead_monitor_names_it(bench: NodeHarness) -> None:
     emitted = [*bench.monitor(MonitorDied(why="signal 9")), *bench.monitor(MonitorDied(why="signal 9"), name=OWN)]
 
     assert [action.record.message for action in emitted if isinstance(action, LogRecord)] == [
-        "The default monitor exited: signal 9; another one is started.",
-        "The separate monitor of resource 'own' exited: signal 9; another one is started.",
+        "The default monitor exited: signal 9; starting a new one.",
+        "The separate monitor of resource 'own' exited: signal 9; starting a new one.",
     ]
 
 
@@ -572,7 +572,7 @@ def test_a_resource_that_harms_others_gets_its_own_monitor(bench: NodeHarness) -
     (emitted,) = [
         each.record for each in actions if isinstance(each, LogRecord) and each.record.name == "monitor.isolated"
     ]
-    assert "'app' gets a resource monitor of its own" in emitted.message
+    assert "'app' gets a separate resource monitor" in emitted.message
     assert StartMonitor(monitor=APP) in actions
 
     bench.clean()

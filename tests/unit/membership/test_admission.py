@@ -86,7 +86,7 @@ def test_a_lease_gap_cancels_the_request(asking):
 @pytest.mark.parametrize(
     ("said", "over"),
     [(known(), False), (known(incarnation=4), True), (known(up=False, down_because="silence"), True), (None, True)],
-    ids=["as admitted", "admitted anew", "declared down", "evicted"],
+    ids=["as admitted", "readmitted", "declared down", "evicted"],
 )
 def test_membership_lasts_as_long_as_the_log_records_it(asking, said, over):
     asking.admitted(3)
@@ -99,7 +99,7 @@ def test_an_overdue_cleanup_is_reported_once():
     admission = Admission(leftovers=True, now_ms=0)
 
     assert not admission.overdue(LEFTOVERS_TIMEOUT_MS - 1)
-    assert "earlier life" in admission.overdue(LEFTOVERS_TIMEOUT_MS)
+    assert "previous service process" in admission.overdue(LEFTOVERS_TIMEOUT_MS)
     assert not admission.overdue(LEFTOVERS_TIMEOUT_MS + 1)
 
 

@@ -270,7 +270,7 @@ def test_no_peer_is_silent_on_a_network_without_heartbeats() -> None:
         (3, {0: LinkStatus(trouble="the link is down")}, (), 1),
         # The node's link works, but the others reach only each other.
         (3, {}, ((2, 1), (3, 1), (1, 2), (1, 3)), 1),
-        (2, {1: LinkStatus(trouble="no ping target answers")}, (), 1),
+        (2, {1: LinkStatus(trouble="no ping target replies")}, (), 1),
     ],
 )
 def test_client_networks_that_work(

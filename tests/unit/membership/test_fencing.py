@@ -113,7 +113,7 @@ def test_a_silent_node_is_fenced_after_a_lease_and_not_before() -> None:
     assert harness.run(LAN.lease_ms - STEP_MS) == []
     (order,) = harness.run(4 * STEP_MS)
     assert order.devices[0].name == "ipmi"
-    assert "a majority of the voters had heard nothing" in order.why
+    assert "a majority of the voters had received no heartbeat" in order.why
 
 
 def test_a_node_without_a_device_is_not_fenced() -> None:
@@ -179,7 +179,7 @@ def test_a_fenced_node_is_down_at_once() -> None:
     (fenced,) = harness.updates()
     assert isinstance(fenced, NodeFenced)
     assert (fenced.node, fenced.incarnation) == (N3, 4)
-    assert "fence device ipmi switched it off" in fenced.because
+    assert "fence device ipmi powered it off" in fenced.because
     harness.commit_updates()
     assert harness.run(1_000) == []
     assert harness.updates() == []
@@ -230,7 +230,7 @@ def test_a_false_success_of_a_device_is_detected() -> None:
     harness.end(off=False)
     harness.run(STEP_MS)
     (failed,) = harness.updates()
-    assert "it said that N3 is off, but N3 was heard" in failed.because
+    assert "it reported N3 as off, but N3 is still sending heartbeats" in failed.because
 
 
 def test_a_heartbeat_in_flight_does_not_contradict_the_device() -> None:
@@ -357,4 +357,4 @@ def test_devices_with_the_same_order_form_one_level() -> None:
     assert [["ipmi"], ["b", "a"]] == [[each.name for each in order.devices] for order in harness.orders]
     harness.end(off=True)
     (fenced,) = harness.updates()
-    assert "fence device b + a switched it off" in fenced.because
+    assert "fence device b + a powered it off" in fenced.because

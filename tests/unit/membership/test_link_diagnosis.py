@@ -25,7 +25,7 @@ from tests.unit.groups.samples import cluster, node
 
 N1, N2 = NodeId(1), NodeId(2)
 NODE1, NODE2 = NodeLabel(name="NODE1", port=3343), NodeLabel(name="NODE2", port=3343)
-CLOSED = HealthProbe(unreachable={N2: "TCP port 3343 of 10.0.0.2 does not answer"})
+CLOSED = HealthProbe(unreachable={N2: "TCP port 3343 of 10.0.0.2 does not respond"})
 HEALTHY = HealthProbe()
 
 
@@ -52,22 +52,22 @@ def diagnosis(known: HeartbeatTable, abilities: HealthProbe, now_ms: int) -> str
         ({}, HEALTHY, 100, ()),
         # The node is off: no heartbeats and no connection.
         ({}, CLOSED, 60_000, ()),
-        ({}, CLOSED, 100, ("NODE2 sends heartbeats", "TCP port 3343 of 10.0.0.2 does not answer")),
+        ({}, CLOSED, 100, ("NODE2 sends heartbeats", "TCP port 3343 of 10.0.0.2 does not respond")),
         ({}, HEALTHY, NO_HEARTBEAT_MS - 100, ()),
         (
             {},
             HEALTHY,
             NO_HEARTBEAT_MS + 100,
-            ("NODE2 is reached over TCP port 3343", "UDP port 3343", "open that port"),
+            ("NODE2 is reachable on TCP port 3343", "UDP port 3343", "open that port"),
         ),
         (
             {"reports": (PeerReport(node=N1, boot=0, seq=0, silent_ms=9_000),)},
             HEALTHY,
             100,
-            ("hears no heartbeat", "UDP port"),
+            ("receives none", "UDP port"),
         ),
         ({"reports": (PeerReport(node=N1, boot=0, seq=0, silent_ms=900),)}, HEALTHY, 100, ()),
-        ({"fault": HealthFault.UNWRITABLE}, HEALTHY, 100, ("NODE2 cannot act: its data directory is not writable",)),
+        ({"fault": HealthFault.UNWRITABLE}, HEALTHY, 100, ("NODE2 is unhealthy: its data directory is not writable",)),
         (
             {"fault": HealthFault.DEAF},
             CLOSED,
@@ -78,7 +78,7 @@ def diagnosis(known: HeartbeatTable, abilities: HealthProbe, now_ms: int) -> str
             {"fault": HealthFault.DEAF},
             CLOSED,
             60_000,
-            ("it receives no messages of the replicated log", "has let go of everything"),
+            ("it receives no messages of the replicated log", "has stopped all its resources"),
         ),
     ],
 )
@@ -98,7 +98,7 @@ def test_this_nodes_own_fault_is_described_with_its_cause() -> None:
     for ailment, abilities, leader, word in (
         (HealthFault.UNWRITABLE, full, None, "No space left on device"),
         (HealthFault.DEAF, HEALTHY, None, "its TCP port 3343"),
-        (HealthFault.MUTE, CLOSED, N2, "does not answer"),
+        (HealthFault.MUTE, CLOSED, N2, "does not respond"),
     ):
         trouble = diagnose_self(NODE1, ailment, abilities, leader)
         assert trouble is not None
@@ -138,10 +138,10 @@ def test_a_problem_is_reported_once() -> None:
     ("says", "abilities", "index", "word"),
     [
         ({}, HEALTHY, 5, None),
-        ({}, CLOSED, 5, "is not reached"),
+        ({}, CLOSED, 5, "is unreachable"),
         # The node itself reports that the log works in both directions.
         ({"healthy": True}, CLOSED, 5, None),
-        ({"healthy": True}, HEALTHY, 6, "does not keep up"),
+        ({"healthy": True}, HEALTHY, 6, "lags behind"),
         ({"fault": HealthFault.UNWRITABLE}, HEALTHY, 5, "its data directory is not writable"),
     ],
 )

@@ -161,7 +161,7 @@ def test_a_last_will_ends_the_incarnation_at_once(hearing: RegroupHarness) -> No
             now_ms=hearing.now_ms,
         )
         assert (down.node, down.incarnation, down.stopped) == (N3, 4, False)
-        assert "monitors have terminated everything" in down.because
+        assert "monitors have terminated all resources" in down.because
 
 
 @pytest.mark.parametrize(("boot", "incarnation"), [(1, 3), (1, 5), (2, 4)])
@@ -240,9 +240,9 @@ def test_the_level_rises_only_when_every_node_supports_it(hearing: RegroupHarnes
     def why(level: int = 1) -> str:
         return why_level_cannot_rise(hearing.config, hearing.coordinator, level, node=N1, now_ms=hearing.now_ms)
 
-    assert why() == "N2 is not up, and nobody can tell its release; start it, or evict it, first"
+    assert why() == "N2 is not up, so its release is unknown; start it or evict it first"
     hearing.config = replace(hearing.config, nodes={n: hearing.config.nodes[n] for n in (N1, N3)})
-    assert why() == "N3 runs a release that knows level 0 at most; bring it to this release first"
+    assert why() == "N3 runs a release that supports only level 0; upgrade it first"
 
     newer = HeartbeatPeer(N3, (N1, N2), boot=2, level=1)
     hearing.receive(newer, NodePhase.MEMBER, for_ms=200)

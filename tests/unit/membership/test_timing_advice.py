@@ -41,7 +41,8 @@ def test_an_unsuitable_profile_is_explained_with_measured_and_tolerated_delays()
 
     assert [one.profile for one in (fast, lan, wan)] == [FAST.profile, LAN.profile, WAN.profile]
     assert fast.because == (
-        "heartbeats were up to 90 ms late, and it bears 40 ms; the service was up to 30 ms late, and it bears 25 ms"
+        "heartbeats were up to 90 ms late, and it tolerates 40 ms; "
+        "the service was up to 30 ms late, and it tolerates 25 ms"
     )
     assert lan.fits
-    assert "(90 ms seen)" in lan.because
+    assert "(90 ms measured)" in lan.because

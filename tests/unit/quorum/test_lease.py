@@ -182,14 +182,14 @@ def test_the_log_switches_only_when_all_nodes_are_reachable_and_current() -> Non
     def why(now_ms: int, *, to_majority: bool) -> str:
         return why_log_cannot_switch(known, judge, node=N1, announced_version=2, to_majority=to_majority, now_ms=now_ms)
 
-    assert "nothing is heard of N2" in why(100, to_majority=False)
+    assert "N2 is unreachable" in why(100, to_majority=False)
     for other in others:
         exchange(judge, other, 100, version=1)
-    assert "N2 does not act by the newest" in why(100, to_majority=False)
+    assert "N2 has not adopted the current" in why(100, to_majority=False)
     for other in others:
         exchange(judge, other, 200, version=2)
     assert why(200, to_majority=False) == ""
-    assert "N2 does not hear N3" in why(200, to_majority=True)
+    assert "N2 gets no heartbeats from N3" in why(200, to_majority=True)
     exchange(others[0], others[1], 250, version=2)
     for other in others:
         exchange(judge, other, 300, version=2)

@@ -114,7 +114,7 @@ def test_a_damaged_token_is_refused_before_anything_is_sent(path: Path, file: No
     with pytest.raises(ClusterError) as caught:
         join_cluster(path, expired, file)
     assert caught.value.code == "join-unreachable"
-    with pytest.raises(ClusterError, match="copy it again"):
+    with pytest.raises(ClusterError, match="copy the whole token again"):
         join_cluster(path, expired[:-7], file)
 
     assert not path.exists()

@@ -84,5 +84,5 @@ def test_a_damaged_snapshot_is_reported(world: DiskWorld) -> None:
     assert (found.damage, found.image.split(b"\n")) == ("", world.acknowledged)
     world.disk.sectors[area_start(world.block, place.area)] = b"x" * SECTOR_BYTES
     found = read(world)
-    assert "image of the configuration is damaged" in found.damage
+    assert "configuration snapshot is damaged" in found.damage
     assert (found.image, found.index) == (b"", COUNT)

@@ -438,7 +438,7 @@ def test_a_reinitialized_disk_is_not_written_by_nodes_of_the_old_cluster(reserva
     assert len(written) <= 1
     assert world.owner() is None
     for node in world.nodes.values():
-        words = ("prepared anew", "Start any other node", "/forcequorum:NODE,...", "cluster node /forcecleanup")
+        words = ("reinitialized", "Start any other node", "/forcequorum:NODE,...", "cluster node /forcecleanup")
         assert all(word in node.problems[-1][1] for word in words)
 
 
