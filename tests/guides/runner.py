@@ -6,7 +6,6 @@ import os
 import re
 import select
 import shlex
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -74,6 +73,7 @@ class Runner:
 
     def __init__(self) -> None:
         self._directory: Path | None = None
+        self._janitor: subprocess.Popen[bytes] | None = None
         self._shells: dict[str, Shell] = {}
         self._last: Guide | None = None
         self._saved: dict[str, str] = {}
@@ -95,8 +95,7 @@ class Runner:
     def _prepare(self, guide: Guide) -> None:
         if guide.after is None:
             self.close()
-            self._directory = Path(tempfile.mkdtemp(prefix="guide-"))
-            self._directory.chmod(0o755)  # Servers run under their own accounts.
+            self._open()
         elif guide.after is self._last:
             return
         elif guide.after.reset and self._last and self._last.root is guide.after and not self._last.destructive:
@@ -104,6 +103,15 @@ class Runner:
                 self._run_step(guide.after, step)
         else:
             self.run(guide.after)
+
+    def _open(self) -> None:
+        self._directory = Path(tempfile.mkdtemp(prefix="guide-"))
+        self._directory.chmod(0o755)  # Servers run under their own accounts.
+        # A lab outlives its caller. This process removes it when its input ends, also if the tests are killed.
+        script = f'read -r _; if [ -e "$CLUSSVC_LAB" ]; then {shlex.join(LAB)} down || exit; fi; rm -r "$0"'
+        self._janitor = subprocess.Popen(
+            ["sh", "-c", script, self._directory], stdin=subprocess.PIPE, env=self._environment(), start_new_session=True
+        )
 
     def _run_step(self, guide: Guide, step: Step) -> None:
         for machine in step.machines:
@@ -153,22 +161,17 @@ class Runner:
         path = f"/usr/local/bin:{os.environ['PATH']}:/usr/sbin:/sbin"
         return kept | {"CLUSSVC_LAB": str(self._directory / "lab"), "PATH": path}
 
-    def _lab(self, *words: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run(
-            [*LAB, *words], env=self._environment(), capture_output=True, text=True, timeout=COMMAND_TIMEOUT_S
-        )
-
     def _print_events(self) -> None:
         if self._directory is not None:
-            print(self._lab("on", "NODE1", "cluster", "events", "/limit:25").stdout)
+            words = [*LAB, "on", "NODE1", "cluster", "events", "/limit:25"]
+            subprocess.run(words, env=self._environment(), timeout=COMMAND_TIMEOUT_S, check=False)
 
     def close(self) -> None:
         """Shut the lab down and delete its files."""
         while self._shells:
             self._shells.popitem()[1].close()
         self._last = None
-        if self._directory is not None:
-            down = self._lab("down") if (self._directory / "lab").exists() else None
-            directory, self._directory = self._directory, None
-            assert down is None or down.returncode == 0, down.stderr
-            shutil.rmtree(directory)
+        if self._janitor is not None:
+            janitor, self._janitor, self._directory = self._janitor, None, None
+            janitor.stdin.close()
+            assert janitor.wait(COMMAND_TIMEOUT_S) == 0, "the lab could not be removed"
