@@ -51,6 +51,12 @@ def run(machines: str, *commands: str) -> str:
     return "".join(f"<!-- run {machines} $ {command} -->\n" for command in commands)
 
 
+def new_lab(options: str) -> str:
+    """Return the markup that does what ``script/lab up`` does, with a server that starts services more cheaply."""
+    serve = f"mkdir $CLUSSVC_LAB && (cd $FILES/../../.. && setsid --fork $LAB_SERVER serve {options})"
+    return run("host", serve) + run("host wait", "script/lab status")
+
+
 def disks(*names: str) -> str:
     """Return the markup that creates files in place of shared disks, each with a file system."""
     return run("NODE1", *(f"mkfs.ext4 -qF /srv/shared/{name} 256M" for name in names))
@@ -70,7 +76,7 @@ QUICKSTART = Guide(
     page="getting-started/quickstart.md",
     needs=("curl",),
     # NODE4 is no member. It plays the DNS server, an external database, and the machine that joins later.
-    setup=run("host", "script/lab up --nodes 4 --networks 2"),
+    setup=new_lab("--nodes 4 --networks 2"),
     substitutions=TOLERANT_TIMING,
     cleanup=run("NODE1", "cluster /export:quickstart.yaml"),
     reset=run("NODE1 exit=0,3", "cluster /apply:quickstart.yaml /prune /yes")
@@ -85,10 +91,12 @@ def on_quickstart(page: str, **details) -> Guide:
 
 REPLICATION = on_quickstart("how-to/postgresql-replication.md", needs=("psql", "/usr/lib/postgresql"))
 
+BACKUP = on_quickstart("operations/backup-and-restore.md", destructive=True)
+
 SHARED_DISK_DATABASE = Guide(
     page="how-to/postgresql-shared-disk.md",
     needs=(*DISK_NEEDS, "psql", "/usr/lib/postgresql"),
-    setup=run("host", "script/lab up --nodes 2") + run("NODE1", "truncate -s 256M /srv/shared/data-disk"),
+    setup=new_lab("--nodes 2") + run("NODE1", "truncate -s 256M /srv/shared/data-disk"),
     substitutions=DISK_FILES | TOLERANT_TIMING,
 )
 
@@ -203,9 +211,9 @@ GUIDES = (
     on_quickstart("operations/security.md", setup=run("NODE1", "useradd alice")),
     on_quickstart("operations/adding-and-removing-nodes.md"),
     on_quickstart("operations/disaster-recovery.md"),
-    on_quickstart("how-to/networks.md"),
-    on_quickstart("operations/backup-and-restore.md", destructive=True),
-    on_quickstart("operations/uninstall.md", destructive=True),
+    on_quickstart("how-to/networks.md", cleanup=run("NODE1", 'cluster network Public /rename:"Cluster Network 1"')),
+    BACKUP,
+    Guide(page="operations/uninstall.md", after=BACKUP, destructive=True),
     SHARED_DISK_DATABASE,
     Guide(page="operations/quorum-disk-replacement.md", after=SHARED_DISK_DATABASE),
 )

@@ -71,7 +71,9 @@ class Shell:
 class Runner:
     """Runs guides, and keeps the lab for the next guide that builds on the same cluster."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, preload: bool) -> None:
+        self._preload = preload
+        self._lab_server = shlex.join((sys.executable, "-m", "tests.guides.preloaded_lab") if preload else LAB)
         self._directory: Path | None = None
         self._janitor: subprocess.Popen[bytes] | None = None
         self._shells: dict[str, Shell] = {}
@@ -110,7 +112,10 @@ class Runner:
         # A lab outlives its caller. This process removes it when its input ends, also if the tests are killed.
         script = f'read -r _; if [ -e "$CLUSSVC_LAB" ]; then {shlex.join(LAB)} down || exit; fi; rm -r "$0"'
         self._janitor = subprocess.Popen(
-            ["sh", "-c", script, self._directory], stdin=subprocess.PIPE, env=self._environment(), start_new_session=True
+            ["sh", "-c", script, self._directory],
+            stdin=subprocess.PIPE,
+            env=self._environment(),
+            start_new_session=True,
         )
 
     def _run_step(self, guide: Guide, step: Step) -> None:
@@ -125,7 +130,8 @@ class Runner:
             command = command.replace(old, new)
         for word, value in self._saved.items():
             command = re.sub(rf"\b{word}\b", lambda _, value=value: value, command)
-        return command.replace("script/lab ", f"{shlex.join(LAB)} ").replace("$FILES", str(FILES))
+        command = command.replace("$LAB_SERVER", self._lab_server).replace("$FILES", str(FILES))
+        return command.replace("script/lab ", f"{shlex.join(LAB)} ")
 
     def _run_command(self, where: str, machine: str, command: str, stdin: str, checks: Checks) -> None:
         deadline_s, pause_s = time.monotonic() + WAIT_TIMEOUT_S, 0.5
@@ -151,6 +157,9 @@ class Runner:
             if machine in ("host", "client"):
                 # These two see this computer's files, so keep them away from a cluster service that may run here.
                 self._shells[machine].run(f"export CLUSSVC_SOCKET={self._directory}/none", "")
+            elif self._preload:
+                server = shlex.join([sys.executable, "-P", str(FILES.with_name("preloaded_cli.py"))])
+                self._shells[machine].run(f"source {FILES}/preloaded-cli {server}", "")
         return self._shells[machine]
 
     def _environment(self) -> dict[str, str]:

@@ -14,8 +14,8 @@ pytestmark = [pytest.mark.namespaces, pytest.mark.skipif(os.geteuid() != 0, reas
 
 
 @pytest.fixture(scope="module")
-def runner():
-    runner = Runner()
+def runner(pytestconfig):
+    runner = Runner(preload=not pytestconfig.getoption("--no-preload"))
     yield runner
     runner.close()
 
