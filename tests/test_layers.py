@@ -22,8 +22,8 @@ LAYERS = {
         "model", "membership", "quorum", "resources", "global_update", "nlb", "groups", "core", "insight",
     ),
     ADAPTER: (
-        "ports", "codec", "tls", "http_server", "linux", "native", "admin", "comms", "configdb", "eventlog", "fencing",
-        "metrics", "consensus.raft", "consensus.disk", "quorum.devices", "nlb.filter", "nlb.nic",
+        "ports", "codec", "framing", "tls", "http_server", "linux", "native", "admin", "comms", "configdb", "eventlog",
+        "fencing", "metrics", "consensus.raft", "consensus.disk", "quorum.devices", "nlb.filter", "nlb.nic",
         "nlb.host.control_socket", "resources.monitor", "resources.sdk", "resources.types", "servers",
     ),
     SERVICE: ("consensus", "nlb.host", "balancer", "setup", "service"),
@@ -31,7 +31,7 @@ LAYERS = {
 """The components of ``clussvc`` in each layer. A module belongs to the component with the longest matching name.
 ``cluster_cli`` is layer 3."""
 
-SHARED_ADAPTERS = {"ports", "codec", "tls", "http_server", "linux", "native"}
+SHARED_ADAPTERS = {"ports", "codec", "framing", "tls", "http_server", "linux", "native"}
 """Every adapter may import these."""
 
 MAY_IMPORT = {
@@ -67,6 +67,7 @@ INTERFACES_MAY_IMPORT = (
     "clussvc.admin.roles",
     "clussvc.admin.own_certificate",
     "clussvc.linux.files",
+    "clussvc.linux.syscalls",
     "clussvc.http_server",
     "clussvc.tls",
     "clussvc.nlb.mac",

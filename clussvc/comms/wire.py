@@ -1,4 +1,4 @@
-"""Frames between nodes: ``u32 length, u8 kind, payload``. The big-endian length covers kind and payload.
+"""Frames between nodes. The body of each frame (:mod:`clussvc.framing`) is one byte for its kind, then the payload.
 
 Malformed input raises only :class:`ClusterError`. The heartbeat datagram is described in
 ``clussvc/native/heartbeat_core.h``.
@@ -6,9 +6,9 @@ Malformed input raises only :class:`ClusterError`. The heartbeat datagram is des
 
 from __future__ import annotations
 
-import struct
 from enum import IntEnum, unique
 
+from clussvc.framing import FrameSplitter, FrameTooLongError, frame
 from clussvc.model.errors import ClusterError
 
 FRAME_BYTES_MAX = 4 * 1024 * 1024
@@ -51,7 +51,7 @@ ANONYMOUS_KINDS = frozenset((FrameKind.AUTHORITY_REQUEST, FrameKind.JOIN_REQUEST
 def encode_frame(kind: FrameKind, payload: bytes) -> bytes:
     """Encode one frame. The payload must be shorter than FRAME_BYTES_MAX."""
     assert len(payload) < FRAME_BYTES_MAX, len(payload)
-    return struct.pack(">IB", len(payload) + 1, kind) + payload
+    return frame(bytes((kind,)) + payload)
 
 
 class FrameDecoder:
@@ -59,7 +59,7 @@ class FrameDecoder:
 
     def __init__(self, *, bytes_max: int = FRAME_BYTES_MAX) -> None:
         self._bytes_max = bytes_max
-        self._buffer = bytearray()
+        self._splitter = FrameSplitter(bytes_max)
 
     def feed(self, data: bytes) -> list[tuple[FrameKind, bytes]]:
         """Add received bytes and return the completed frames.
@@ -67,20 +67,22 @@ class FrameDecoder:
         Raises ClusterError(``malformed-frame``) if a frame is too long, empty or of unknown kind. The connection must
         then be closed, because the start of the next frame is unknown.
         """
-        self._buffer += data
-        frames = []
-        at = 0
-        while len(self._buffer) - at >= 5:
-            length, kind = struct.unpack_from(">IB", self._buffer, at)
-            if not 1 <= length <= self._bytes_max:
-                raise ClusterError(
-                    "malformed-frame", f"a frame of {length} bytes (limit {self._bytes_max})", remote=True
-                )
-            if kind not in FrameKind.__members__.values():
-                raise ClusterError("malformed-frame", f"a frame of unknown kind {kind}", remote=True)
-            if len(self._buffer) - at < 4 + length:
-                break
-            frames.append((FrameKind(kind), bytes(self._buffer[at + 5 : at + 4 + length])))
-            at += 4 + length
-        del self._buffer[:at]
+        try:
+            frames = [(self._kind_of(body), body[1:]) for body in self._splitter.feed(data)]
+        except FrameTooLongError as error:
+            raise self._bad_length(error.length) from error
+        if start := self._splitter.peek(1):
+            # Reject an unknown kind right away, without waiting for the rest of the frame.
+            self._kind_of(start)
         return frames
+
+    def _kind_of(self, body: bytes) -> FrameKind:
+        if not body:
+            raise self._bad_length(0)
+        try:
+            return FrameKind(body[0])
+        except ValueError:
+            raise ClusterError("malformed-frame", f"a frame of unknown kind {body[0]}", remote=True) from None
+
+    def _bad_length(self, length: int) -> ClusterError:
+        return ClusterError("malformed-frame", f"a frame of {length} bytes (limit {self._bytes_max})", remote=True)

@@ -21,20 +21,20 @@ from typing import Any, Final, assert_never, cast
 
 import msgspec
 
+from clussvc.framing import FrameTooLongError, read_frame
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.quorum.devices.type_protocol import (
     FRAME_BYTES_MAX,
-    LENGTH,
     REQUEST_DECODER,
     TEXT_MAX,
     Arbitrate,
     Done,
     Failed,
+    LogLine,
     Lost,
     ReadAt,
     Release,
-    Said,
     TypeReply,
     TypeRequest,
     WriteAt,
@@ -113,7 +113,7 @@ class QuorumTypeServer:
         try:
             self._release()
         except Exception as error:  # noqa: BLE001 (whatever a type raises is its failure)
-            self._send(Said("error", f"release: {_error_text(error, 'failed')}"))
+            self._send(LogLine("error", f"release: {_error_text(error, 'failed')}"))
             return False
         return True
 
@@ -128,11 +128,8 @@ class QuorumTypeServer:
         """Read requests. Once the service is gone, a hung call of the type cannot keep the process alive."""
         try:
             while True:
-                (length,) = LENGTH.unpack(self._received(LENGTH.size))
-                if length > FRAME_BYTES_MAX:
-                    raise EOFError
-                self._requests.put(REQUEST_DECODER.decode(self._received(length)))
-        except (OSError, EOFError, msgspec.MsgspecError):
+                self._requests.put(REQUEST_DECODER.decode(read_frame(self._received, FRAME_BYTES_MAX)))
+        except (OSError, EOFError, FrameTooLongError, msgspec.MsgspecError):
             self._watchdog(2 * FINAL_RELEASE_TIMEOUT_S)
             self._requests.put(None)
 
@@ -151,7 +148,7 @@ class QuorumTypeServer:
             data += piece
         return bytes(data)
 
-    def _send(self, message: TypeReply | Lost | Said) -> None:
+    def _send(self, message: TypeReply | Lost | LogLine) -> None:
         with self._sending, contextlib.suppress(OSError):
             self._socket.sendall(frame(message))
 
@@ -230,7 +227,7 @@ class QuorumTypeServer:
             info = kind.info
             properties = _properties(info, request.properties)
             resource = QuorumResource(
-                info.name, properties, lambda level, text: self._send(Said(level, text[:TEXT_MAX]))
+                info.name, properties, lambda level, text: self._send(LogLine(level, text[:TEXT_MAX]))
             )
             self._type, self._arbitration = cast(QuorumType, kind(cast(Resource, resource))), request
             self._type.open()

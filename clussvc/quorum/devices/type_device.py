@@ -23,21 +23,21 @@ from typing import Final
 import msgspec
 import structlog
 
+from clussvc.framing import FrameTooLongError, read_frame
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
 from clussvc.quorum.devices import type_protocol
 from clussvc.quorum.devices.type_protocol import (
     FRAME_BYTES_MAX,
-    LENGTH,
     REPLY_DECODER,
     TRANSFER_BYTES_MAX,
     Arbitrate,
     Done,
     Failed,
+    LogLine,
     Lost,
     ReadAt,
     Release,
-    Said,
     TypeRequest,
     TypeUrl,
     WriteAt,
@@ -166,26 +166,26 @@ class TypeProcess:
         self._number += 1
         return self._number
 
-    def _request(self, question: TypeRequest, timeout_ms: int) -> Done:
+    def _request(self, request: TypeRequest, timeout_ms: int) -> Done:
         """Send one request and return its reply. Any protocol error or timeout kills the process."""
         deadline_s = time.monotonic() + timeout_ms / 1000
         self._hung = False
         try:
-            self._send(type_protocol.frame(question), deadline_s)
+            self._send(type_protocol.frame(request), deadline_s)
             while True:
                 message = self._receive(deadline_s)
                 match message:
-                    case Done() if message.number == question.number:
+                    case Done() if message.number == request.number:
                         return message
-                    case Failed() if message.number == question.number:
+                    case Failed() if message.number == request.number:
                         break
                     case Lost():
                         self.lost_because = message.because[: type_protocol.TEXT_MAX] or "no reason was given"
-                    case Said():
+                    case LogLine():
                         self._log_line(message)
                     case _:
-                        raise _ProtocolError(f"it replied to request {message.number} instead of {question.number}")
-        except (_ProtocolError, OSError, msgspec.MsgspecError) as error:
+                        raise _ProtocolError(f"it replied to request {message.number} instead of {request.number}")
+        except (_ProtocolError, FrameTooLongError, OSError, msgspec.MsgspecError) as error:
             self.kill()
             raise self._lost(str(error) or type(error).__name__) from error
         code = message.code if message.code in _CODES else "device-lost"
@@ -198,11 +198,9 @@ class TypeProcess:
             with contextlib.suppress(BlockingIOError):
                 view = view[self._open_socket.send(view) :]
 
-    def _receive(self, deadline_s: float) -> Done | Failed | Lost | Said:
-        (length,) = LENGTH.unpack(self._received(LENGTH.size, deadline_s))
-        if length > FRAME_BYTES_MAX:
-            raise _ProtocolError(f"it sent a message of {length} bytes")
-        message: Done | Failed | Lost | Said = REPLY_DECODER.decode(self._received(length, deadline_s))
+    def _receive(self, deadline_s: float) -> Done | Failed | Lost | LogLine:
+        body = read_frame(lambda count: self._received(count, deadline_s), FRAME_BYTES_MAX)
+        message: Done | Failed | Lost | LogLine = REPLY_DECODER.decode(body)
         return message
 
     def _received(self, count: int, deadline_s: float) -> bytes:
@@ -229,7 +227,7 @@ class TypeProcess:
             raise _ProtocolError("its process has exited")
         return self._socket
 
-    def _log_line(self, line: Said) -> None:
+    def _log_line(self, line: LogLine) -> None:
         level = line.level if line.level in _LEVELS else "info"
         getattr(log, level)("quorum.type", device=self.url, text=line.text[: type_protocol.TEXT_MAX])
 

@@ -9,20 +9,19 @@ may arrive at any time.
 from __future__ import annotations
 
 import re
-import struct
 from dataclasses import dataclass
 from typing import Final
 from urllib.parse import unquote
 
 import msgspec
 
+from clussvc import framing
 from clussvc.model.errors import ClusterError
 
 FRAME_BYTES_MAX: Final = 1 << 20
 TRANSFER_BYTES_MAX: Final = 256 * 1024
 """Longer reads and writes are split into several requests."""
 TEXT_MAX: Final = 500
-LENGTH: Final = struct.Struct(">I")
 
 _URL = re.compile(r"(?P<type>[A-Za-z][A-Za-z0-9-]*)://(?P<argument>[^?]*)(\?(?P<more>.*))?")
 
@@ -83,7 +82,7 @@ class Lost(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
     because: str
 
 
-class Said(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
+class LogLine(msgspec.Struct, frozen=True, tag="Said", tag_field="message"):
     """A line from the type for the service log."""
 
     level: str
@@ -93,15 +92,15 @@ class Said(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
 TypeRequest = Arbitrate | ReadAt | WriteAt | Release
 TypeReply = Done | Failed
 REQUEST_DECODER: Final = msgspec.msgpack.Decoder(TypeRequest)
-REPLY_DECODER: Final = msgspec.msgpack.Decoder(Done | Failed | Lost | Said)
+REPLY_DECODER: Final = msgspec.msgpack.Decoder(Done | Failed | Lost | LogLine)
 _ENCODER: Final = msgspec.msgpack.Encoder()
 
 
-def frame(message: TypeRequest | TypeReply | Lost | Said) -> bytes:
+def frame(message: TypeRequest | TypeReply | Lost | LogLine) -> bytes:
     """Encode a message as a frame."""
     body = _ENCODER.encode(message)
     assert len(body) <= FRAME_BYTES_MAX, len(body)
-    return LENGTH.pack(len(body)) + body
+    return framing.frame(body)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,6 +1,6 @@
 """Monitor protocol: framing of the commands and reports between the service and a monitor on a Unix socket pair.
 
-A frame is a four-byte big-endian length and one msgpack array ``[tag, fields]``. Each side accepts only the classes
+Each frame (:mod:`clussvc.framing`) holds one msgpack array ``[tag, fields]``. Each side accepts only the classes
 that the other may send. Anything else, and any frame above ``FRAME_BYTES_MAX``, is a protocol error that closes the
 connection. Nothing is ever unpickled. ``Ping`` and ``Pong`` belong to this layer and show that the monitor's main loop
 is still running.
@@ -8,13 +8,13 @@ is still running.
 
 from __future__ import annotations
 
-import struct
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Any, Final, Generic, TypeVar, get_args
 
 import msgspec
 
+from clussvc.framing import FrameSplitter, FrameTooLongError, frame
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import MonitorCommand, MonitorReport
 from clussvc.model.tags import tag_of, tagged
@@ -26,8 +26,6 @@ the rest.
 
 HUNG_STATUS: Final = 75
 """Exit status of a monitor that exited to stop a hung online call during a terminate-all."""
-
-_LENGTH: Final = struct.Struct(">I")
 
 
 @tagged("Ping")
@@ -73,7 +71,7 @@ class MessageCodec(Generic[_T]):
                 f"a {tag} for the resource monitor takes {len(body)} bytes; at most {FRAME_BYTES_MAX} are allowed:"
                 " shorten the private properties",
             )
-        return _LENGTH.pack(len(body)) + body
+        return frame(body)
 
     def decode(self, body: bytes) -> _T:
         """Decode the body of one frame. Raises a remote ClusterError(``monitor-protocol``)."""
@@ -89,32 +87,18 @@ class MessageCodec(Generic[_T]):
         return message
 
 
-class FrameReader:
-    """Splits a byte stream into frame bodies. It buffers at most one incomplete frame."""
+class FrameReader(FrameSplitter):
+    """Splits the stream of a monitor connection into frame bodies."""
 
     def __init__(self) -> None:
-        self._buffer = bytearray()
-
-    @property
-    def is_empty(self) -> bool:
-        """True if no partial frame is buffered."""
-        return not self._buffer
+        super().__init__(FRAME_BYTES_MAX)
 
     def feed(self, chunk: bytes) -> Iterator[bytes]:
         """Yield the bodies that ``chunk`` completes, in order. Raises a remote ClusterError(``monitor-protocol``)."""
-        self._buffer += chunk
-        while len(self._buffer) >= _LENGTH.size:
-            (length,) = _LENGTH.unpack_from(self._buffer)
-            if length > FRAME_BYTES_MAX:
-                raise _protocol_error(
-                    f"it announced a message of {length} bytes; at most {FRAME_BYTES_MAX} are allowed"
-                )
-            end = _LENGTH.size + length
-            if len(self._buffer) < end:
-                return
-            body = bytes(self._buffer[_LENGTH.size : end])
-            del self._buffer[:end]
-            yield body
+        try:
+            yield from super().feed(chunk)
+        except FrameTooLongError as error:
+            raise _protocol_error(str(error)) from error
 
 
 def _protocol_error(why: str) -> ClusterError:

@@ -18,13 +18,14 @@ import pytest
 
 from clussvc.consensus.disk.device_worker import DeviceWorker
 from clussvc.consensus.disk.thread import DiskLogThread
+from clussvc.framing import LENGTH
 from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import LOOPBACK, disk_timing
 from clussvc.ports import Outcome, OutcomeKind
 from clussvc.quorum.devices import open_device, type_device
 from clussvc.quorum.devices.type_device import TypeDevice, TypeProcess
-from clussvc.quorum.devices.type_protocol import LENGTH, Done, Lost, Release, TypeUrl, frame, parse_url
+from clussvc.quorum.devices.type_protocol import Done, Lost, Release, TypeUrl, frame, parse_url
 from clussvc.quorum.disk import messages
 from clussvc.quorum.disk.layout import Superblock, encode_superblock
 from clussvc.quorum.disk.messages import DiskFailed, DiskLeaseRenewed, DiskRequest, Read, Register, Write
