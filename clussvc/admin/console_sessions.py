@@ -19,6 +19,7 @@ from typing import Any, Final
 
 from clussvc.admin.roles import LINK_S, SESSION_S, Caller, caller_by_uid
 from clussvc.global_update.updates import RevokeCertificate
+from clussvc.linux.syscalls import boottime_s
 from clussvc.model.config import Config
 
 SESSIONS_MAX: Final = 1_000
@@ -65,11 +66,11 @@ class ConsoleSessions:
             caller=replace(caller, local=False, certificate=""),
             method=method,
             began_ms=time.time_ns() // 1_000_000,
-            expires_s=_now_s() + (LINK_S if method == LINK else SESSION_S),
+            expires_s=boottime_s() + (LINK_S if method == LINK else SESSION_S),
             account=None if caller.key else account_state(caller.who),
         )
         with self._lock:
-            self._known = {key: each for key, each in self._known.items() if _now_s() < each.expires_s}
+            self._known = {key: each for key, each in self._known.items() if boottime_s() < each.expires_s}
             own = [key for key, each in self._known.items() if each.caller.who == caller.who]
             if len(own) >= PER_USER_MAX or len(self._known) >= SESSIONS_MAX:
                 del self._known[next(iter(own or self._known))]
@@ -81,7 +82,7 @@ class ConsoleSessions:
         session = self._known.get(session_id)
         if session is None:
             return None
-        if _now_s() < session.expires_s and (
+        if boottime_s() < session.expires_s and (
             session.caller.key or account_state(session.caller.who) == session.account
         ):
             return session
@@ -146,7 +147,3 @@ def account_state(name: str) -> object:
         prefix = f"{name}:".encode(errors="surrogateescape")
         shadow = next((line for line in SHADOW.read_bytes().splitlines() if line.startswith(prefix)), b"")
     return account.pw_uid, caller_by_uid(account.pw_uid, account.pw_gid).role, hashlib.sha256(shadow).digest()
-
-
-def _now_s() -> float:
-    return time.clock_gettime(time.CLOCK_BOOTTIME)

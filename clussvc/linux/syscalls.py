@@ -43,6 +43,11 @@ def boottime_ms() -> int:
     return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000
 
 
+def boottime_s() -> float:
+    """Return the same clock as :func:`boottime_ms`, in seconds."""
+    return time.clock_gettime(time.CLOCK_BOOTTIME)
+
+
 def monotonic_ms() -> int:
     """Return the monotonic clock in milliseconds. Call timeouts are measured with it."""
     return time.monotonic_ns() // 1_000_000

@@ -31,6 +31,7 @@ from clussvc.core.events import (
 )
 from clussvc.core.node import NodeCore
 from clussvc.global_update.updates import Proposal, Update
+from clussvc.linux.syscalls import boottime_ms
 from clussvc.membership.heartbeat import ReceivedHeartbeat
 from clussvc.model import reports
 from clussvc.model.config import Config
@@ -111,7 +112,7 @@ class SystemClock:
 
     def now_ms(self) -> int:
         """Return CLOCK_BOOTTIME, which includes suspend and is the same for all processes of this machine."""
-        return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000
+        return boottime_ms()
 
     def wall_ms(self) -> int:
         """Return the milliseconds since 1970."""

@@ -8,12 +8,10 @@ import time
 from dataclasses import dataclass, field
 from typing import Final
 
+from clussvc.linux.syscalls import boottime_s
+
 TOKENS_MAX: Final = 1_000
 PER_USER_MAX: Final = 100
-
-
-def _now_s() -> float:
-    return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
 @dataclass(slots=True)
@@ -43,11 +41,11 @@ class TokenStore:
             own = [key for key, (_, each) in self._known.items() if each.who == grant.who]
             if len(own) >= PER_USER_MAX or len(self._known) >= TOKENS_MAX:
                 del self._known[next(iter(own or self._known))]
-            self._known[token] = _now_s() + self._valid_s, grant
+            self._known[token] = boottime_s() + self._valid_s, grant
         return token
 
     def lookup(self, token: str, *, use_up: bool = False) -> Grant | None:
         """Return the token's grant; None if the token is unknown or has expired."""
         with self._lock:
             found = self._known.pop(token, None) if use_up else self._known.get(token)
-        return found[1] if found is not None and _now_s() < found[0] else None
+        return found[1] if found is not None and boottime_s() < found[0] else None

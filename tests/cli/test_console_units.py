@@ -18,9 +18,9 @@ def test_the_pages_are_small():
 @pytest.mark.parametrize("valid_s", [LINK_S, SESSION_S])
 def test_link_and_session_tokens_expire(valid_s, monkeypatch):
     passes, given = tokens.TokenStore(valid_s), tokens.Grant("1", "ann")
-    word, later_s = passes.issue(given), tokens._now_s() + valid_s
+    word, later_s = passes.issue(given), tokens.boottime_s() + valid_s
     assert passes.lookup(word) == given
-    monkeypatch.setattr(tokens, "_now_s", lambda: later_s)
+    monkeypatch.setattr(tokens, "boottime_s", lambda: later_s)
     assert passes.lookup(word) is None
 
 

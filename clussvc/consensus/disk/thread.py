@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import random
 import threading
-import time
 from collections import deque
 from collections.abc import Callable, Iterable
 from typing import assert_never
@@ -22,6 +21,7 @@ import structlog
 
 from clussvc.consensus.disk import wire
 from clussvc.consensus.disk.device_worker import DeviceWorker, superblock_of
+from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
@@ -111,7 +111,7 @@ class DiskLogThread:
             index=index,
             log_bytes_max=quorum.max_log_kb * 1024,
             rng=random.Random(),  # noqa: S311 (pauses between contests, no secret)
-            now_ms=_now_ms(),
+            now_ms=boottime_ms(),
             born_ms=born_ms,
             reset_log=reset_log,
             standby_reads=standby_reads,
@@ -269,7 +269,7 @@ class DiskLogThread:
         while True:
             with self._wake:
                 if not self._stopping and not self._calls:
-                    self._wake.wait(max(0, self._sleeps_until_ms - _now_ms()) / 1000)
+                    self._wake.wait(max(0, self._sleeps_until_ms - boottime_ms()) / 1000)
             with self._step_lock:
                 with self._wake:
                     if self._stopping:
@@ -280,9 +280,9 @@ class DiskLogThread:
     def _step(self, calls: Iterable[Callable[[int], None]]) -> None:
         """Run one step. The caller must hold the step lock."""
         for call in calls:
-            call(_now_ms())
+            call(boottime_ms())
             self._perform(self._log.take())
-        self._log.tick(now_ms=_now_ms())
+        self._log.tick(now_ms=boottime_ms())
         self._perform(self._log.take())
         if self._log.role is DiskRole.FOLLOWING:
             self._free.set()
@@ -323,8 +323,3 @@ class DiskLogThread:
             log.warning("quorum.trouble", code=trouble.code, because=trouble.detail + remedy)
         else:
             log.info("quorum.well")
-
-
-def _now_ms() -> int:
-    """Return milliseconds since boot, including suspend, so that a disk lease also expires while the machine sleeps."""
-    return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000

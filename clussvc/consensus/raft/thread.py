@@ -27,6 +27,7 @@ from clussvc.consensus.raft.values import (
     StateMachine,
 )
 from clussvc.consensus.raft.wire import is_reply
+from clussvc.linux.syscalls import boottime_s
 from clussvc.quorum.virtual_voter import WitnessDecision
 
 CALLS_MAX = 16_384
@@ -71,7 +72,7 @@ class RaftThread:
             state_machine=state_machine,
             settings=settings,
             send=send,
-            now_s=_now_s,
+            now_s=boottime_s,
             rng=random.Random(),  # noqa: S311 (election timing and request names, no secret)
             on_fatal=on_fatal,
             joining=joining,
@@ -192,7 +193,7 @@ class RaftThread:
     @property
     def is_leader_with_lease(self) -> bool:
         """Whether this node is certainly the leader at this moment."""
-        return _now_s() < self._view.lease_until_s
+        return boottime_s() < self._view.lease_until_s
 
     @property
     def applied_index(self) -> int:
@@ -231,7 +232,7 @@ class RaftThread:
         while True:
             with self._wake:
                 if not self._stopping and not self._urgent_frames and not self._calls:
-                    self._wake.wait(max(0.0, self._next_step_s() - _now_s()))
+                    self._wake.wait(max(0.0, self._next_step_s() - boottime_s()))
                 if self._stopping:
                     return
                 self._urgent_frames = False
@@ -253,7 +254,7 @@ class RaftThread:
 
     def _next_step_s(self) -> float:
         """Return when the next step is due without a wake-up, and decide whether replies wake the thread."""
-        now_s, wake_s, replies_s = _now_s(), self._node.next_wake_s(), self._node.replies_due_s()
+        now_s, wake_s, replies_s = boottime_s(), self._node.next_wake_s(), self._node.replies_due_s()
         self._defer_replies = replies_s is not None
         if replies_s is None:
             return now_s if self._frames else wake_s
@@ -265,11 +266,6 @@ class RaftThread:
             self._reported_leader = now
             if self._on_leader_changed is not None:
                 self._on_leader_changed(*now)
-
-
-def _now_s() -> float:
-    """Return seconds since boot, including suspend, so that a lease also expires while the machine sleeps."""
-    return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
 class _View:

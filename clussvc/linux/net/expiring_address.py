@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import threading
-import time
 from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from typing import Final
@@ -16,6 +15,7 @@ from typing import Final
 from clussvc.linux.net import rtnetlink
 from clussvc.linux.net.interface_choice import InterfaceChoice, choose_interface
 from clussvc.linux.net.rtnetlink import Address
+from clussvc.linux.syscalls import boottime_s
 from clussvc.model.errors import ClusterError
 
 LIFETIME_S: Final = 3
@@ -38,7 +38,7 @@ class ExpiringAddress:
     def add(self) -> None:
         """Add the address and keep extending its lifetime. Raises OSError."""
         rtnetlink.add_address(self.address, lifetime_s=LIFETIME_S, how=self._how)
-        self._extended_s = time.clock_gettime(time.CLOCK_BOOTTIME)
+        self._extended_s = boottime_s()
         threading.Thread(target=self._extend, name="extender", daemon=True).start()
 
     def restore(self) -> bool:
@@ -48,7 +48,7 @@ class ExpiringAddress:
         expired.
         """
         with self._lock:
-            if self._removed.is_set() or time.clock_gettime(time.CLOCK_BOOTTIME) - self._extended_s >= LIFETIME_S:
+            if self._removed.is_set() or boottime_s() - self._extended_s >= LIFETIME_S:
                 return False
             how = self._how
             if self.address.address.version == 6:
@@ -76,7 +76,7 @@ class ExpiringAddress:
         """
         while not self._removed.wait(EXTENSION_INTERVAL_S):
             with self._lock:
-                now_s = time.clock_gettime(time.CLOCK_BOOTTIME)
+                now_s = boottime_s()
                 if self._removed.is_set() or now_s - self._extended_s >= LIFETIME_S:
                     return
                 # A removed address is left to ``restore``.

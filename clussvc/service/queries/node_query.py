@@ -47,6 +47,7 @@ from clussvc.groups.networks import properties_on_node
 from clussvc.insight.network_paths import paths_from
 from clussvc.linux import archives
 from clussvc.linux.storage.reserved_disks import reports_reservations
+from clussvc.linux.syscalls import boottime_s
 from clussvc.membership.connectivity import reported_interface
 from clussvc.model.config import Node
 from clussvc.model.errors import ClusterError
@@ -261,7 +262,7 @@ def machine_up_ms() -> int:
         ticks = int(Path("/proc/1/stat").read_text().rpartition(")")[2].split()[19])
     except OSError:
         ticks = 0
-    return round(1000 * (time.clock_gettime(time.CLOCK_BOOTTIME) - ticks / os.sysconf("SC_CLK_TCK")))
+    return round(1000 * (boottime_s() - ticks / os.sysconf("SC_CLK_TCK")))
 
 
 def _wall_ms() -> int:
