@@ -34,8 +34,7 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.levels import FORMAT_OF_LEVEL
-from clussvc.model.records import NOBODY, Author, HistoryEntry
-from clussvc.model.reports import Report
+from clussvc.model.records import NOBODY, Author
 from clussvc.model.tags import find_tag, tag_of
 
 FORMAT_VERSION: Final = 1
@@ -266,30 +265,6 @@ def from_plain(cls: type[T], plain: object) -> T:
     """
     with _DecodeGuard("value"):
         return msgspec.convert(plain, cls, strict=True, str_keys=True)
-
-
-def encode_report(report: Report | None) -> bytes:
-    """Encode the outcome of a proposal. None means that it was applied."""
-    return _encode(report, "a report", VALUE_BYTES_MAX)
-
-
-def decode_report(data: bytes) -> Report | None:
-    """The inverse of encode_report. Raises ClusterError(``malformed-report``, ``unknown-form``; remote)."""
-    with _DecodeGuard("report") as guard:
-        return _OUTCOME.decode(guard.payload(data, VALUE_BYTES_MAX))
-
-
-_OUTCOME: Final[msgspec.msgpack.Decoder[Report | None]] = msgspec.msgpack.Decoder(Report | None)
-
-
-def encode_history_entry(entry: HistoryEntry) -> bytes:
-    """Encode one entry of the event history."""
-    return encode_value(entry)
-
-
-def decode_history_entry(data: bytes) -> HistoryEntry:
-    """The inverse of encode_history_entry; errors as of decode_value."""
-    return decode_value(HistoryEntry, data)
 
 
 def _tuples_to_lists(plain: Any) -> Any:

@@ -15,7 +15,6 @@ import datetime
 import hashlib
 import ipaddress
 import re
-import ssl
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
@@ -27,7 +26,6 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from clussvc import tls
 from clussvc.model.errors import ClusterError
 
 VALID_DAYS: Final = 3_652
@@ -297,22 +295,6 @@ def signed_by(certificate: bytes, authority: bytes) -> bool:
     except (ValueError, TypeError, InvalidSignature):
         return False
     return True
-
-
-def server_context(*, certificate: str, key: str, authority: str, require_client: bool) -> ssl.SSLContext:
-    """Return a TLS server context from PEM files. Unless ``require_client`` is set, clients may be anonymous."""
-    context = tls.server_context(require_client=require_client)
-    context.load_cert_chain(certificate, key)
-    context.load_verify_locations(cafile=authority)
-    return context
-
-
-def client_context(*, certificate: str, key: str, authority: str) -> ssl.SSLContext:
-    """Return a TLS client context from PEM files. The caller must check the peer with :func:`identity_of`."""
-    context = tls.client_context()
-    context.load_cert_chain(certificate, key)
-    context.load_verify_locations(cafile=authority)
-    return context
 
 
 def _authority_certificate(

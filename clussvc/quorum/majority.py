@@ -15,8 +15,3 @@ def votes_needed(voters: int) -> int:
 def is_majority(present: Collection[NodeId], voters: Collection[NodeId]) -> bool:
     """Return whether ``present`` includes a majority of the voters. Non-voters do not count."""
     return len(set(present) & set(voters)) >= votes_needed(len(voters))
-
-
-def losses_survived(voters: int) -> int:
-    """How many voters may be lost before nobody holds quorum."""
-    return voters - votes_needed(voters)

@@ -30,7 +30,6 @@ WITNESS_FROM = 100_000_000
 """A witness's virtual voter has this id plus the voters version. Real nodes have small ids."""
 DROPPED_FROM = 200_000_000
 """The virtual voter of a dropped vote has this id plus the node's id."""
-NUMBER_END = 300_000_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -9,7 +9,7 @@ import pytest
 from clussvc.global_update.updates import CreateGroup, SetClusterProperties, SetWitness
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.quorum import QuorumKind
-from clussvc.quorum.majority import losses_survived
+from clussvc.quorum.majority import votes_needed
 from tests.simulation.world import World
 
 
@@ -199,7 +199,7 @@ def test_a_majority_node_set_survives_the_loss_of_any_minority_and_no_more(nodes
         assert world.config.quorum.kind is QuorumKind.MAJORITY
         create(world, "first", on="n1")
         order = [f"n{number}" for number in range(nodes, 0, -1)]
-        spared = losses_survived(nodes)
+        spared = nodes - votes_needed(nodes)
         if spared:
             world.crash(*order[:spared])
             world.run_until(lambda: world.members() == set(order[spared:]), limit_ms=20_000)

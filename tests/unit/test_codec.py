@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import tracemalloc
 from dataclasses import dataclass, fields
+from functools import partial
 from types import ModuleType
 from typing import Any, get_args
 
@@ -27,7 +28,6 @@ from clussvc.model.monitor_messages import (
     TerminateEverything,
 )
 from clussvc.model.records import Author, HistoryEntry, Record
-from clussvc.model.reports import Report, no_quorum
 from clussvc.model.tags import tagged
 from tests.adapters.configdb.values import configs
 
@@ -153,15 +153,10 @@ def test_a_class_is_encoded_by_its_tag_and_not_by_its_name() -> None:
     assert codec.decode_value(Renamed, codec.encode_value(Before("hello"))) == Renamed("hello")
 
 
-@pytest.mark.parametrize("outcome", [None, no_quorum("n1", "1 of 3 votes")])
-def test_proposal_outcome_round_trip(outcome: Report | None) -> None:
-    assert codec.decode_report(codec.encode_report(outcome)) == outcome
-
-
 def test_history_entry_round_trip() -> None:
     record = Record(name="group.moved", message="Group g moved.", kind="group", object="g", because="ordered")
     entry = HistoryEntry(cursor=12_001, at_ms=1, record=record)
-    assert codec.decode_history_entry(codec.encode_history_entry(entry)) == entry
+    assert codec.decode_value(HistoryEntry, codec.encode_value(entry)) == entry
 
 
 def test_configuration_round_trips_through_json() -> None:
@@ -179,7 +174,7 @@ def test_configuration_round_trips_through_json() -> None:
 @given(st.binary(max_size=300))
 @settings(max_examples=50, deadline=None)
 def test_random_bytes_are_refused(data: bytes) -> None:
-    for decode in (codec.decode_proposal, codec.decode_config, codec.decode_report, codec.decode_history_entry):
+    for decode in (codec.decode_proposal, codec.decode_config, partial(codec.decode_value, HistoryEntry)):
         for form in (data, bytes([codec.FORMAT_VERSION]) + data):
             caught = None
             try:

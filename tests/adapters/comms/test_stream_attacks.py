@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.comms import stream_tcp
-from clussvc.comms.authority import Authority, client_context, fingerprint, only_certificate
+from clussvc.comms.authority import Authority, fingerprint, only_certificate
 from clussvc.comms.request import request_join
 from clussvc.comms.stream_tcp import UNAUTHENTICATED_MAX
 from clussvc.comms.wire import FrameDecoder, FrameKind, encode_frame
@@ -25,6 +25,7 @@ from tests.adapters.comms.test_stream_tcp import (
     raw_client,
     stranger_context,
 )
+from tests.adapters.comms.tls_contexts import client_context
 from tests.waiting import wait_until
 
 

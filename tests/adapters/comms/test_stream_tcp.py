@@ -18,17 +18,16 @@ from clussvc.comms.authority import (
     AdminIdentity,
     Authority,
     NodeIdentity,
-    client_context,
     fingerprint,
     identity_of,
     new_signing_request,
-    server_context,
     signed_by,
 )
 from clussvc.comms.request import fetch_authorities, request_join
 from clussvc.comms.stream_tcp import StreamCallbacks, StreamTransport
 from clussvc.comms.wire import ANONYMOUS_FRAME_BYTES_MAX, FrameKind, encode_frame
 from clussvc.model.errors import ClusterError
+from tests.adapters.comms.tls_contexts import client_context, server_context
 from tests.waiting import wait_until
 
 TIMEOUT_S = 15.0

@@ -248,4 +248,4 @@ def test_the_level_rises_only_when_every_node_supports_it(hearing: RegroupHarnes
     hearing.receive(newer, NodePhase.MEMBER, for_ms=200)
     assert why() == ""
     hearing.config = replace(hearing.config, level=1)
-    assert why() == "it is 1 already"
+    assert why() == "it is already 1"

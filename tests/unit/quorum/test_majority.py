@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from clussvc.model.ids import NodeId
-from clussvc.quorum.majority import is_majority, losses_survived, votes_needed
+from clussvc.quorum.majority import is_majority, votes_needed
 
 
 @pytest.mark.parametrize(
@@ -15,7 +15,7 @@ from clussvc.quorum.majority import is_majority, losses_survived, votes_needed
 def test_votes_needed_and_losses_tolerated(voters: int, majority: int, losses: int) -> None:
     """An even number of voters tolerates no more losses than the odd number below it."""
     assert votes_needed(voters) == majority
-    assert losses_survived(voters) == losses
+    assert voters - votes_needed(voters) == losses
 
 
 def test_only_voters_count() -> None:

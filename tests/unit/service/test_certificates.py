@@ -12,15 +12,14 @@ from clussvc.comms import authority as authority_module
 from clussvc.comms.authority import (
     Authority,
     NodeIdentity,
-    client_context,
     expiry_of,
     identity_of,
     new_signing_request,
-    server_context,
 )
 from clussvc.service.pki import certificates
 from clussvc.service.pki.certificates import CertificateManager
 from clussvc.tls import NO_CHECK_TIME
+from tests.adapters.comms.tls_contexts import client_context, server_context
 
 FOUNDED = authority_module.today()
 YEAR = timedelta(days=365)
