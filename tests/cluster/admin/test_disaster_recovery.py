@@ -75,7 +75,7 @@ def test_from_the_plan_to_the_recovery(folder):
         one.crash()
         one.boot()
         sh("mount -t tmpfs none /etc; mount -t tmpfs none /var/lib", one)
-        assert "NODE2 runs" in sh(f"cluster /recover:{folder}/old.zip", one, code=1)
+        assert "NODE2 is running" in sh(f"cluster /recover:{folder}/old.zip", one, code=1)
         two.crash()
         two.boot()
         install(lab)

@@ -45,7 +45,7 @@ def test_ten_drains_leave_everything_where_it_was(cluster):
 
 
 def test_all_ways_are_measured(cluster):
-    assert "MTU 1500, multicast on 6 of 6 ways" in cluster.command("validate")
+    assert "MTU 1500, multicast on 6 of 6 paths" in cluster.command("validate")
     assert "All nodes run the newest" in cluster.command("/update")
 
 
