@@ -7,16 +7,13 @@ import os
 import signal
 import sys
 import time
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import Any
 
 import structlog
 
 from clussvc import codec
-from clussvc.admin.console_sessions import ConsoleSessions
 from clussvc.admin.server import AdminServer, TlsSettings
-from clussvc.comms.authority import expiry_of
 from clussvc.comms.heartbeats import PHASES, HeartbeatNetwork, health_bits
 from clussvc.comms.interfaces import InterfaceWatcher
 from clussvc.comms.key_ring import KeyRing
@@ -62,25 +59,20 @@ from clussvc.core.events import (
 )
 from clussvc.core.node import NodeCore
 from clussvc.eventlog.log import record_to_log, redact_with
-from clussvc.fencing.agents import AgentMetadata, read_metadata
 from clussvc.global_update.updates import AddJoinToken, ReportNodeFault
 from clussvc.membership.heartbeat import ReceivedHeartbeat, remembered_later_boot
 from clussvc.membership.heartbeat_sender import SendHeartbeats
 from clussvc.membership.peer_addresses import Endpoint
 from clussvc.membership.peer_progress import PeerProgress, was_reverted_to_single_node
 from clussvc.membership.round_trips import RoundTrips
-from clussvc.membership.timing_advice import TimingMeasured
 from clussvc.metrics.switch import MetricsSwitch
-from clussvc.model.config import Config, FenceDevice
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
-from clussvc.model.ids import NodeId, RequestId, ResourceId
+from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.monitor_messages import MonitorDied, MonitorReport, PropertyValue
+from clussvc.model.monitor_messages import MonitorDied, MonitorReport
 from clussvc.model.quorum import Quorum
-from clussvc.model.records import Author, HistoryEntry
-from clussvc.model.reports import Report
-from clussvc.model.resources.config_check import ConfigCheck
-from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.records import HistoryEntry
 from clussvc.model.settings import Timing
 from clussvc.model.states import NodePhase
 from clussvc.native import Heartbeats
@@ -92,7 +84,7 @@ from clussvc.quorum.witness import QueryWitness
 from clussvc.resources.monitor.client.connection import MonitorClient
 from clussvc.resources.monitor.client.supervisor import MonitorSupervisor
 from clussvc.resources.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, mark_dirty, monitor_directory
-from clussvc.resources.monitor_pool import DEFAULT_MONITOR
+from clussvc.service.admin_backend import AdminBackend, Components
 from clussvc.service.hot_restart import Handover, HotRestart, hand_over
 from clussvc.service.log_storage import LogContext, LogStorage
 from clussvc.service.pki.certificates import CertificateManager
@@ -100,7 +92,6 @@ from clussvc.service.pki.issuer import Issuer
 from clussvc.service.pki.key_files import load_tls_contexts, read_authority, read_key
 from clussvc.service.pki.key_rotation import KeyManager
 from clussvc.service.priority import REALTIME_BELOW_MS, change_priority, raise_priority
-from clussvc.service.queries import config_checks
 from clussvc.service.queries.clocks import NodeClocks
 from clussvc.service.queries.node_query import NodeQueries, machine_up_ms
 from clussvc.service.queries.quorum import QuorumQueries
@@ -118,11 +109,10 @@ from clussvc.service.workers.fence_recorder import FenceRecorder
 from clussvc.service.workers.fencing import FencingManager, with_suspects
 from clussvc.service.workers.health_probe import HealthProber
 from clussvc.service.workers.notifications import Notifier
-from clussvc.service.workers.witness import WitnessManager, prepare_with_timeout
+from clussvc.service.workers.witness import WitnessManager
 from clussvc.setup.bootstrap import Bootstrap, next_boot, raise_boot, read_initial_snapshot
 from clussvc.setup.join_handler import JoinHandler
 from clussvc.setup.node_config import NodeConfig, read_node_config
-from clussvc.setup.quorum_choice import QuorumRequest, choose_on_running
 from clussvc.setup.rollback_detection import RollbackDetector
 
 MONITOR_STOP_MS = 5_000
@@ -133,7 +123,7 @@ log = structlog.get_logger()
 
 
 class ClusterService(Runtime):
-    """One complete node: the runtime with all its adapters."""
+    """One complete node: the runtime with all its adapters. :class:`AdminBackend` serves the admin API."""
 
     def __init__(
         self,
@@ -149,8 +139,8 @@ class ClusterService(Runtime):
         """
         self._node_config, self._lost_log = file, lost_log
         self._flags = flags or StartFlags()
-        self._clock_ = SystemClock()
-        self._started_ms = self._clock_.now_ms()
+        self._clock = SystemClock()
+        self._started_ms = self._clock.now_ms()
         inbox = Inbox()
         store = SqliteConfigStore(file.database)
         stored = store.load()
@@ -170,13 +160,14 @@ class ClusterService(Runtime):
         super().__init__(
             core=self._make_core(bootstrap, stored, quorum, timing),
             inbox=inbox,
-            clock=self._clock_,
+            clock=self._clock,
             store=store,
             log_record=self._log_entry,
             take_heartbeats=self._receive_heartbeats,
         )
+        self._backend = AdminBackend(self, file, self._clock)
         self._keys = KeyManager(file, self._use_keys)
-        self._issuer = Issuer(self, read_authority(file.keys, file.cluster_id), self._clock_)
+        self._issuer = Issuer(self._backend, read_authority(file.keys, file.cluster_id), self._clock)
         self._monitors = MonitorSupervisor(self._make_monitor, self._handle_monitor_report, stop_ms=MONITOR_STOP_MS)
         self._watched: tuple[object, ...] = ()
         self._member_changes: dict[NodeId, tuple[str, Outcome]] = {}
@@ -196,6 +187,7 @@ class ClusterService(Runtime):
         self._open_logs(bootstrap, stored, quorum)
         self._open_hot_restart(handover)
         self._open_administration()
+        self._attach_backend()
         self._register_actions()
 
     # --- Construction -------------------------------------------------------------------------------------------------
@@ -219,7 +211,7 @@ class ClusterService(Runtime):
         self._types = TypeRegistrar(node, installed=self._inspector.installed, config=self.config, execute=self.execute)
         self._readiness = ReadinessChecker(
             node,
-            ready=lambda asked: self._secrets.redactor.redact_nested(self._background_inspector.ready(asked)),
+            ready=lambda asked: self.secrets.redactor.redact_nested(self._background_inspector.ready(asked)),
             config=self.config,
             execute=self.execute,
         )
@@ -232,7 +224,7 @@ class ClusterService(Runtime):
         )
         self._fencing = FencingManager(
             file.self_fence,
-            self._clock_,
+            self._clock,
             self._inbox.put,
             self._silence_of,
             holds_quorum=self.holds_quorum,
@@ -244,9 +236,9 @@ class ClusterService(Runtime):
 
     def _open_hot_restart(self, handover: Handover | None) -> None:
         self._hot_restart = HotRestart(
-            self,
+            self._backend,
             self._node_config,
-            self._clock_,
+            self._clock,
             handover,
             lambda: self._file_changed or self._rollback.reverted_reason,
         )
@@ -274,7 +266,7 @@ class ClusterService(Runtime):
             peers=_first_peers(bootstrap, config, file.node_id),
             index=stored[0] if stored else 0,
             config=config,
-            now_ms=self._clock_.now_ms(),
+            now_ms=self._clock.now_ms(),
             quorum=quorum,
             found=(RequestId(file.cluster_id), bootstrap.found) if bootstrap.found else None,
             leftovers=dirty_monitors(file.run),
@@ -327,7 +319,7 @@ class ClusterService(Runtime):
             lock=self._keys.lock,
             warn=self._warn_of_certificate,
         )
-        self._join_handler = JoinHandler(access=self, keys=self._keys.locked, clock=self._clock_)
+        self._join_handler = JoinHandler(access=self._backend, keys=self._keys.locked, clock=self._clock)
 
         async def on_join(request: bytes) -> bytes:
             return await asyncio.to_thread(self._join_handler.answer, request)
@@ -338,7 +330,7 @@ class ClusterService(Runtime):
         )
         self._interfaces = InterfaceWatcher(
             addresses=file.addresses,
-            ages=lambda: self._heartbeats.ages(self._clock_.now_ms()),
+            ages=lambda: self._heartbeats.ages(self._clock.now_ms()),
             notify=self._handle_interfaces,
             lost_ms=self._timing.lease_ms,
             on_added=self._heartbeats.address_added,
@@ -375,7 +367,7 @@ class ClusterService(Runtime):
 
     def _open_keys(self) -> None:
         ring = self._keys.read()
-        self._balancers = NlbHostManager(self, self._node_config.run, ring.first_secret)
+        self._balancers = NlbHostManager(self._backend, self._node_config.run, ring.first_secret)
         self._keys_in_use: KeyRing | None = None
         self._use_keys(ring)
 
@@ -441,14 +433,14 @@ class ClusterService(Runtime):
                 load_named=lambda context, hosts: load_named_certificate(file.keys, context, hosts),
             )
         file.socket.parent.mkdir(parents=True, exist_ok=True)
-        self._admin = AdminServer(self, file.socket, tls)
-        self._metrics = MetricsSwitch(self, file.addresses[0])
+        self._admin = AdminServer(self._backend, file.socket, tls)
+        self._metrics = MetricsSwitch(self._backend, file.addresses[0])
         self._console, self._notifier = ConsoleManager(file), Notifier(self._report_problem)
         of_quorum = QuorumQueries(
-            self, file, self._witness_writer, lambda: self._round_trips.medians_ms(self._clock_.now_ms())
+            self._backend, file, self._witness_writer, lambda: self._round_trips.medians_ms(self._clock.now_ms())
         )
         self._queries = NodeQueries(
-            self,
+            self._backend,
             file,
             self._inspector,
             {
@@ -458,9 +450,31 @@ class ClusterService(Runtime):
                 "nlb": self._balancers.answer,
             },
         )
-        redact_with(lambda: self._secrets.redactor)
-        self._audit = AuditTrail(self, self._clock_, record_to_log)
-        self._clocks = NodeClocks(lambda: self.inquire({"topic": "clock"}), self._clock_)
+        redact_with(lambda: self.secrets.redactor)
+        self._audit = AuditTrail(self._backend, self._clock, record_to_log)
+
+    def _attach_backend(self) -> None:
+        self._backend.attach(
+            Components(
+                audit=self._audit,
+                balancers=self._balancers,
+                certificates=self._certificates,
+                clocks=NodeClocks(lambda: self._queries.inquire({"topic": "clock"}, ()), self._clock),
+                console=self._console,
+                fencing=self._fencing,
+                heartbeats=self._heartbeats,
+                inspector=self._inspector,
+                issuer=self._issuer,
+                keys=self._keys,
+                logs=self._logs,
+                monitors=self._monitors,
+                native=self._native,
+                queries=self._queries,
+                shortcomings=self._current_shortcomings,
+                streams=self._streams,
+                witness_writer=self._witness_writer,
+            )
+        )
 
     # --- Start-up and shutdown ----------------------------------------------------------------------------------------
 
@@ -520,7 +534,7 @@ class ClusterService(Runtime):
         if not self._hot_restart.wanted:
             return
         with self._monitors.paused() as ties:
-            estate = self._core.restart_state(self._clock_.now_ms())
+            estate = self._core.restart_state(self._clock.now_ms())
             self._hot_restart.wait_reason = estate if isinstance(estate, str) else "its resource monitors are busy"
             if isinstance(estate, str) or not self._inbox.is_empty:
                 return
@@ -622,7 +636,7 @@ class ClusterService(Runtime):
             node: tuple((address, peer.port) for address in peer.addresses) for node, peer in action.peers.items()
         }
         self._peer_addresses = addresses
-        self._heartbeats.set_peers(addresses, self._clock_.now_ms(), action.internal)
+        self._heartbeats.set_peers(addresses, self._clock.now_ms(), action.internal)
         self._streams.set_peers({int(node): _in_use(where, action.internal) for node, where in addresses.items()})
         self._will.set_targets(tuple(where for each in addresses.values() for where in each))
 
@@ -706,7 +720,7 @@ class ClusterService(Runtime):
         )
 
     def _handle_monitor_report(self, name: str, report: MonitorReport) -> None:
-        self._inbox.put(MonitorReported(monitor=name, report=self._secrets.report(report)))
+        self._inbox.put(MonitorReported(monitor=name, report=self.secrets.report(report)))
 
     def _start_monitor(self, action: StartMonitor) -> None:
         try:
@@ -781,43 +795,11 @@ class ClusterService(Runtime):
                 self._notifier.submit(self._core.config, entry, is_sender=self._view.coordinator == self._view.node)
 
     def _note(self, action: LogRecord) -> None:
-        record = self._secrets.record(action.record)
+        record = self.secrets.record(action.record)
         record_to_log(record)
         if self._core.config is not None:
-            entry = HistoryEntry(cursor=0, at_ms=self._clock_.wall_ms(), record=record)
+            entry = HistoryEntry(cursor=0, at_ms=self._clock.wall_ms(), record=record)
             self._notifier.submit(self._core.config, entry, is_sender=True)
-
-    def inquire(self, question: Mapping[str, Any], nodes: Collection[str] = ()) -> Mapping[str, Mapping[str, Any]]:
-        """See ports.ClusterAccess."""
-        return self._queries.inquire(question, nodes)
-
-    def backup(self) -> bytes:
-        """See ports.ClusterAccess."""
-        from clussvc.setup.backup import KEYS, Backup, pack_backup
-
-        with self._keys.locked() as ring:
-            keys = {name: ring.files[name] for name in KEYS}
-        return pack_backup(
-            Backup(config=self.config(), index=self.view().index, at_ms=self._clock_.wall_ms(), keys=keys)
-        )
-
-    def console_link(self, link_id: str, who: str) -> Mapping[str, str]:
-        """See ports.ClusterAccess."""
-        return self._console.link(link_id, who)
-
-    def console_sessions(self) -> ConsoleSessions:
-        """See ports.ClusterAccess."""
-        return self._console.sessions
-
-    def audit(self, action: str, message: str, author: Author, *, warning: bool = False) -> None:
-        """See ports.ClusterAccess."""
-        self._audit.record(action, message, author, warning=warning)
-
-    def clocks_ms(self, max_age_ms: int) -> Sequence[int]:
-        """See ports.ClusterAccess."""
-        config = self.config()
-        names = [node.name for node in config.nodes.values()]
-        return self._clocks.read(config.node_name(self.node_id()), names, max_age_ms)
 
     def _fence_self(self, action: FenceSelf) -> None:
         config = self._core.config
@@ -826,38 +808,9 @@ class ClusterService(Runtime):
     def _fence_node(self, action: FenceNode) -> None:
         self._fencing.fence_node(action.order, self.config().node_name(action.order.devices[0].node))
 
-    def installed_types(self) -> Sequence[TypeDeclaration]:
-        """See ports.ClusterAccess."""
-        return self._inspector.installed()[0]
-
-    def value_problems(self, type_name: str, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """See ports.ClusterAccess."""
-        return self._inspector.problems(type_name, values)
-
-    def check_config(self, check: ConfigCheck, node: str) -> Sequence[str]:
-        """See ports.ClusterAccess."""
-        return config_checks.check_on_node(self, self._inspector, check, node)
-
-    def fence_agent(self, agent: str) -> AgentMetadata:
-        """See ports.ClusterAccess."""
-        return read_metadata(agent)
-
-    def use_fence_device(self, device: FenceDevice, action: str, timeout_ms: int) -> None:
-        """See ports.ClusterAccess."""
-        with self._secrets.hidden_from_errors():
-            self._fencing.use(device, action, self.config().node_name(device.node), timeout_ms=timeout_ms)
-
-    def fence_level(self, devices: Sequence[FenceDevice], why: str) -> None:
-        """See ports.ClusterAccess."""
-        self._fencing.switch_level_off(devices, self.config().node_name(devices[0].node), why)
-
     def _silence_of(self, node: NodeId) -> tuple[int | None, int]:
         peer = self.view().peers.get(node)
         return peer.silent_ms if peer is not None else None, self._timing.down_after_ms()
-
-    def make_join_token(self, *, node_name: str, valid_s: int) -> str | Report:
-        """See ports.ClusterAccess."""
-        return self._issuer.join_token(node_name=node_name, valid_s=valid_s)
 
     # --- Certificates and keys ----------------------------------------------------------------------------------------
 
@@ -897,38 +850,7 @@ class ClusterService(Runtime):
         node = self.node_id()
         self.execute(ReportNodeFault(node=node, because=f"On {self.config().node_name(node)} {trouble}"))
 
-    def certificate_ends(self) -> Mapping[str, str]:
-        """See ports.ClusterAccess."""
-        config, own = self.config(), self._certificates.expiry_dates()
-        shown = {"authority": own["authority"], config.node_name(self._view.node): own["node"]}
-        for node, certificate in sorted(self._streams.certificates().items()):
-            shown[config.node_name(NodeId(node))] = expiry_of(certificate)
-        return {whose: f"{end:%Y-%m-%d}" for whose, end in shown.items()}
-
-    def renew_admin_certificate(self, certificate: str) -> Mapping[str, str]:
-        """See ports.ClusterAccess."""
-        with self._keys.locked() as ring:
-            return self._issuer.renew(certificate, ring)
-
-    def make_admin_certificate(self, *, name: str, role: str) -> Mapping[str, str]:
-        """See ports.ClusterAccess."""
-        with self._keys.lock:
-            made = self._issuer.administrator(name=name, role=role)
-            return {**made, "ca": made["ca"] + self._keys.read().files["other.pem"].decode()}
-
-    def ask_balancer(self, resource: ResourceId, question: Mapping[str, object]) -> Mapping[str, Any]:
-        """See ports.ClusterAccess."""
-        return self._balancers.ask(resource, question)
-
-    def choose_quorum(self, *, place: str, max_log_kb: int, hold_ms: int, force: bool) -> Quorum:
-        """See ports.ClusterAccess."""
-        config, index = self.config(), self._core.index
-        return choose_on_running(
-            QuorumRequest(place=place, max_log_kb=max_log_kb, hold_ms=max(0, hold_ms), force=force),
-            self._node_config,
-            config,
-            base_index=index,
-        )
+    # --- Warnings -----------------------------------------------------------------------------------------------------
 
     @property
     def _file_changed(self) -> str:
@@ -945,8 +867,8 @@ class ClusterService(Runtime):
             else ""
         )
 
-    def shortcomings(self) -> tuple[str, ...]:
-        """See ports.ClusterAccess."""
+    def _current_shortcomings(self) -> tuple[str, ...]:
+        """Return the warnings from start-up, followed by the current problems of the components."""
         missing = [
             f"the machine does not have the address {address} from its configuration file; it is used as soon as it "
             "is assigned"
@@ -960,53 +882,6 @@ class ClusterService(Runtime):
         missing += self._notifier.problems(self._core.config) if self._core.config is not None else ()
         now = (*troubles, self._keys.problem, self._hot_restart.problem, self._file_changed, *missing)
         return (*self._shortcomings, *(each for each in now if each and each not in self._shortcomings))
-
-    def prepare_witness(self, path: str, token: str, *, force: bool) -> None:
-        """See ports.ClusterAccess."""
-        nodes = [each for node in self.config().nodes.values() for each in (node.name, *node.addresses)]
-        file, writer = self._node_config, self._witness_writer
-        try:
-            prepare_with_timeout(
-                path, token, cluster=file.cluster_id, name=file.cluster, nodes=nodes, writer=writer, force=force
-            )
-        except ClusterError as error:
-            log.warning("witness.refused", path=path, because=error.message, event_id=1559)
-            raise
-
-    def measure_timing(self) -> TimingMeasured:
-        """See ports.ClusterAccess."""
-        late_ms, gaps = self._native.measure()
-        core_late_ms, self._late_max_ms = self._late_max_ms, 0
-        config = self.config()
-        return TimingMeasured(
-            interval_ms=config.timing.heartbeat_interval_ms,
-            sender_late_ms=late_ms,
-            core_late_ms=core_late_ms,
-            gaps_ms={config.node_name(NodeId(node)): gap_ms for node, gap_ms in sorted(gaps.items())},
-            round_trips_ms=self.round_trips_ms(),
-        )
-
-    def round_trips_ms(self) -> Mapping[str, int]:
-        """See ports.ClusterAccess."""
-        found: dict[str, int] = {}
-        for node, said in self.inquire({"topic": "round-trips"}).items():
-            for other, round_trip_ms in said.get("round_trips_ms", {}).items():
-                pair = " and ".join(sorted((node, other)))
-                found[pair] = max(round_trip_ms, found.get(pair, 0))
-        return found
-
-    def statistics(self) -> Mapping[str, int | str]:
-        """See ports.ClusterAccess."""
-        streams = self._streams.statistics()
-        return {
-            **{f"heartbeats_{name}": count for name, count in self._heartbeats.statistics().items()},
-            **{f"streams_{name}": count for name, count in streams.counts.items()},
-            "streams_connected_to": ",".join(map(str, streams.connected)),
-            **{f"streams_trouble_node_{node}": why for node, why in streams.troubles.items()},
-            "log_applied_index": self._logs.applied_index,
-            "quorum_trouble": self._secrets.redactor.redact(self._logs.trouble),
-            "default_monitor": str(self._monitors.pid(DEFAULT_MONITOR) or ""),
-        }
 
 
 def _first_peers(bootstrap: Bootstrap, config: Config | None, own: int) -> dict[NodeId, PeerAddress]:

@@ -265,7 +265,7 @@ class HistoryWriter:
 
 
 class Runtime:
-    """Owns the core and its thread, and provides the parts of ``ports.ClusterAccess`` that need no other adapter."""
+    """Owns the core and its thread, and gives other threads access to the configuration and the history."""
 
     def __init__(
         self,
@@ -282,10 +282,10 @@ class Runtime:
         self._inbox = inbox
         self._clock = clock
         self._store = store
-        self._secrets = KnownSecrets(lambda only, limit: store.history(after=0, limit=limit, only=only))
+        self.secrets = KnownSecrets(lambda only, limit: store.history(after=0, limit=limit, only=only))
         if core.config is not None:
-            self._secrets.update_config(core.config)
-        self._writer = HistoryWriter(store, self.die, self._secrets.entry)
+            self.secrets.update_config(core.config)
+        self._writer = HistoryWriter(store, self.die, self.secrets.entry)
         self._log_record = log_record
         self._unlogged: deque[HistoryEntry] = deque(maxlen=ENTRIES_WAITING_MAX)
         self._tracing = Tracing()
@@ -298,7 +298,6 @@ class Runtime:
         self._replies_lock = threading.Lock()
         self.stopped_because = ""
         self._late_max_ms = 0
-        """The longest delay of a turn past the core's deadline since the value was last read."""
 
     def register_handlers(self, handlers: Mapping[type[Action], Callable[[Any], None]]) -> None:
         """Register the handler of each action type. Every action type must have exactly one."""
@@ -354,10 +353,10 @@ class Runtime:
 
     def _log_some(self, most: int) -> None:
         for _ in range(min(most, len(self._unlogged))):
-            self._log_record(self._secrets.entry(self._unlogged.popleft()))
+            self._log_record(self.secrets.entry(self._unlogged.popleft()))
 
     def _handle_applied(self, event: Committed | ConfigInstalled) -> None:
-        self._secrets.update_config(event.config)
+        self.secrets.update_config(event.config)
         entries: list[HistoryEntry] = []
         if isinstance(event, Committed):
             entries = [
@@ -390,7 +389,7 @@ class Runtime:
         log.critical("service.dies", because=why)
         os._exit(BROKEN_INVARIANT)
 
-    # --- Access for the admin API -------------------------------------------------------------------------------------
+    # --- Access from other threads ------------------------------------------------------------------------------------
 
     def config(self) -> Config:
         """Return the configuration at the latest index applied on this node."""
@@ -405,7 +404,17 @@ class Runtime:
     def view(self) -> LiveView:
         """Return this node's live state. Its note is redacted, since it may quote the quorum path."""
         view = self._view
-        return replace(view, note=self._secrets.redactor.redact(view.note)) if view.note else view
+        return replace(view, note=self.secrets.redactor.redact(view.note)) if view.note else view
+
+    @property
+    def applied_index(self) -> int:
+        """The index of the latest log entry that the core has applied."""
+        return self._core.index
+
+    def take_max_delay_ms(self) -> int:
+        """Return the longest delay of a turn past the core's deadline since the previous call."""
+        delay_ms, self._late_max_ms = self._late_max_ms, 0
+        return delay_ms
 
     def holds_quorum(self) -> bool:
         """Return whether the quorum lease is valid now. Unlike the view, this stays correct while the main
@@ -457,14 +466,14 @@ class Runtime:
         if not found and wait_ms > 0:
             self._writer.wait(after=after, wait_ms=wait_ms)
             found = self._store.history(after=after, limit=limit, only=only)
-        self._secrets.learn_from_history()
-        return [*map(self._secrets.entry, found)]
+        self.secrets.learn_from_history()
+        return [*map(self.secrets.entry, found)]
 
     def redactor(self) -> Redactor:
         """Return the redactor for all secrets that this node knows."""
         with contextlib.suppress(ClusterError):  # Without its history a node still knows the current secrets.
-            self._secrets.learn_from_history()
-        return self._secrets.redactor
+            self.secrets.learn_from_history()
+        return self.secrets.redactor
 
     def wait_for_index(self, index: int, timeout_ms: int) -> bool:
         """Wait until this node has applied the log up to ``index``, and return whether it has."""
