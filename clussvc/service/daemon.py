@@ -385,7 +385,7 @@ class ClusterService(Runtime):
             self._rollback,
             context,
             boot=self._boot,
-            born_ms=self._started_ms,
+            started_ms=self._started_ms,
         )
         self._logs = LogManager(
             self._log_storage.open_first(stored, quorum, self._lost_log),
@@ -533,12 +533,12 @@ class ClusterService(Runtime):
         """Restart in place, if that was requested and the node is idle."""
         if not self._hot_restart.wanted:
             return
-        with self._monitors.paused() as ties:
+        with self._monitors.paused() as monitors:
             estate = self._core.restart_state(self._clock.now_ms())
             self._hot_restart.wait_reason = estate if isinstance(estate, str) else "its resource monitors are busy"
             if isinstance(estate, str) or not self._inbox.is_empty:
                 return
-            if set(ties) != {each.name for each in estate.monitors.states}:
+            if set(monitors) != {each.name for each in estate.monitors.states}:
                 return
             log.info("service.restarts")
             self._writer.close()
@@ -546,7 +546,7 @@ class ClusterService(Runtime):
             sent, release = self._native.statistics()["composed"], self._hot_restart.monitors_release
             try:
                 hand_over(
-                    Handover(boot=self._boot, heartbeats=sent, estate=estate, ties=ties, monitors_release=release)
+                    Handover(boot=self._boot, heartbeats=sent, estate=estate, ties=monitors, monitors_release=release)
                 )
             except (OSError, ClusterError) as error:
                 self.die(f"the installed program cannot take over: {error}")

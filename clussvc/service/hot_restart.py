@@ -160,6 +160,6 @@ def take_over() -> Handover | None:
 
 
 def _set_inheritable(handover: Handover, *, may: bool) -> None:
-    for tie in handover.ties.values():
-        os.set_inheritable(tie.connection, may)
-        os.set_inheritable(tie.lease_memory, may)
+    for descriptors in handover.ties.values():
+        os.set_inheritable(descriptors.connection, may)
+        os.set_inheritable(descriptors.lease_memory, may)

@@ -65,9 +65,9 @@ class LogStorage:
         context: LogContext,
         *,
         boot: int,
-        born_ms: int,
+        started_ms: int,
     ) -> None:
-        """``born_ms`` is the node's start time on its own clock."""
+        """``started_ms`` is the node's start time on its own clock."""
         self._node_config = file
         self._bootstrap = bootstrap
         self._bootstrap_lock = threading.Lock()
@@ -75,7 +75,7 @@ class LogStorage:
         self._rollback = rollback
         self._context = context
         self._boot = boot
-        self._started_ms = born_ms
+        self._started_ms = started_ms
 
     # --- birth.json -------------------------------------------------------------------------------------------------
 

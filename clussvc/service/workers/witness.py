@@ -71,7 +71,7 @@ class WitnessManager:
             self._wake.notify()
 
     def submit(self, question: QueryWitness) -> None:
-        """Queue a request, replacing any that is still waiting; see ``AskWitness``."""
+        """Queue a request, replacing any that is still waiting; see ``QueryWitness``."""
         with self._wake:
             self._request = question
             self._wake.notify()

@@ -27,10 +27,10 @@ def short_timeout_ms(slot: ResourceSlot) -> int:
 class CallTracker:
     """The calls in progress and their deadlines. Used only by the main loop."""
 
-    def __init__(self, pool: CallPool, overrun: Callable[[ResourceSlot, Call], None]) -> None:
-        """``overrun(slot, call)`` is called once for each call that times out."""
+    def __init__(self, pool: CallPool, on_timeout: Callable[[ResourceSlot, Call], None]) -> None:
+        """``on_timeout(slot, call)`` is called once for each call that times out."""
         self._pool = pool
-        self._on_timeout = overrun
+        self._on_timeout = on_timeout
         self._busy: dict[int, tuple[ResourceSlot, Call]] = {}
         """Calls whose outcome is not in the state table yet, including those queued in the throttle."""
         self._checked_ms = 0

@@ -100,8 +100,8 @@ class MonitorClient:
         current = self._current
         return current.process.pid if current is not None else None
 
-    def start(self, tie: MonitorDescriptors | None = None) -> None:
-        """Start a monitor process, which then reports MonitorStarted, or adopt the running one described by ``tie``.
+    def start(self, descriptors: MonitorDescriptors | None = None) -> None:
+        """Start a monitor process, which then reports MonitorStarted, or adopt the running one described by ``descriptors``.
 
         Raises ClusterError: ``monitor-runs`` if there already is one, ``monitor-start-failed`` if the system refuses.
         """
@@ -109,7 +109,7 @@ class MonitorClient:
             if self._current is not None:
                 raise ClusterError("monitor-runs", f"the resource monitor of {self._run_dir} is already running")
             self._current = _MonitorProcess(
-                self._command, self._run_dir, self._hang_ms, self._on_report, self._ended, tie
+                self._command, self._run_dir, self._hang_ms, self._on_report, self._ended, descriptors
             )
         self._current.thread.start()
 
@@ -161,7 +161,7 @@ class _MonitorProcess:
         hang_ms: int,
         on_report: Callable[[MonitorReport], None],
         ended: Callable[[_MonitorProcess], None],
-        tie: MonitorDescriptors | None,
+        descriptors: MonitorDescriptors | None,
     ) -> None:
         self.io_lock = threading.Lock()
         self._run_dir = run_dir
@@ -187,11 +187,14 @@ class _MonitorProcess:
         self._gone = threading.Event()
         self._exited = False
         self.process: subprocess.Popen[bytes] | _InheritedChild
-        if tie is None:
+        if descriptors is None:
             self._launch(command)
         else:
-            self._connection, self._lease_memory = socket.socket(fileno=tie.connection), tie.lease_memory
-            self.process = _InheritedChild(tie.pid)
+            self._connection, self._lease_memory = (
+                socket.socket(fileno=descriptors.connection),
+                descriptors.lease_memory,
+            )
+            self.process = _InheritedChild(descriptors.pid)
         self._shared_lease = SharedLease(self._lease_memory)
         self._gaps, self._lease_until_ms = self._shared_lease.read()
         self._selector = selectors.DefaultSelector()

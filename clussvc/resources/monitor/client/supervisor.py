@@ -29,7 +29,7 @@ class SupervisedMonitor(Protocol):
     @property
     def pid(self) -> int | None: ...
 
-    def start(self, tie: MonitorDescriptors | None = None) -> None: ...
+    def start(self, descriptors: MonitorDescriptors | None = None) -> None: ...
 
     def paused(self) -> AbstractContextManager[MonitorDescriptors | None]: ...
 
@@ -89,14 +89,14 @@ class MonitorSupervisor:
     def paused(self) -> Iterator[Mapping[str, MonitorDescriptors]]:
         """Suspend the monitors' I/O, and yield those that can be handed over in an in-place restart."""
         with ExitStack() as stack:
-            ties = {name: stack.enter_context(client.paused()) for name, client in self._clients.items()}
-            yield {name: tie for name, tie in ties.items() if tie and not self._stopping}
+            monitors = {name: stack.enter_context(client.paused()) for name, client in self._clients.items()}
+            yield {name: descriptors for name, descriptors in monitors.items() if descriptors and not self._stopping}
 
-    def resume(self, ties: Mapping[str, MonitorDescriptors]) -> None:
+    def resume(self, monitors: Mapping[str, MonitorDescriptors]) -> None:
         """Adopt the monitors handed over by the previous service process."""
-        for name, tie in ties.items():
+        for name, descriptors in monitors.items():
             self._clients[name] = self._make(name)
-            self._clients[name].start(tie)
+            self._clients[name].start(descriptors)
 
     def send(self, name: str, command: MonitorCommand) -> None:
         """Send a command to a monitor, if it exists."""

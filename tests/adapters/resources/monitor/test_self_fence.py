@@ -79,7 +79,7 @@ from tests.adapters.resources.conftest import Driver, spec
 from tests.adapters.resources.monitor.test_self_fence import fenced_by
 driver = Driver(Path({str(run)!r}), command=fenced_by(Path({str(mark)!r}), 200)).start()
 driver.online(spec("slow", "Generic Script", ScriptFilepath={script(tmp_path, 8)!r}))
-driver._feeding.clear()
+driver._renewing.clear()
 driver.send(LeaseExtended(until_ms=boottime_ms() + 3_000))
 driver.send(TakeOffline(resource=ResourceId("nobody"), epoch=1))
 driver.wait(CommandRefused)

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from clussvc.model.monitor_messages import CloseResource, OpenResource
-from clussvc.resources.monitor.calls import timeouts as calls_under_way
+from clussvc.resources.monitor.calls import timeouts
 from clussvc.resources.monitor.runner import ResourceMonitor
 from clussvc.resources.types.catalogue import TypeCatalogue
 from tests.adapters.resources.conftest import spec, wait_until
@@ -52,7 +52,7 @@ def test_a_close_that_takes_too_long_is_not_repeated(
     monitor: ResourceMonitor, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The call is reported as timed out, and the resource is dropped when it returns."""
-    monkeypatch.setattr(calls_under_way, "POLL_TIMEOUT_MS_MAX", 20)
+    monkeypatch.setattr(timeouts, "POLL_TIMEOUT_MS_MAX", 20)
     calls = tmp_path / "calls.txt"
     script = tmp_path / "slow.py"
     script.write_text(f"""

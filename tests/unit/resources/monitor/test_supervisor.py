@@ -11,7 +11,7 @@ from structlog.testing import capture_logs
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import LeaseExtended, MonitorCommand, MonitorDied
-from clussvc.resources.monitor.client import supervisor as host_module
+from clussvc.resources.monitor.client import supervisor as supervisor_module
 from clussvc.resources.monitor.client.supervisor import MonitorSupervisor
 
 WAIT_S = 20.0
@@ -129,7 +129,7 @@ def test_missing_cgroups_are_logged_once(
     def refuse() -> None:
         raise ClusterError("no-cgroups", "control groups cannot be used: it is mounted read-only")
 
-    monkeypatch.setattr(host_module, "own_group", refuse)
+    monkeypatch.setattr(supervisor_module, "own_group", refuse)
     host.may_end.set()
     with capture_logs() as lines:
         hosts.start("")
