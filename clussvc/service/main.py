@@ -71,7 +71,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         _log_setup(options, words, f"failed: {error}")
         if options is not None and options.run is _run and is_transient(error):
             # Keep the service manager from exhausting its restart attempts within seconds.
-            print("clussvc: this may pass; start the service again", file=sys.stderr, flush=True)
+            print("clussvc: this error may be temporary; start the service again", file=sys.stderr, flush=True)
             time.sleep(TRANSIENT_PAUSE_S)
         return 1
 
@@ -107,40 +107,42 @@ def _parser() -> argparse.ArgumentParser:
     create = commands.add_parser("create", help="make this machine the first node of a new cluster")
     _add_create_arguments(create)
     join = commands.add_parser("join", help="make this machine a node of an existing cluster")
-    join.add_argument("token", help="one-time token from 'cluster /addnodes:NAME'; - reads it")
+    join.add_argument("token", help="one-time token from 'cluster /addnodes:NAME'; - reads it from standard input")
     join.add_argument("--cluster", default="", help="join only if the cluster of the token has this name")
     join.set_defaults(run=_join)
     for command in (create, join):
         _add_node_arguments(command)
-    recover = commands.add_parser("recover", help="bring a cluster back from a backup, when all its nodes are lost")
+    recover = commands.add_parser("recover", help="restore a cluster from a backup after all its nodes are lost")
     recover.add_argument("file", type=Path, help="from 'cluster /backup'")
-    recover.add_argument("--cluster", default="", help="only if the cluster of the backup has this name")
+    recover.add_argument("--cluster", default="", help="recover only if the cluster in the backup has this name")
     recover.set_defaults(run=_recover)
     _add_machine_arguments(recover)
-    commands.add_parser("survey", help="answer 'cluster validate /nodes', which starts it").set_defaults(run=_survey)
-    commands.add_parser("handover", help="answer 'cluster node /restart', which starts it").set_defaults(run=_handover)
+    commands.add_parser("survey", help="internal: started by 'cluster validate /nodes'").set_defaults(run=_survey)
+    commands.add_parser("handover", help="internal: started by 'cluster node /restart'").set_defaults(run=_handover)
     commands.add_parser("demo", help="show a cluster of three virtual machines survive the death of one")
-    _add_trial_arguments(
-        commands.add_parser("trial", help="run a resource through its life on this machine, without a cluster")
-    )
+    _add_trial_arguments(commands.add_parser("trial", help="test a resource on this machine, without a cluster"))
     _add_cleanup_arguments(
-        commands.add_parser("forcecleanup", help="make this machine no node any more, whatever its cluster thinks")
+        commands.add_parser(
+            "forcecleanup", help="remove the node's state from this machine, without contacting its cluster"
+        )
     )
     return parser
 
 
 def _add_run_arguments(run: argparse.ArgumentParser) -> None:
-    run.add_argument("--config", type=Path, default=DEFAULT_FILE, help=f"node file (default {DEFAULT_FILE})")
     run.add_argument(
-        "--loglevel", default="info", choices=(*LEVELS, *LEVELS.values(), "info"), help="0 to 3, or a word"
+        "--config", type=Path, default=DEFAULT_FILE, help=f"node configuration file (default {DEFAULT_FILE})"
+    )
+    run.add_argument(
+        "--loglevel", default="info", choices=(*LEVELS, *LEVELS.values(), "info"), help="0 to 3, or a level name"
     )
     run.add_argument("--debug", action="store_true", help="the same as --loglevel debug")
     for name, does in (
-        ("fixquorum", "show what this node has stored, and take no part in the cluster"),
-        ("noquorumlogging", "as fixquorum, and say what can be read of the log, which is not written to"),
-        ("resetquorumlog", "make a damaged log on the quorum disk anew from what this node has stored"),
-        ("nogroupinfoevtlogging", "log nothing when groups come online or go offline"),
-        ("norepevtlogging", "changes nothing: no node sends its service log to others"),
+        ("fixquorum", "show this node's stored state without taking part in the cluster"),
+        ("noquorumlogging", "like fixquorum, and also check the replicated log without writing to it"),
+        ("resetquorumlog", "rebuild a damaged quorum log from this node's stored state"),
+        ("nogroupinfoevtlogging", "do not log groups coming online or going offline"),
+        ("norepevtlogging", "no effect: service logs are never replicated"),
     ):
         run.add_argument(f"--{name}", action="store_true", help=does)
     run.add_argument(
@@ -148,8 +150,8 @@ def _add_run_arguments(run: argparse.ArgumentParser) -> None:
         type=_node_names,
         default=(),
         metavar="NODE,NODE,...",
-        help="go on with these nodes alone, though they are no majority; start each of them with the same list, and no"
-        " other node",
+        help="force quorum: continue with only these nodes although they are not a majority; start each of them "
+        "with the same list, and no other node",
     )
     run.set_defaults(run=_run)
 
@@ -157,7 +159,7 @@ def _add_run_arguments(run: argparse.ArgumentParser) -> None:
 def _node_names(text: str) -> tuple[str, ...]:
     names = tuple(filter(None, (name.strip() for name in text.split(","))))
     if not names:
-        raise argparse.ArgumentTypeError("the list of nodes is empty; name the nodes that are left")
+        raise argparse.ArgumentTypeError("the list of nodes is empty; name the remaining nodes")
     return names
 
 
@@ -168,18 +170,20 @@ def _add_create_arguments(create: argparse.ArgumentParser) -> None:
         "--quorum",
         default="auto",
         metavar="QUORUM",
-        help="majority, local, or the place of a quorum disk (a device, a file on a share, iscsi://HOST/TARGET/LUN, or"
-        " TYPE://ARGUMENT of a quorum-capable type); by default the smallest shared disk over 50 MB that is free, else"
-        " local",
+        help="majority, local, or the path or URL of a quorum disk (a device, a file on a share, "
+        "iscsi://HOST/TARGET/LUN, or TYPE://ARGUMENT of a quorum-capable type); by default the smallest free "
+        "shared disk over 50 MB, else local",
     )
-    create.add_argument("--max-log-size", type=int, default=0, metavar="KB", help="of a quorum disk")
-    create.add_argument("--force", action="store_true", help="overwrite what lies on the quorum disk")
+    create.add_argument(
+        "--max-log-size", type=int, default=0, metavar="KB", help="maximum size of the log on a quorum disk"
+    )
+    create.add_argument("--force", action="store_true", help="overwrite existing data on the quorum disk")
     create.set_defaults(run=_create)
 
 
 def _add_trial_arguments(trial: argparse.ArgumentParser) -> None:
     trial.add_argument("type", help="resource type")
-    trial.add_argument("first", metavar="VALUE", help="of the first private property of the type, such as a script")
+    trial.add_argument("first", metavar="VALUE", help="value of the type's first private property, such as a script")
     trial.add_argument("given", metavar="NAME=VALUE", nargs="*", help="further private properties")
     trial.add_argument("--config", type=Path, help=argparse.SUPPRESS)
     trial.set_defaults(run=_run_resource_test)
@@ -187,13 +191,15 @@ def _add_trial_arguments(trial: argparse.ArgumentParser) -> None:
 
 def _add_cleanup_arguments(clean: argparse.ArgumentParser) -> None:
     clean.add_argument("--config", type=Path, default=DEFAULT_FILE)
-    clean.add_argument("--data", type=Path, help="the data folder, if the node file is missing or cannot be read")
-    clean.add_argument("--node", default="", help="do it only if this machine is that node")
+    clean.add_argument(
+        "--data", type=Path, help="the data directory, if the node configuration file is missing or unreadable"
+    )
+    clean.add_argument("--node", default="", help="clean up only if this machine is that node")
     clean.add_argument(
         "--wait",
         type=float,
         metavar="SECONDS",
-        help="how long resource monitors of a service that is gone may take to end by themselves",
+        help="how long to wait for the resource monitors of a stopped service to exit",
     )
     clean.set_defaults(run=_force_cleanup)
 
@@ -217,8 +223,8 @@ def _add_machine_arguments(command: argparse.ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="MEANS",
-        help="how to end this machine when resources cannot be terminated in time: sysrq,"
-        " watchdog[:DEVICE[:SECONDS]] or a command; may be given several times",
+        help="how to self-fence when resources cannot be terminated in time: sysrq, watchdog[:DEVICE[:SECONDS]] "
+        "or a command; may be given several times",
     )
 
 
@@ -253,7 +259,7 @@ def _run(options: argparse.Namespace) -> int:
     members = read_bootstrap(file).members
     if file.node_id not in members:
         known = ", ".join(f"{number} ({member[0]})" for number, member in sorted(members.items()))
-        why = f"node_id is {file.node_id}, but this machine was made one of the nodes {known}"
+        why = f"node_id is {file.node_id}, but this machine was set up as one of the nodes {known}"
         raise ClusterError("node-file-bad", f"{options.config}: {why}")
     level = "debug" if options.debug else LEVELS.get(options.loglevel, options.loglevel)
     flags = _start_flags(options)
@@ -293,7 +299,7 @@ def _run(options: argparse.Namespace) -> int:
         finally:
             events.close()
     if node.evicted_because:
-        print(f"clussvc: {node.evicted_because}, and cleans itself up", file=sys.stderr)
+        print(f"clussvc: {node.evicted_because}; its cluster state is being removed", file=sys.stderr)
         _clean_up(options.config)
     return 0
 
@@ -395,13 +401,15 @@ def _recover(options: argparse.Namespace) -> int:
 
     backup = read_backup(options.file.expanduser())
     if options.cluster.casefold() not in ("", backup.config.name.casefold()):
-        raise ClusterError("bad-backup", f"{options.file} is of the cluster {backup.config.name}; nothing was changed")
+        raise ClusterError(
+            "bad-backup", f"{options.file} is a backup of the cluster {backup.config.name}; nothing was changed"
+        )
     places = {"data": options.data.resolve(), "socket": options.socket.resolve()}
     file = recover(options.config, backup, **places, self_fence=tuple(options.self_fence))
     print(f"This is {file.node} of {file.cluster} as of {format_time(backup.at_ms)}, with all groups offline. Next:")
-    print(f"  1. Look at self_fence in {options.config}, make sure that no other node runs, and start the service.")
+    print(f"  1. Check self_fence in {options.config}, make sure that no other node is running, and start the service.")
     print("  2. Evict the other nodes (cluster node NAME /evict), and add them again under their names.")
-    print(f"  3. When the data are in place, bring back owners and what was online: cluster /restore:{options.file}")
+    print(f"  3. When the data is in place, restore the owners and online states: cluster /restore:{options.file}")
     return 0
 
 
@@ -437,7 +445,7 @@ def _force_cleanup(options: argparse.Namespace) -> int:
 
     wait_s: float | None = options.wait
     if wait_s is not None and not 0 <= wait_s <= WAIT_S_MAX:
-        raise ClusterError("bad-argument", f"--wait is {wait_s:g}; it must lie in 0..{WAIT_S_MAX:g}")
+        raise ClusterError("bad-argument", f"--wait is {wait_s:g}; it must be in 0..{WAIT_S_MAX:g}")
     data = options.data.resolve() if options.data is not None else None
     _clean_up(options.config, data=data, name=options.node, wait_s=wait_s)
     return 0
@@ -453,14 +461,14 @@ def _clean_up(config: Path, *, data: Path | None = None, name: str = "", wait_s:
     wait_s = WAIT_S if wait_s is None else wait_s
     cleaned = force_cleanup(config.absolute(), data=data, name=name, wait_s=wait_s)
     if not cleaned.removed:
-        print("Nothing of a cluster was found on this machine, and nothing was removed.")
+        print("No cluster state was found on this machine, and nothing was removed.")
     for path in cleaned.removed:
         print(f"Removed {path}")
     for sentence in cleaned.remains:
         print(sentence)
     if cleaned.removed:
         call_extensions(config, "left", cluster, cleaned.node)
-        print(f"{cleaned.node or 'This machine'} is no node any more, and can be made one of any cluster.")
+        print(f"{cleaned.node or 'This machine'} is no longer a node, and can join any cluster.")
 
 
 if __name__ == "__main__":

@@ -204,11 +204,11 @@ def test_forcecleanup_resets_a_node(tmp_path: Path) -> None:
     lines = done.stdout.splitlines()
     assert f"Removed {config}" in lines and f"Removed {tmp_path / 'data' / 'keys'}" in lines
     assert "The cluster T had no other node, so it is gone." in lines
-    assert "NODE1 is no node any more, and can be made one of any cluster." == lines[-1]
+    assert "NODE1 is no longer a node, and can join any cluster." == lines[-1]
 
     again = run("--output", "json", "node", "/forcecleanup", **where)
     assert 0 == again.returncode
-    assert {"done": ["Nothing of a cluster was found on this machine, and nothing was removed."]} == json.loads(
+    assert {"done": ["No cluster state was found on this machine, and nothing was removed."]} == json.loads(
         again.stdout
     )
     assert made_node(tmp_path).exists()

@@ -126,7 +126,7 @@ def test_an_evicted_node_cleans_itself_up(cluster: Cluster) -> None:
         cluster.command("node", node.name, "/evict", on=cluster.lab[1])
         cluster.wait_nodes({each.name: "Up" for each in cluster.lab.nodes[:2]}, on=cluster.lab[1])
         said = refusal(node)
-        assert "was evicted from the cluster" in said and f"{node.name} is no node any more" in said
+        assert "was evicted from the cluster" in said and f"{node.name} is no longer a node" in said
         assert not node.config.exists() and not (node.data / "keys").exists()
         assert "node.was-evicted" in (node.data / "service.log").read_text()
         (token,) = TOKEN.findall(cluster.command(f"/addnodes:{node.name}"))

@@ -101,7 +101,7 @@ class MonitorClient:
         return current.process.pid if current is not None else None
 
     def start(self, descriptors: MonitorDescriptors | None = None) -> None:
-        """Start a monitor process, which then reports MonitorStarted, or adopt the running one described by ``descriptors``.
+        """Start a monitor process, which then reports MonitorStarted, or adopt a running one by its descriptors.
 
         Raises ClusterError: ``monitor-runs`` if there already is one, ``monitor-start-failed`` if the system refuses.
         """

@@ -76,10 +76,10 @@ class Handle:
         self.said: list[str] = []
         self.log_warning = self.log_error = self.log_information = self.said.append
 
-    def end(self) -> None:
+    def end_run(self) -> None:
         pass
 
-    still_busy = end
+    still_busy = end_run
 
     def kill_processes(self, limit_ms: int) -> tuple[int, ...]:
         return ()
