@@ -79,7 +79,7 @@ QUICKSTART = Guide(
     setup=new_lab("--nodes 4 --networks 2"),
     substitutions=TOLERANT_TIMING,
     cleanup=run("NODE1", "cluster /export:quickstart.yaml"),
-    reset=run("NODE1 exit=0,3", "cluster /apply:quickstart.yaml /prune /yes")
+    reset=run("NODE1 wait exit=0,3", "cluster /apply:quickstart.yaml /prune /yes")
     + run("NODE1 wait expect='WEB +NODE1 +Online'", "cluster group WEB /online:NODE1 /wait:60"),
 )
 
@@ -130,6 +130,7 @@ GUIDES = (
         "how-to/existing-services.md",
         setup=MYAPP,
         substitutions={"systemctl disable --now myapp": "/etc/init.d/myapp stop"},
+        cleanup=run("NODE1", "cluster group APP /offline /wait:60"),
     ),
     on_quickstart(
         "how-to/shared-disks.md",

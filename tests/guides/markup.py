@@ -16,6 +16,7 @@ A machine is ``NODE1`` to ``NODE4``, ``client``, or ``host``, where ``script/lab
     expect=REGEX        The output must match.
     reject=REGEX        The output must not match.
     wait                Repeat the command until all checks pass.
+    member              First wait until the machine is a member with quorum. Until then its answers may be stale.
     save=WORD:REGEX     Replace the placeholder WORD in later commands by the first group of the match.
     input               Pass the next block, such as a configuration file, to the ``$`` command as standard input.
 """
@@ -50,6 +51,7 @@ class Checks:
     reject: tuple[str, ...] = ()
     save: tuple[tuple[str, str], ...] = ()
     wait: bool = False
+    member: bool = False
 
     def problem(self, exit_code: int, output: str) -> str:
         """Describe the first condition that is not met, or return an empty string."""
@@ -127,6 +129,8 @@ def _checks(options: list[str]) -> Checks:
         match option.split("=", 1):
             case ["wait"]:
                 checks = replace(checks, wait=True)
+            case ["member"]:
+                checks = replace(checks, member=True)
             case ["exit", codes]:
                 checks = replace(checks, exit_codes=tuple(map(int, codes.split(","))))
             case ["expect", pattern]:

@@ -19,6 +19,7 @@ ROOT = Path(__file__).resolve().parents[2]
 FILES = Path(__file__).with_name("files")
 COMMAND_TIMEOUT_S = 180.0
 WAIT_TIMEOUT_S = 90.0
+IS_MEMBER = Checks(expect=('"phase": "member"', '"holds_quorum": true'), wait=True)
 
 # script/lab itself would also build the virtual environment, which the tests already run in.
 LAB = (sys.executable, "-m", re.findall(r'python" -m ([\w.]+)', (ROOT / "script/lab").read_text())[0])
@@ -123,6 +124,8 @@ class Runner:
             for number, command in enumerate(step.commands, 1):
                 checks = step.checks if number == len(step.commands) else Checks()
                 where = f"{guide.page}:{step.line} on {machine}"
+                if checks.member:
+                    self._run_command(where, machine, "cluster --output json /status", "", IS_MEMBER)
                 self._run_command(where, machine, self._substitute(guide, command), step.stdin, checks)
 
     def _substitute(self, guide: Guide, command: str) -> str:
