@@ -153,7 +153,7 @@ def test_agents_that_leave_a_machine_running_are_known() -> None:
 def test_examples_of_the_documentation_run(tmp_path: Path) -> None:
     """Run every command of the page in order, with the agents that it names."""
     page = Path(__file__).resolve().parents[3] / "docs/how-to/fencing.md"
-    lines = [line[2:] for line in page.read_text().splitlines() if line.startswith("$ cluster")]
+    lines = [line for line in map(str.strip, page.read_text().splitlines()) if line.startswith("cluster ")]
     assert len(lines) > 8
     access, socket = WithAgents(), str(tmp_path / "admin.sock")
     with AdminServer(access, socket):
