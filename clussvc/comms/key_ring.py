@@ -78,8 +78,8 @@ class KeyRing:
     def next_keys(self) -> str:
         """Generate new keys for :meth:`trusting`."""
         pair, link = self.authority.successor()
-        made = {"certificate": pair.certificate.decode(), "key": pair.key.decode(), "link": link.decode()}
-        return json.dumps({**made, "secret": secrets.token_hex(SECRET_BYTES)})
+        keys = {"certificate": pair.certificate.decode(), "key": pair.key.decode(), "link": link.decode()}
+        return json.dumps({**keys, "secret": secrets.token_hex(SECRET_BYTES)})
 
     def trusting(self, next_keys: str) -> KeyRing:
         """Return the ring after step 1, which also accepts the new keys."""

@@ -107,12 +107,12 @@ def _is_echoed(sock: socket.socket, text: str, to: tuple[str, int], by: str) -> 
 
 
 def _bound(address: str, port: int) -> socket.socket:
-    made = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM)
+    sock = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM)
     try:
-        made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, address == GROUP)
-        made.bind((address, port))
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, address == GROUP)
+        sock.bind((address, port))
     except OSError:
-        made.close()
+        sock.close()
         raise
-    made.settimeout(WAIT_S)
-    return made
+    sock.settimeout(WAIT_S)
+    return sock

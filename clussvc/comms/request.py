@@ -78,16 +78,16 @@ def announce_addresses(node_id: int, address: str, port: int, context: ssl.SSLCo
 
 
 def query_member(
-    node_id: int, address: str, port: int, context: ssl.SSLContext, kind: FrameKind, question: Callable[[], bytes]
+    node_id: int, address: str, port: int, context: ssl.SSLContext, kind: FrameKind, build_request: Callable[[], bytes]
 ) -> bytes:
-    """Send any request to a member. ``question`` is called once connected. Raises like announce_addresses."""
+    """Send any request to a member. ``build_request`` is called once connected. Raises like announce_addresses."""
 
     def check(stream: ssl.SSLSocket) -> None:
         identity = identity_of(stream.getpeercert(binary_form=True) or b"")
         if not isinstance(identity, NodeIdentity) or identity.node_id != node_id:
             raise ClusterError("wrong-identity", f"{address}:{port} is not node {node_id}", remote=True)
 
-    return _exchange(address, port, context, kind, question, kind, check)
+    return _exchange(address, port, context, kind, build_request, kind, check)
 
 
 def fetch_authorities(members: Iterable[tuple[str, int]]) -> Iterator[bytes]:

@@ -108,9 +108,9 @@ class StreamCallbacks:
     """Called when a node of this cluster connects that is neither known nor evicted."""
     on_evicted: Callable[[int], None] = lambda node: None
     """Called when the given node reports that this node was evicted."""
-    on_addresses: Callable[[int, bytes], bytes] = lambda node, said: b""
+    on_addresses: Callable[[int, bytes], bytes] = lambda node, announcement: b""
     """Called when a node announces its addresses. Returns the reply."""
-    on_query: Callable[[bytes], bytes] = lambda asked: b""
+    on_query: Callable[[bytes], bytes] = lambda query: b""
     """Returns the reply to a node query. Only this callback runs in a separate thread and may block."""
 
 
@@ -335,9 +335,9 @@ class StreamTransport:
     def _set_peers(self, peers: dict[int, tuple[tuple[str, int], ...]]) -> None:
         for node_id in [n for n, peer in self._peers.items() if peers.get(n) != peer.addresses]:
             with self._lock:
-                gone = self._peers.pop(node_id)
-            if gone.task is not None:
-                gone.task.cancel()
+                removed = self._peers.pop(node_id)
+            if removed.task is not None:
+                removed.task.cancel()
         for node_id, addresses in peers.items():
             if node_id != self._node_id and node_id not in self._peers:
                 peer = _Peer(node_id, addresses)

@@ -56,8 +56,8 @@ def parse_methods(entries: Sequence[str]) -> tuple[SelfFenceMethod, ...]:
 def _parse(entry: str) -> SelfFenceMethod:
     if entry.casefold() == "sysrq":
         return SelfFenceMethod(kind="sysrq")
-    word, _, rest = entry.partition(":")
-    if word.casefold() != "watchdog":
+    kind, _, rest = entry.partition(":")
+    if kind.casefold() != "watchdog":
         return SelfFenceMethod(kind="command", command=entry)
     device, _, seconds = rest.partition(":")
     timeout_s = int(seconds) if seconds.isdecimal() else 0 if seconds else DEFAULT_TIMEOUT_S

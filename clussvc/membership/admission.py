@@ -55,7 +55,7 @@ class PhaseSpec:
     """One row of the phase table."""
 
     waits_for: str = ""
-    """Human-readable text. ``{monitors}`` and ``{lacks}`` are replaced by what currently blocks the node."""
+    """Human-readable text. ``{monitors}`` and ``{missing}`` are replaced by what currently blocks the node."""
     acts: bool = False
     """Whether resources may run on the node under its current incarnation and lease."""
     transitions: Mapping[Trigger, Transition]
@@ -75,7 +75,7 @@ PHASES: Final[Mapping[NodePhase, PhaseSpec]] = {
         transitions={Trigger.CLEAN: _TO_ASKING, Trigger.ENDED: _TO_STOPPED},
     ),
     NodePhase.ASKING: PhaseSpec(
-        waits_for="it is waiting for {lacks}",
+        waits_for="it is waiting for {missing}",
         transitions={
             Trigger.ADMITTED: Transition(
                 to=NodePhase.MEMBER, rule="R2: only a NodeUp with no lease gap before it makes a node active"
@@ -121,16 +121,16 @@ class Admission:
         self.until_ms: int | None = now_ms + LEFTOVERS_TIMEOUT_MS if leftovers else None
         """Deadline of the current phase."""
 
-    def describe(self, monitors: list[str], lacks: str, problems: str) -> str:
+    def describe(self, monitors: list[str], missing: str, problems: str) -> str:
         """Describe why the node entered its phase and what it is waiting for.
 
-        ``monitors`` are those that are not ready, ``lacks`` is what the node needs for a lease, and ``problems``
+        ``monitors`` are those that are not ready, ``missing`` is what the node needs for a lease, and ``problems``
         describes its health problems.
         """
-        lacks = "the coordinator to admit it" if self.open_request else lacks
+        missing = "the coordinator to admit it" if self.open_request else missing
         waits = PHASES[self.phase].waits_for if monitors or self.phase is not NodePhase.STARTING else ""
         return "; ".join(
-            part for part in (self.note, waits.format(monitors=", ".join(monitors), lacks=lacks), problems) if part
+            part for part in (self.note, waits.format(monitors=", ".join(monitors), missing=missing), problems) if part
         )
 
     def _transition(self, trigger: Trigger, note: str) -> None:

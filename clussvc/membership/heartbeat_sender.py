@@ -128,7 +128,7 @@ class HeartbeatSender:
 
     def next_action(
         self,
-        word: HeartbeatPayload,
+        payload: HeartbeatPayload,
         *,
         index: int,
         grants_until_ms: int,
@@ -142,22 +142,22 @@ class HeartbeatSender:
         down.
         """
         # A process that starts as MEMBER was restarted in place, and has only the rest of a lease.
-        resumes = self._last_payload is None and word.phase is NodePhase.MEMBER
+        resumes = self._last_payload is None and payload.phase is NodePhase.MEMBER
         probe = self._probe(watched, table, timing, now_ms) or resumes
         if self.next_ms <= now_ms < self._fresh_until_ms:
             probe, self._fresh_rounds = True, self._fresh_rounds + 1
         watch_ms = timing.lease_ms if watched else -1
-        if word.phase is not NodePhase.MEMBER or lease_until_ms - now_ms <= short_lease_ms(timing):
+        if payload.phase is not NodePhase.MEMBER or lease_until_ms - now_ms <= short_lease_ms(timing):
             # Every heartbeat matters while joining and when the lease is about to expire. Otherwise the regular ticks
             # are enough.
             watch_ms = 0
         watching = (watched, watch_ms)
-        changed = word != self._last_payload
+        changed = payload != self._last_payload
         # A disk lease can be shorter than the interval, and no heartbeat may be sent in a gap between two of them.
         prolonged = grants_until_ms > self._grants_until_ms and self._grants_until_ms <= self.next_ms
         if not (changed or probe or prolonged or watching != self._watching or now_ms >= self.next_ms):
             return None
-        self._last_payload, self._watching, self._grants_until_ms = word, watching, grants_until_ms
+        self._last_payload, self._watching, self._grants_until_ms = payload, watching, grants_until_ms
         interval_ms = timing.heartbeat_interval_ms // (10 if now_ms < self._fresh_until_ms else 1)
         if now_ms < self._pinned_interval[1]:
             interval_ms = min(interval_ms, self._pinned_interval[0])
@@ -166,14 +166,14 @@ class HeartbeatSender:
             until_ms=now_ms + timing.lease_ms,
             grants_until_ms=grants_until_ms,
             interval_ms=interval_ms,
-            incarnation=word.incarnation,
-            phase=word.phase,
-            attempt=word.attempt,
+            incarnation=payload.incarnation,
+            phase=payload.phase,
+            attempt=payload.attempt,
             index=index,
-            voters_version=word.voters_version,
-            healthy=word.healthy,
-            fault=word.fault,
-            suppressed=word.suppressed,
+            voters_version=payload.voters_version,
+            healthy=payload.healthy,
+            fault=payload.fault,
+            suppressed=payload.suppressed,
             at_once=changed or probe,
             probe=probe,
             watched=watched,

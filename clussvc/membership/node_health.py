@@ -250,7 +250,7 @@ def others_can_continue(
             healthy[peer] = {each.node for each in heartbeat.reports if each.seq and each.silent_ms <= timing.lease_ms}
     if survivors.owner_suffices:
         return False
-    together = {peer for peer, hears in healthy.items() if _is_quorum({peer} | (healthy.keys() & hears), survivors)}
+    together = {peer for peer, reached in healthy.items() if _is_quorum({peer} | (healthy.keys() & reached), survivors)}
     return _is_quorum(together, survivors)
 
 

@@ -232,7 +232,7 @@ class LogStorage:
             on_leader_changed=lambda leader, leads: self._leader_changed(generation, leader, leads, frozenset()),
             on_fatal=context.failed,
             reset_log=reset_log,
-            born_ms=self._started_ms,
+            service_started_ms=self._started_ms,
             standby_reads=standbys_can_read(quorum),
         )
         return DiskEngine(disk, quorum, timing)

@@ -89,11 +89,11 @@ class DiskLogThread:
         notify: Callable[[DiskEvent], None],
         on_leader_changed: Callable[[int | None, bool], None],
         on_fatal: Callable[[Exception], None],
-        born_ms: int | None = None,
+        service_started_ms: int | None = None,
         reset_log: bool = False,
         standby_reads: bool = True,
     ) -> None:
-        """``index`` is the last entry that ``state_machine`` contains. See QuorumDiskLog for ``born_ms`` and
+        """``index`` is the last entry that ``state_machine`` contains. See QuorumDiskLog for ``service_started_ms`` and
         ``standby_reads``.
         """
         self._node = node_id
@@ -112,7 +112,7 @@ class DiskLogThread:
             log_bytes_max=quorum.max_log_kb * 1024,
             rng=random.Random(),  # noqa: S311 (pauses between contests, no secret)
             now_ms=boottime_ms(),
-            born_ms=born_ms,
+            service_started_ms=service_started_ms,
             reset_log=reset_log,
             standby_reads=standby_reads,
         )

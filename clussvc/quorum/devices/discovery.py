@@ -124,10 +124,10 @@ def _block_bytes(number: tuple[int, int], sys: Path) -> int:
 def loop_device_using(path: str, sys: Path) -> str:
     """Describe the loop device that is backed by this file or device, or return an empty string."""
     wanted = os.path.realpath(path)
-    for told in sorted((sys / "block").glob("loop*/loop/backing_file")):
+    for backing_file in sorted((sys / "block").glob("loop*/loop/backing_file")):
         try:
-            if os.path.realpath(told.read_text().rstrip("\n")) == wanted:
-                return f"it backs the loop device /dev/{told.parent.parent.name}"
+            if os.path.realpath(backing_file.read_text().rstrip("\n")) == wanted:
+                return f"it backs the loop device /dev/{backing_file.parent.parent.name}"
         except OSError:
             continue
     return ""
@@ -179,12 +179,12 @@ def _signature(path: str) -> str:
 
 def signature_of(text: str) -> str:
     """Describe the output of blkid."""
-    told = dict(line.split("=", 1) for line in text.splitlines() if "=" in line)
-    if "TYPE" in told:
-        label = f" labeled {told['LABEL']!r}" if told.get("LABEL") else ""
-        return f"a {told['TYPE']} ({told.get('USAGE', 'data')}){label}"
-    if "PTTYPE" in told:
-        return f"a partition table ({told['PTTYPE']})"
+    fields = dict(line.split("=", 1) for line in text.splitlines() if "=" in line)
+    if "TYPE" in fields:
+        label = f" labeled {fields['LABEL']!r}" if fields.get("LABEL") else ""
+        return f"a {fields['TYPE']} ({fields.get('USAGE', 'data')}){label}"
+    if "PTTYPE" in fields:
+        return f"a partition table ({fields['PTTYPE']})"
     return ""
 
 
@@ -208,17 +208,17 @@ def is_multipath(path: str, sys: Path = Path("/sys")) -> bool:
     """
     try:
         number = os.stat(path).st_rdev
-        told = (sys / "dev" / "block" / f"{os.major(number)}:{os.minor(number)}" / "dm" / "uuid").read_text()
+        uuid = (sys / "dev" / "block" / f"{os.major(number)}:{os.minor(number)}" / "dm" / "uuid").read_text()
     except OSError:
         return False
-    return told.startswith("mpath-")
+    return uuid.startswith("mpath-")
 
 
 def over_fabric(name: str, sys: Path = Path("/sys")) -> bool:
     """Return whether an NVMe disk, such as nvme0n1, is attached over a network."""
     device = sys / "block" / name / "device"
-    told = [device / "transport", *device.glob("nvme*/transport")]
-    return any(each.is_file() and each.read_text().strip() in FABRICS for each in told)
+    transports = [device / "transport", *device.glob("nvme*/transport")]
+    return any(each.is_file() and each.read_text().strip() in FABRICS for each in transports)
 
 
 def candidates() -> tuple[DeviceFacts, ...]:

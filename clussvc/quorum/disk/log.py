@@ -79,14 +79,14 @@ class QuorumDiskLog:
         log_bytes_max: int,
         rng: random.Random,
         now_ms: int,
-        born_ms: int | None = None,
+        service_started_ms: int | None = None,
         reset_log: bool = False,
         standby_reads: bool = True,
     ) -> None:
         """Create the log.
 
         ``key`` is the persistent reservation key, or 0 if the device has no reservations. ``index`` is the last entry
-        in ``state``. ``born_ms`` is the start time of a service that switches to this disk while running. With
+        in ``state``. ``service_started_ms`` is given by a service that switches to this disk while running. With
         ``reset_log``, a damaged log is replaced by ``state``. ``standby_reads`` is whether a node can read the disk
         while another node owns it.
         """
@@ -110,7 +110,7 @@ class QuorumDiskLog:
             self._out,
             block=superblock,
             boot=boot,
-            born_ms=now_ms if born_ms is None else born_ms,
+            service_started_ms=now_ms if service_started_ms is None else service_started_ms,
             key=key,
             log_bytes_max=log_bytes_max,
             reset_log=reset_log,

@@ -38,12 +38,12 @@ class SlotAccess:
         block: Superblock,
         *,
         boot: int,
-        born_ms: int,
+        service_started_ms: int,
         key: int,
         reset: bool,
         rolled_back: Callable[[], None],
     ) -> None:
-        """``born_ms`` is when this service process started, by which time the previous one had exited.
+        """``service_started_ms`` is when this service process started, by which time the previous one had exited.
 
         ``reset`` is true if the administrator has asked to rewrite a damaged disk. ``rolled_back`` is called when the
         disk no longer has a write that it acknowledged.
@@ -59,7 +59,7 @@ class SlotAccess:
         """This node's slot as it is on the disk, or will be after the outstanding write; None until it has
         been read.
         """
-        self._first_write_ms = born_ms + PREVIOUS_BOOT_WRITE_MS if boot > 1 else context.now_ms
+        self._first_write_ms = service_started_ms + PREVIOUS_BOOT_WRITE_MS if boot > 1 else context.now_ms
         """Until this time, a write from this node's previous process may still take effect."""
         self._newest_copy = 0
         self._blocked_until_ms: dict[int, int] = {}

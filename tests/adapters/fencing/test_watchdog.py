@@ -104,7 +104,7 @@ class Machine:
 def test_a_live_core_keeps_the_watchdog_fed(stand_in: Path, tmp_path: Path) -> None:
     """It runs for three timeouts, then stops cleanly and disarms the watchdog."""
     ending = (
-        "for _ in range(60):\n    feeder.vouch(clock.now_ms() + 500)\n    time.sleep(0.05)\n"
+        "for _ in range(60):\n    feeder.feed_until(clock.now_ms() + 500)\n    time.sleep(0.05)\n"
         "feeder.stop(disarm=True)\ntime.sleep(2)"
     )
     status, said, log = Machine(stand_in, tmp_path, ending).end()
@@ -116,7 +116,7 @@ def test_a_live_core_keeps_the_watchdog_fed(stand_in: Path, tmp_path: Path) -> N
 
 def test_a_stuck_core_causes_a_reset(stand_in: Path, tmp_path: Path) -> None:
     """The process and its feeder thread are alive, but the core is not."""
-    ending = "feeder.vouch(clock.now_ms() + 200)\ntime.sleep(60)"
+    ending = "feeder.feed_until(clock.now_ms() + 200)\ntime.sleep(60)"
     status, _, log = Machine(stand_in, tmp_path, ending).end()
     assert status == RESET
     assert log[-1] == "reset"
@@ -124,7 +124,7 @@ def test_a_stuck_core_causes_a_reset(stand_in: Path, tmp_path: Path) -> None:
 
 def test_expire_resets_the_machine_soon(stand_in: Path, tmp_path: Path) -> None:
     """The reset happens although the core is still alive."""
-    ending = "feeder.vouch(clock.now_ms() + 600_000)\nfeeder.expire()\ntime.sleep(60)"
+    ending = "feeder.feed_until(clock.now_ms() + 600_000)\nfeeder.expire()\ntime.sleep(60)"
     began_s = time.monotonic()
     status, _, log = Machine(stand_in, tmp_path, ending, timeout_s=30).end()
     assert status == RESET
@@ -133,7 +133,7 @@ def test_expire_resets_the_machine_soon(stand_in: Path, tmp_path: Path) -> None:
 
 
 def test_a_stop_with_leftover_resources_does_not_disarm_the_watchdog(stand_in: Path, tmp_path: Path) -> None:
-    ending = "feeder.vouch(clock.now_ms() + 600_000)\nfeeder.stop(disarm=False)\ntime.sleep(60)"
+    ending = "feeder.feed_until(clock.now_ms() + 600_000)\nfeeder.stop(disarm=False)\ntime.sleep(60)"
     status, _, log = Machine(stand_in, tmp_path, ending).end()
     assert status == RESET
     assert "disarmed" not in log

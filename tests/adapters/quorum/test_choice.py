@@ -77,7 +77,7 @@ def test_a_new_file_is_created_and_belongs_to_the_cluster(file: NodeConfig, tmp_
     for other, cluster, words in (
         (quorum, "another", "of cluster 'PAYROLL'"),
         (replace(quorum, disk="0" * 16), CLUSTER_ID, "prepared for it and is not in use"),
-        (replace(quorum, reservations=True), CLUSTER_ID, "connect it in the same way"),
+        (replace(quorum, reservations=True), CLUSTER_ID, "Connect it in the same way"),
     ):
         with pytest.raises(ClusterError) as caught:
             check_identity(device, other, cluster)

@@ -112,7 +112,7 @@ def test_a_disk_is_in_use_if_a_partition_is(sys: Path) -> None:
     ("told", "words"),
     [
         ("", ""),
-        ("DEVNAME=/dev/sdb\nUUID=1\nTYPE=ext4\nUSAGE=filesystem\nLABEL=data\n", "a ext4 (filesystem) called 'data'"),
+        ("DEVNAME=/dev/sdb\nUUID=1\nTYPE=ext4\nUSAGE=filesystem\nLABEL=data\n", "a ext4 (filesystem) labeled 'data'"),
         ("DEVNAME=/dev/sdb\nPTUUID=1\nPTTYPE=gpt\n", "a partition table (gpt)"),
     ],
 )

@@ -871,7 +871,7 @@ def test_a_property_that_is_refused_is_not_proposed_again(bench: NodeHarness) ->
 
 
 def test_a_property_that_cannot_be_encoded_is_dropped(bench: NodeHarness) -> None:
-    """Otherwise it would be proposed for ever, and the release of its group would wait for it."""
+    """Otherwise it would be proposed forever, and the release of its group would wait for it."""
     bench.online()
     request, _ = settings(bench.monitor(sets("CommandLine", "too long")))[0]
     bench.monitor(sets("CurrentDirectory", "/srv"))

@@ -153,7 +153,7 @@ class DiskNode:
         self.yielded_to: list[NodeId] = []
         self.problems: list[tuple[str, str]] = []
 
-    def start(self, *, reset_log: bool = False, born_ms: int | None = None) -> None:
+    def start(self, *, reset_log: bool = False, service_started_ms: int | None = None) -> None:
         self.boot += 1
         self.waiting.clear()
         self.ticking = -1.0
@@ -170,7 +170,7 @@ class DiskNode:
             log_bytes_max=world.log_bytes_max,
             rng=random.Random(world.random.getrandbits(32)),
             now_ms=world.now_ms,
-            born_ms=born_ms,
+            service_started_ms=service_started_ms,
             reset_log=reset_log,
         )
         for other in world.nodes.values():

@@ -165,7 +165,7 @@ def test_a_long_running_node_takes_a_new_disk_at_once(reservations: bool) -> Non
     world.run(PREVIOUS_BOOT_WRITE_MS)
     world.nodes[1].crash()
     start_ms = world.now_ms
-    world.nodes[1].start(born_ms=start_ms - PREVIOUS_BOOT_WRITE_MS)
+    world.nodes[1].start(service_started_ms=start_ms - PREVIOUS_BOOT_WRITE_MS)
     assert settled(world) == 1
     assert world.now_ms - start_ms < 3 * TIMING.hold_ms
 
