@@ -41,12 +41,12 @@ from cluster_cli.lab.lab import Lab, Node
 
 RESULTS: Final = Path(__file__).with_name("results")
 SCRIPT: Final = Path(__file__).with_name("dummy.py")
-LIMIT_S: Final = 600.0
+STEP_TIMEOUT_S: Final = 600.0
 """How long one step may take."""
 SETTLE_S: Final = 40.0
 """Processes that check new resources, of about 16 MiB each, are gone by then."""
 IDLE_S: Final = 20.0
-LOOK_S: Final = 0.02
+POLL_S: Final = 0.02
 
 
 class Bulk:
@@ -80,8 +80,8 @@ class Bulk:
     def online(self) -> None:
         """One command."""
         with self._client() as client:
-            words = ("group", "*", "/online", f"/wait:{LIMIT_S:.0f}")
-            self._timed("online", lambda: self.cluster.command(*words), lambda: self._all_online(client))
+            args = ("group", "*", "/online", f"/wait:{STEP_TIMEOUT_S:.0f}")
+            self._timed("online", lambda: self.cluster.command(*args), lambda: self._all_online(client))
 
     def move(self) -> None:
         """All groups of the last node go elsewhere, in order, and come back."""
@@ -103,11 +103,11 @@ class Bulk:
             victim = next(node for node in reversed(self.cluster.lab.nodes) if node.name != leader)
             self.result["lost_resources"] = len(self._files(victim))
             cursor = client.call("EventStream", "newest", 1)["cursor"]
-            begun_s, begun_wall_s, before = time.monotonic(), time.time(), self._cpu()
+            start_s, begun_wall_s, before = time.monotonic(), time.time(), self._cpu()
             victim.crash()
             for file in self._files(victim):
                 (self.folder / victim.name / file).unlink()
-            self._timed("crash", lambda: None, lambda: self._all_online(client), since=(begun_s, before))
+            self._timed("crash", lambda: None, lambda: self._all_online(client), since=(start_s, before))
             down, *_, last = _times(client, cursor)
             self.result["crash"]["detected_s"] = round(down - begun_wall_s, 3)
             self.result["crash"]["after_detection_s"] = round(last - down, 3)
@@ -117,9 +117,9 @@ class Bulk:
         time.sleep(SETTLE_S)
         up = [node for node in self.cluster.lab.nodes if node.up]
         before = {node.name: (usage_of(node), thread_times(node)) for node in up}
-        begun_s = time.monotonic()
+        start_s = time.monotonic()
         time.sleep(IDLE_S)
-        took_s = time.monotonic() - begun_s
+        took_s = time.monotonic() - start_s
         found = {}
         for node in up:
             usage, (earlier, threads) = usage_of(node), before[node.name]
@@ -161,11 +161,11 @@ class Bulk:
         yield "started_s"
         wanted = set(self.groups)
 
-        def told() -> bool:
+        def all_reported_online() -> bool:
             states = {group["name"]: (group["state"], group["moving"]) for group in client.call("Group", "status")}
             return all(states[name] == ("Online", False) for name in wanted)
 
-        _until(told, "the cluster says Online of every group", pause_s=0.1)
+        _until(all_reported_online, "the cluster says Online of every group", pause_s=0.1)
         yield "online_s"
 
     def _cpu(self) -> dict[str, float]:
@@ -183,11 +183,11 @@ class Bulk:
         marks: Callable[[], Iterator[str]] = lambda: iter(()),
         since: tuple[float, dict[str, float]] | None = None,
     ) -> None:
-        begun_s, before = since or (time.monotonic(), self._cpu())
+        start_s, before = since or (time.monotonic(), self._cpu())
         act()
-        found: dict[str, Any] = {"answered_s": round(time.monotonic() - begun_s, 3)}
+        found: dict[str, Any] = {"answered_s": round(time.monotonic() - start_s, 3)}
         for mark in marks():
-            found[mark] = round(time.monotonic() - begun_s, 3)
+            found[mark] = round(time.monotonic() - start_s, 3)
         spent = {key: round(cpu_s - before.get(key, 0), 2) for key, cpu_s in self._cpu().items()}
         found["cpu_s"] = spent
         found["cpu_total_s"] = round(sum(spent.values()), 2)
@@ -204,10 +204,10 @@ def _in_batches(client: ClusterClient, changes: list[tuple[Any, ...]]) -> None:
         client.change_many(changes[start : start + CHANGES_MAX])
 
 
-def _until(predicate: Callable[[], bool], what: str, *, pause_s: float = LOOK_S) -> None:
-    deadline_s = time.monotonic() + LIMIT_S
+def _until(predicate: Callable[[], bool], what: str, *, pause_s: float = POLL_S) -> None:
+    deadline_s = time.monotonic() + STEP_TIMEOUT_S
     while not predicate():
-        assert time.monotonic() < deadline_s, f"did not happen within {LIMIT_S:g} s: {what}"
+        assert time.monotonic() < deadline_s, f"did not happen within {STEP_TIMEOUT_S:g} s: {what}"
         time.sleep(pause_s)
 
 

@@ -59,20 +59,20 @@ def on_real_nodes() -> None:
         print(f"from a command to the page: {statistics.median(delays_ms):.0f} ms, at most {max(delays_ms):.0f}")
         lab[3].socket.unlink()
         with AdminServer(large(), lab[3].socket):
-            look_at_large(page)
+            measure_large_cluster(page)
 
 
-def look_at_large(page) -> None:
+def measure_large_cluster(page) -> None:
     """The same console, with a service behind it that only has a configuration."""
     steps = {
         "the page Now is loaded": (page.reload, "Group 1"),
         "a group is found": (lambda: page.get_by_label("Find a group").fill("Group 999"), "Group 999"),
     }
     for what, (act, group) in steps.items():
-        began_s = time.monotonic()
+        start_s = time.monotonic()
         act()
         page.get_by_role("link", name=group, exact=True).wait_for()
-        print(f"64 nodes, 1,000 groups: {what} after {time.monotonic() - began_s:.2f} s")
+        print(f"64 nodes, 1,000 groups: {what} after {time.monotonic() - start_s:.2f} s")
         if folder := os.environ.get("CLUSSVC_PICTURES"):
             page.screenshot(path=f"{folder}/large {group}.png")
 
@@ -117,9 +117,9 @@ def main() -> None:
             "the last outage": lambda: objects["Insight"].explain("Group 7", "outage"),
             "one of the first": lambda: objects["Insight"].explain("Group 7", "", 15_000),
         }.items():
-            began_s = time.monotonic()
+            start_s = time.monotonic()
             assert "ok" in ask()
-            print(f"64 nodes, 1,000 groups, 100,000 events: {what} in {time.monotonic() - began_s:.3f} s")
+            print(f"64 nodes, 1,000 groups, 100,000 events: {what} in {time.monotonic() - start_s:.3f} s")
         store.close()
 
 

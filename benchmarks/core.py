@@ -86,10 +86,10 @@ class Bench:
 
     def turn(self, event: Event) -> None:
         """Handle one event, and do what the core wants."""
-        begun_ns = time.process_time_ns()
+        start_ns = time.process_time_ns()
         actions = self.core.handle(event, now_ms=self.now_ms, wall_ms=WALL_MS + self.now_ms)
         self.core.view(self.now_ms)
-        self.spent_ns += time.process_time_ns() - begun_ns
+        self.spent_ns += time.process_time_ns() - start_ns
         self.handled += 1
         for action in actions:
             self._perform(action)
@@ -127,7 +127,7 @@ class Bench:
             self.events.append(Tick())
             self.run()
 
-    def ask(self, name: str, *changes: Update) -> None:
+    def submit(self, name: str, *changes: Update) -> None:
         """An administrator wants this."""
         self.events.append(CommandArrived(request=RequestId(name), update=Batch(updates=changes)))
         self.run()
@@ -148,7 +148,7 @@ def created(groups: int, resources: int) -> Bench:
     bench.run()
     bench.tick(20)
     ids = [GroupId(f"g{number}") for number in range(groups)]
-    bench.ask("groups", *(CreateGroup(group=each, name=each, on=NODE) for each in ids))
+    bench.submit("groups", *(CreateGroup(group=each, name=each, on=NODE) for each in ids))
     made = [
         Resource(
             id=ResourceId(f"r{number}"),
@@ -170,7 +170,7 @@ def created(groups: int, resources: int) -> Bench:
 
 def bring_online(bench: Bench, groups: int, resources: int) -> None:
     """All of them, in one request."""
-    bench.ask("online", *(OnlineGroup(group=GroupId(f"g{number}")) for number in range(groups)))
+    bench.submit("online", *(OnlineGroup(group=GroupId(f"g{number}")) for number in range(groups)))
     bench.tick(5)
     assert bench.config is not None
     online = [each for each in bench.config.resources.values() if each.state is ResourceState.ONLINE]

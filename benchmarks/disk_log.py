@@ -34,7 +34,7 @@ from clussvc.setup.quorum_choice import QuorumRequest, initiator_name, prepare
 COMMAND: Final = bytes(300)
 TURN: Final = 100
 """So many entries, then so many writes, and again."""
-STRANGER: Final = 0xBE << 40
+WRITER_KEY: Final = 0xBE << 40
 """The key of the session that writes besides the log."""
 CLIENTS: Final = 16
 """How many wait at the same time, where it is measured how much fits into a second."""
@@ -80,7 +80,7 @@ def spread(taken_ms: list[float]) -> dict[str, float]:
     return {name: round(value, 3) for name, value in most.items()}
 
 
-def _node_file(folder: Path) -> NodeConfig:
+def _node_config(folder: Path) -> NodeConfig:
     return NodeConfig(
         cluster="BENCH",
         cluster_id="b" * 32,
@@ -104,17 +104,17 @@ def _entry(log: DiskLogThread) -> float:
         assert outcome.kind is OutcomeKind.COMMITTED, outcome
         done.set()
 
-    begin_s = time.perf_counter()
+    start_s = time.perf_counter()
     log.propose(COMMAND, 10.0, answered)
     assert done.wait(20)
-    return (ended_s - begin_s) * 1000
+    return (ended_s - start_s) * 1000
 
 
 def _write(device: QuorumDevice) -> float:
     sector = device.sectors - 1
-    begin_s = time.perf_counter()
+    start_s = time.perf_counter()
     device.write(sector, bytes(SECTOR_BYTES))
-    return (time.perf_counter() - begin_s) * 1000
+    return (time.perf_counter() - start_s) * 1000
 
 
 def _per_second(log: DiskLogThread, seconds: float) -> float:
@@ -138,7 +138,7 @@ def _per_second(log: DiskLogThread, seconds: float) -> float:
 def measure(place: str, entries: int) -> dict[str, Any]:
     """Everything for one disk."""
     with tempfile.TemporaryDirectory() as name:
-        file = _node_file(Path(name))
+        file = _node_config(Path(name))
         quorum: Quorum = prepare(QuorumRequest(force=True), place, file, base_index=0, generation=0)
         held = threading.Event()
         log = DiskLogThread(
@@ -161,7 +161,7 @@ def measure(place: str, entries: int) -> dict[str, Any]:
         device = open_device(place, initiator=initiator_name(file), timeout_ms=5_000)
         if quorum.reservations:
             # The disk is reserved for registrants, and this session is another one than that of the log.
-            device.register(STRANGER)
+            device.register(WRITER_KEY)
         taken: list[float] = []
         writes: list[float] = []
         for _ in range(20):
@@ -175,7 +175,7 @@ def measure(place: str, entries: int) -> dict[str, Any]:
             "entries_per_s": round(_per_second(log, 3.0)),
         }
         if quorum.reservations:
-            device.unregister(STRANGER)
+            device.unregister(WRITER_KEY)
         device.close()
         log.give_back()
         log.stop()

@@ -106,14 +106,14 @@ class Program:
         os.close(self.fd)
 
 
-class Passing(Program):
+class PassProgram(Program):
     """Lets everything pass: the harness alone, and the source of live frames."""
 
     def __init__(self) -> None:
         super().__init__(instruction(0xB7, 0, value=2), instruction(0x95))  # r0 = XDP_PASS; exit
 
 
-class Changing(Program):
+class NewClientProgram(Program):
     """Gives every frame a client of its own, and hands it to the program with that descriptor.
 
     A test run has one frame only, but what a program changes in it lasts from one to the next, and the next run begins
@@ -156,7 +156,7 @@ class Changing(Program):
             instruction(0x95),
         )
 
-    def go_on(self) -> int:
+    def run_batch(self) -> int:
         """Nanoseconds for one of so many frames, none of which was there before."""
         taken = self.run(self._frame, REPEATS)
         self._frame = self.after
@@ -170,7 +170,7 @@ class Changing(Program):
 
 def kernel(rounds: int) -> list[dict[str, Any]]:
     """The verdicts by themselves."""
-    passing = Passing()
+    passing = PassProgram()
     rows = []
 
     def measure(about: str, case: str, run: Callable[[], int], harness: Callable[[], int]) -> None:
@@ -208,8 +208,8 @@ def kernel(rounds: int) -> list[dict[str, Any]]:
             ("own, SYN of a new client", False, mine.but(flags=SYN).frame()),
             ("own, mean of a new client's SYN and second packet", True, mine.but(flags=ACK).frame()),
         ):
-            changing, floor = (Changing(then, frame, second=second) for then in (program, passing.fd))
-            measure(name, case, changing.go_on, floor.go_on)
+            changing, floor = (NewClientProgram(then, frame, second=second) for then in (program, passing.fd))
+            measure(name, case, changing.run_batch, floor.run_batch)
             changing.close()
             floor.close()
         os.close(program)
@@ -281,7 +281,7 @@ def xt_cluster_node(address: str) -> bool:
     """Whether xt_cluster with two nodes gives that client to node 1, found out by asking it."""
     begin_xt_cluster()
     try:
-        passing = Passing()
+        passing = PassProgram()
         before = arrived()
         passing.run(datagram(address).frame(), 10, live=True)
         passing.close()
@@ -323,7 +323,7 @@ def path(rounds: int) -> list[dict[str, Any]]:
         # Every datagram that is accepted comes to this socket, which has no room for more than a few.
         full.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
         full.bind(("192.0.2.10", 9))
-        passing, found = Passing(), XdpFilter()
+        passing, found = PassProgram(), XdpFilter()
         current = replace(table("All 0-65535 Both Multiple Single"), own_mac=None)
         found.load(current)
         packets = [datagram(f"198.51.100.{number}") for number in range(1, 60)]

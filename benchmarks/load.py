@@ -25,8 +25,8 @@ from cluster_cli.lab.lab import Lab, eventually
 from cluster_cli.lab.probe import longest_gap
 
 RESULTS: Final = Path(__file__).with_name("results")
-LOOK_S: Final = 5.0
-STANDSTILL_MS: Final = 20
+POLL_S: Final = 5.0
+STALL_MS: Final = 20
 METER: Final = f"""
 import os, sys, time
 os.sched_setaffinity(0, {{int(sys.argv[1])}})
@@ -35,7 +35,7 @@ last = time.monotonic()
 while True:
     time.sleep(0.002)
     now = time.monotonic()
-    if (now - last) * 1000 > {STANDSTILL_MS}:
+    if (now - last) * 1000 > {STALL_MS}:
         stamp = time.strftime("%H:%M:%S", time.gmtime())
         print(f"{{stamp}} processor {{sys.argv[1]}} did not run for {{(now - last) * 1000:.0f}} ms", flush=True)
     last = now
@@ -64,10 +64,10 @@ def main() -> int:
             for core in sorted(os.sched_getaffinity(0))
         ]
         probe = lab.probe(rate_hz=20)
-        begin_s = time.monotonic()
+        start_s = time.monotonic()
         try:
-            while time.monotonic() < begin_s + arguments.minutes * 60:
-                time.sleep(LOOK_S)
+            while time.monotonic() < start_s + arguments.minutes * 60:
+                time.sleep(POLL_S)
         finally:
             for process in busy:
                 process.kill()
@@ -76,7 +76,7 @@ def main() -> int:
         standstills = [line for meter in meters for line in meter.communicate()[0].splitlines()]
         for process in busy:
             process.wait()
-        gap = longest_gap(probe.end(), since_s=begin_s)
+        gap = longest_gap(probe.stop(), since_s=start_s)
         logs = {node.name: (node.data / "service.log").read_text()[starts[node.name] :] for node in lab.nodes}
     lost = {name: text.count(" node.releasing ") for name, text in logs.items()}
     down = max(text.count(" node.down ") for text in logs.values())
@@ -100,7 +100,7 @@ def main() -> int:
     print(
         f"{arguments.profile}: {arguments.minutes:g} minutes, {cores} busy processes: {down} nodes declared down,"
         f" {sum(lost.values())} leases lost, the client's longest gap {result['longest_gap_s']} s;"
-        f" {len(standstills)} times a processor did not run for more than {STANDSTILL_MS} ms"
+        f" {len(standstills)} times a processor did not run for more than {STALL_MS} ms"
     )
     path = arguments.output or RESULTS / f"load-{arguments.profile}-{time.strftime('%Y%m%dT%H%M%S')}.json"
     path.parent.mkdir(parents=True, exist_ok=True)

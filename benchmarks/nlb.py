@@ -67,7 +67,7 @@ def stop(farm: Farm) -> None:
 FAULTS: Final[dict[str, Callable[[Farm], None]]] = {fault.__name__: fault for fault in (crash, process, stop)}
 
 
-def mend(farm: Farm, fault: str) -> None:
+def repair(farm: Farm, fault: str) -> None:
     """Undo the fault."""
     if fault == "crash":
         farm.restart(farm.lab[3])
@@ -149,7 +149,7 @@ def _losses(attempts: list[Attempt], fault_s: float) -> tuple[int, int, int]:
 def measure(arguments: argparse.Namespace) -> list[dict[str, Any]]:
     """All rounds, the faults taking turns."""
     rounds = []
-    chance = random.Random(arguments.seed)
+    rng = random.Random(arguments.seed)
     with (
         tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as folder,
         Lab(folder=Path(folder), nodes=4) as lab,
@@ -158,10 +158,10 @@ def measure(arguments: argparse.Namespace) -> list[dict[str, Any]]:
         farm.wait_converged("NODE1", "NODE2", "NODE3", "NODE4")
         for number in range(arguments.rounds):
             for fault in arguments.faults:
-                done = one_round(farm, fault, chance)
-                mend(farm, fault)
+                completed = one_round(farm, fault, rng)
+                repair(farm, fault)
                 eventually(lambda: None not in farm.answers(100), "everybody is answered")
-                rounds.append({"round": number + 1, **done})
+                rounds.append({"round": number + 1, **completed})
                 print(json.dumps(rounds[-1]), flush=True)
     return rounds
 

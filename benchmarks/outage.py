@@ -87,7 +87,7 @@ FAULTS: Final[dict[str, Callable[[Cluster], None]]] = {
 
 def one_round(cluster: Cluster, probe: Probe, fault: str, chance: random.Random) -> dict[str, Any]:
     """One fault and the way back from it; the times in seconds."""
-    cluster.put_in_order()
+    cluster.reset()
     ready_s = time.monotonic()
     probe.wait_answered(since_s=ready_s, answers=SETTLED_ANSWERS)
     time.sleep(chance.uniform(0, 1))
@@ -96,7 +96,7 @@ def one_round(cluster: Cluster, probe: Probe, fault: str, chance: random.Random)
     probe.wait_answered(since_s=fault_s + 0.02, answers=SETTLED_ANSWERS)
     over_s = time.monotonic()
     gap = longest_gap(probe.attempts(), since_s=fault_s, until_s=over_s)
-    cluster.put_in_order()
+    cluster.reset()
     probe.wait_answered(since_s=time.monotonic(), answers=SETTLED_ANSWERS)
     back = longest_gap(probe.attempts(), since_s=over_s)
     assert gap is not None
@@ -114,7 +114,7 @@ def one_round(cluster: Cluster, probe: Probe, fault: str, chance: random.Random)
 def measure(arguments: argparse.Namespace) -> list[dict[str, Any]]:
     """All rounds, the faults taking turns."""
     rounds = []
-    chance = random.Random(arguments.seed)
+    rng = random.Random(arguments.seed)
     folder = tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True)
     with folder, Lab(folder=Path(folder.name)) as lab:
         cluster = Cluster(lab)
@@ -124,12 +124,12 @@ def measure(arguments: argparse.Namespace) -> list[dict[str, Any]]:
             for fault in arguments.faults:
                 # A client for each round keeps the file that is read again and again short.
                 probe = lab.probe(rate_hz=RATE_HZ)
-                done = one_round(cluster, probe, fault, chance)
-                probe.end()
-                rounds.append({"round": number + 1, **done})
+                completed = one_round(cluster, probe, fault, rng)
+                probe.stop()
+                rounds.append({"round": number + 1, **completed})
                 print(
-                    f"round {number + 1} {fault:<8} {done['outage_s']:7.3f} s  {done['from']} -> {done['to']}"
-                    f"   on return {done['gap_on_return_s']:.3f} s",
+                    f"round {number + 1} {fault:<8} {completed['outage_s']:7.3f} s  {completed['from']} -> {completed['to']}"
+                    f"   on return {completed['gap_on_return_s']:.3f} s",
                     flush=True,
                 )
         cluster.check_worker()

@@ -76,9 +76,9 @@ def measure(name: str, config: Config) -> None:
     """Plan several times and print the median."""
     times_ms = []
     for _ in range(REPEATS):
-        begun_ns = time.perf_counter_ns()
+        start_ns = time.perf_counter_ns()
         planned = plan(config, now_ms=NOW_MS)
-        times_ms.append((time.perf_counter_ns() - begun_ns) / 1e6)
+        times_ms.append((time.perf_counter_ns() - start_ns) / 1e6)
     print(f"{name:<24} {statistics.median(times_ms):7.2f} ms   {len(planned.updates):>4} decisions")
 
 

@@ -34,7 +34,7 @@ from benchmarks.peers.contender import NETMASK_BITS
 from benchmarks.peers.pacemaker import Pacemaker
 from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import VIP, Lab, Node, eventually
-from tests.lab.commit_client import PROGRAMS, Commits, Load, ask, let_in
+from tests.lab.commit_client import PROGRAMS, CommitClient, PgbenchLoad, allow_client, run_query
 
 RESULTS: Final = Path(__file__).with_name("results")
 MOUNT: Final = "/run/SQL"
@@ -42,7 +42,7 @@ DATA: Final = f"{MOUNT}/data"
 DISK_BYTES: Final = 2 << 30
 SCALE: Final = 10
 """A million accounts, 150 MB."""
-SETTLE_LIMIT_S: Final = 180.0
+SETTLE_TIMEOUT_S: Final = 180.0
 PHASE_S: Final = 2.0
 NUMBERS_PER_ROUND: Final = 1_000_000
 AS_POSTGRES: Final = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "--init-groups", "--")
@@ -65,12 +65,15 @@ class OurService:
 
     def ready(self) -> bool:
         """Every node up, by the word of each."""
-        return all(node.up and self._cluster.takes_part(node) for node in self._lab.nodes) and self.active() is not None
+        return (
+            all(node.up and self._cluster.is_active_member(node) for node in self._lab.nodes)
+            and self.active() is not None
+        )
 
     def active(self) -> Node | None:
         """The owner of the group, if it is online."""
         for node in self._lab.nodes:
-            if node.up and self._cluster.takes_part(node):
+            if node.up and self._cluster.is_active_member(node):
                 group = self._cluster.group("SQL", on=node)
                 return self._lab.named(group.node) if group is not None and group.state == "Online" else None
         return None
@@ -157,8 +160,8 @@ def shared_disk(folder: Path) -> Iterator[str]:
     with image.open("wb") as file:
         file.truncate(DISK_BYTES)
     subprocess.run(["mkfs.ext4", "-q", "-F", image], check=True)
-    words = ["losetup", "--find", "--show", "--direct-io=on", str(image)]
-    device = subprocess.run(words, check=True, capture_output=True, text=True).stdout.strip()
+    args = ["losetup", "--find", "--show", "--direct-io=on", str(image)]
+    device = subprocess.run(args, check=True, capture_output=True, text=True).stdout.strip()
     try:
         with Lab(folder=folder / "making", nodes=1) as lab:
             make_database(lab[1], device)
@@ -170,9 +173,9 @@ def shared_disk(folder: Path) -> Iterator[str]:
 def make_database(node: Node, device: str) -> None:
     """With the tables of pgbench, and open to the client."""
 
-    def must(*words: str) -> None:
-        done = node.run(*words, timeout_s=240)
-        assert not done.returncode, f"{' '.join(words)}: {done.stdout}{done.stderr}"
+    def must(*args: str) -> None:
+        completed = node.run(*args, timeout_s=240)
+        assert not completed.returncode, f"{' '.join(args)}: {completed.stdout}{completed.stderr}"
 
     must("mkdir", "-p", MOUNT)
     must("mount", device, MOUNT)
@@ -180,7 +183,7 @@ def make_database(node: Node, device: str) -> None:
     must(*AS_POSTGRES, f"{PROGRAMS}/initdb", "--locale=C.UTF-8", "--auth=trust", "-D", DATA)
     control = (*AS_POSTGRES, f"{PROGRAMS}/pg_ctl", "-w", "-D", DATA)
     must(*control, "-o", f"-k {DATA} -h ''", "-l", f"{DATA}/first.log", "start")
-    let_in(node, DATA)
+    allow_client(node, DATA)
     must(*AS_POSTGRES, f"{PROGRAMS}/pgbench", "-q", "-i", "-s", str(SCALE), "-h", DATA)
     must(*control, "stop")
     must("umount", MOUNT)
@@ -188,30 +191,30 @@ def make_database(node: Node, device: str) -> None:
 
 def one_round(lab: Lab, contender: Any, first: int, chance: random.Random) -> dict[str, Any]:
     """Kill the owner once, and bring it back; the figures."""
-    eventually(contender.ready, f"{contender.name} is ready", timeout_s=SETTLE_LIMIT_S)
+    eventually(contender.ready, f"{contender.name} is ready", timeout_s=SETTLE_TIMEOUT_S)
     owner = contender.active()
-    client = Commits(lab, VIP, first=first)
+    client = CommitClient(lab, VIP, first=first)
     try:
-        client.wait_for(100, since_s=time.monotonic(), timeout_s=SETTLE_LIMIT_S)
+        client.wait_for(100, since_s=time.monotonic(), timeout_s=SETTLE_TIMEOUT_S)
         time.sleep(chance.uniform(0, PHASE_S))
         load, fault_s = os.getloadavg()[0], time.monotonic()
         owner.crash()
-        client.wait_for(100, since_s=fault_s + 0.1, timeout_s=SETTLE_LIMIT_S)
+        client.wait_for(100, since_s=fault_s + 0.1, timeout_s=SETTLE_TIMEOUT_S)
         outage_s = client.outage_s(since_s=fault_s)
     finally:
-        client.end()
-    eventually(lambda: contender.active() is not None, "the database has an owner", timeout_s=SETTLE_LIMIT_S)
-    heir = contender.active()
-    lost = client.lost(heir, DATA)
+        client.stop()
+    eventually(lambda: contender.active() is not None, "the database has an owner", timeout_s=SETTLE_TIMEOUT_S)
+    successor = contender.active()
+    lost = client.lost(successor, DATA)
     owner.boot()
     contender.restart(owner)
-    eventually(contender.ready, f"{contender.name} is whole again", timeout_s=SETTLE_LIMIT_S)
-    contender.after(heir)
+    eventually(contender.ready, f"{contender.name} is whole again", timeout_s=SETTLE_TIMEOUT_S)
+    contender.after(successor)
     return {
         "contender": contender.name,
         "outage_s": round(outage_s, 3),
         "from": owner.name,
-        "to": heir.name,
+        "to": successor.name,
         "acknowledged": len(client.acknowledged()),
         "lost": len(lost),
         "load": round(load, 1),
@@ -225,15 +228,15 @@ def measure(
     with Lab(folder=folder) as lab:
         contender = CONTENDERS[tag](lab, disk)
         contender.begin()
-        eventually(contender.ready, f"{contender.name} is ready", timeout_s=SETTLE_LIMIT_S)
-        before = int(ask(contender.active(), DATA, "select count(*) from pgbench_history"))
-        busy = Load(lab, VIP)
+        eventually(contender.ready, f"{contender.name} is ready", timeout_s=SETTLE_TIMEOUT_S)
+        before = int(run_query(contender.active(), DATA, "select count(*) from pgbench_history"))
+        busy = PgbenchLoad(lab, VIP)
         try:
             for number in range(rounds):
                 yield {"tag": tag, **one_round(lab, contender, (start + number) * NUMBERS_PER_ROUND, chance)}
         finally:
-            busy.end()
-        stored = int(ask(contender.active(), DATA, "select count(*) from pgbench_history")) - before
+            busy.stop()
+        stored = int(run_query(contender.active(), DATA, "select count(*) from pgbench_history")) - before
         assert busy.counted() <= stored, f"pgbench has counted {busy.counted()} transactions, and {stored} are there"
         print(
             f"{contender.name}: pgbench has counted {busy.counted()} transactions, and {stored} are there", flush=True
@@ -266,7 +269,7 @@ def main() -> int:
     arguments = parser.parse_args()
     if unknown := [tag for tag in arguments.contenders if tag not in CONTENDERS]:
         parser.error(f"unknown contender {', '.join(unknown)}; there are {', '.join(CONTENDERS)}")
-    chance, found = random.Random(arguments.seed), []
+    rng, found = random.Random(arguments.seed), []
     with tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as name:
         folder = Path(name)
         with shared_disk(folder) as disk:
@@ -275,11 +278,11 @@ def main() -> int:
                     print(f"{tag} is skipped: install pacemaker corosync resource-agents pacemaker-cli-utils kmod")
                     continue
                 start = 1 + place * arguments.rounds
-                for done in measure(tag, disk, folder / tag, arguments.rounds, start, chance):
-                    found.append(done)
+                for completed in measure(tag, disk, folder / tag, arguments.rounds, start, rng):
+                    found.append(completed)
                     print(
-                        f"{done['contender']:<40} {done['outage_s']:7.3f} s  {done['from']} -> {done['to']}"
-                        f"  {done['lost']} of {done['acknowledged']} lost, load {done['load']}",
+                        f"{completed['contender']:<40} {completed['outage_s']:7.3f} s  {completed['from']} -> {completed['to']}"
+                        f"  {completed['lost']} of {completed['acknowledged']} lost, load {completed['load']}",
                         flush=True,
                     )
     path = arguments.add or RESULTS / f"postgresql-{time.strftime('%Y%m%dT%H%M%S')}.json"

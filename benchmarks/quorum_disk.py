@@ -31,7 +31,7 @@ from benchmarks.updates import measure as measure_updates
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN, PREVIOUS_BOOT_WRITE_MS
 from cluster_cli.lab.cluster import GROUP, Cluster
 from cluster_cli.lab.lab import REPOSITORY, Lab, Node, environment
-from tests.lab.iscsi_target import Storage, can_serve
+from tests.lab.iscsi_target import IscsiTarget, iscsi_available
 
 RESULTS: Final = Path(__file__).with_name("results")
 ENTRIES: Final = 1_000
@@ -39,18 +39,18 @@ DISKS: Final = ("file", "iscsi", "iscsi-sync")
 FAULTS: Final = ("crash", "cut")
 
 
-def at_the_log(node: Node, place: str) -> dict[str, Any]:
+def measure_disk_log(node: Node, place: str) -> dict[str, Any]:
     """What the disk and the log on it take, on a place of its own of the same kind: see benchmarks.disk_log."""
-    words = (sys.executable, "-m", "benchmarks.disk_log", place, "--entries", str(ENTRIES))
-    done = subprocess.run(
-        node.enter("env", f"PYTHONPATH={REPOSITORY}", *words),
+    args = (sys.executable, "-m", "benchmarks.disk_log", place, "--entries", str(ENTRIES))
+    completed = subprocess.run(
+        node.enter("env", f"PYTHONPATH={REPOSITORY}", *args),
         capture_output=True,
         text=True,
         check=False,
         env=environment(),
     )
-    assert done.returncode == 0, done.stderr
-    found: dict[str, Any] = json.loads(done.stdout)
+    assert completed.returncode == 0, completed.stderr
+    found: dict[str, Any] = json.loads(completed.stdout)
     return found
 
 
@@ -62,7 +62,7 @@ def measure(disk: str, rounds: int, chance: random.Random) -> dict[str, Any]:
     ):
         storage = None
         if disk != "file":
-            storage = Storage(lab, size_bytes=2 * DISK_BYTES_MIN, synchronous=disk == "iscsi-sync")
+            storage = IscsiTarget(lab, size_bytes=2 * DISK_BYTES_MIN, synchronous=disk == "iscsi-sync")
         try:
             return _measure(lab, disk, storage, rounds, chance)
         finally:
@@ -70,14 +70,14 @@ def measure(disk: str, rounds: int, chance: random.Random) -> dict[str, Any]:
                 storage.close()
 
 
-def _measure(lab: Lab, disk: str, storage: Storage | None, rounds: int, chance: random.Random) -> dict[str, Any]:
+def _measure(lab: Lab, disk: str, storage: IscsiTarget | None, rounds: int, rng: random.Random) -> dict[str, Any]:
     cluster = Cluster(lab)
-    place = storage.place if storage else str(lab.folder / "quorum.disk")
+    place = storage.url if storage else str(lab.folder / "quorum.disk")
     cluster.form("lan", quorum=place)
     owner = lab.named(str(cluster.coordinator(lab[1])))
     other = next(node for node in lab.nodes if node is not owner)
     found: dict[str, Any] = {
-        "log": at_the_log(owner, storage.add_disk() if storage else str(lab.folder / "scratch.disk")),
+        "log": measure_disk_log(owner, storage.add_disk() if storage else str(lab.folder / "scratch.disk")),
         "updates_on_owner": measure_updates("clussvc", owner, str(owner.socket), 1, 10.0),
         "updates_on_other": measure_updates("clussvc", other, str(other.socket), 1, 10.0),
     }
@@ -89,13 +89,13 @@ def _measure(lab: Lab, disk: str, storage: Storage | None, rounds: int, chance: 
     for number in range(rounds):
         for fault in FAULTS:
             for owns in (True, False):
-                cluster.put_in_order()
+                cluster.reset()
                 _give_disk(cluster, owns)
                 probe = lab.probe(rate_hz=SETTLED_ANSWERS)
-                done = one_round(cluster, probe, fault, chance)
-                probe.end()
-                found["rounds"].append({"round": number + 1, "owns": owns, **done})
-                print(f"{disk} round {number + 1} {fault} owns={owns}: {done['outage_s']:.3f} s", flush=True)
+                completed = one_round(cluster, probe, fault, rng)
+                probe.stop()
+                found["rounds"].append({"round": number + 1, "owns": owns, **completed})
+                print(f"{disk} round {number + 1} {fault} owns={owns}: {completed['outage_s']:.3f} s", flush=True)
     return found
 
 
@@ -106,7 +106,7 @@ def _give_disk(cluster: Cluster, owns: bool) -> None:
     if str(cluster.coordinator(wanted)) == wanted.name:
         return
     unwanted.stop_service()
-    unwanted.wait_service_ended()
+    unwanted.wait_service_exit()
     unwanted.start_service()
     cluster.wait_all_up()
     # A node that was started a moment ago waits before it writes on the disk; that is not what is measured here.
@@ -122,16 +122,16 @@ def main() -> int:
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seed", type=int, default=1)
     arguments = parser.parse_args()
-    disks = [disk for disk in arguments.disks if disk == "file" or can_serve()]
-    chance = random.Random(arguments.seed)
-    found = {"machine": machine(), "disks": {disk: measure(disk, arguments.rounds, chance) for disk in disks}}
+    disks = [disk for disk in arguments.disks if disk == "file" or iscsi_available()]
+    rng = random.Random(arguments.seed)
+    found = {"machine": machine(), "disks": {disk: measure(disk, arguments.rounds, rng) for disk in disks}}
     path = RESULTS / f"quorum-disk-{time.strftime('%Y%m%dT%H%M%S')}.json"
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(json.dumps(found, indent=2) + "\n")
-    for disk, told in found["disks"].items():
+    for disk, results in found["disks"].items():
         for fault in FAULTS:
-            for owns in (True, False) if told["rounds"] else ():
-                mine = [one["outage_s"] for one in told["rounds"] if (one["fault"], one["owns"]) == (fault, owns)]
+            for owns in (True, False) if results["rounds"] else ():
+                mine = [one["outage_s"] for one in results["rounds"] if (one["fault"], one["owns"]) == (fault, owns)]
                 what = f"{disk} {fault} {'of the owner' if owns else 'of the other node'}"
                 print(f"{what}: {min(mine):.3f} / {statistics.median(mine):.3f} / {max(mine):.3f} s")
     print(f"Every round: {path}")

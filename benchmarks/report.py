@@ -24,7 +24,7 @@ RESULTS: Final = Path(__file__).with_name("results")
 DOCUMENT: Final = Path(__file__).resolve().parent.parent / "docs" / "performance.md"
 PLOTS: Final = DOCUMENT.with_name("performance")
 
-FAULT_WORDS: Final = {
+FAULT_LABELS: Final = {
     "crash": "crash of the active node",
     "leader": "crash of the coordinator",
     "cut": "cable pulled",
@@ -47,7 +47,7 @@ def newest(kind: str) -> dict[str, Any] | None:
     return found
 
 
-def lines_of(header: list[str], rows: Table) -> str:
+def markdown_table(header: list[str], rows: Table) -> str:
     """A table for people."""
     return "\n".join(
         [
@@ -96,7 +96,7 @@ def outages() -> str:
     rounds = found["rounds"]
     contenders = list(dict.fromkeys(one["contender"] for one in rounds))
     rows, bars = [], []
-    for fault, words in FAULT_WORDS.items():
+    for fault, words in FAULT_LABELS.items():
         group = []
         for contender in contenders:
             mine = [one for one in rounds if (one["contender"], one["fault"]) == (contender, fault)]
@@ -112,7 +112,7 @@ def outages() -> str:
     (PLOTS / "outages.svg").write_text(plot(bars, contenders, "seconds without an answer"))
     versions = "; ".join(dict.fromkeys(str(one["version"]) for one in rounds))
     header = ["fault", "contender", "n", "min s", "median s", "max s", "gap on return, max s"]
-    return f"![Outages](performance/outages.svg)\n\n{lines_of(header, rows)}\n\nVersions: {versions}."
+    return f"![Outages](performance/outages.svg)\n\n{markdown_table(header, rows)}\n\nVersions: {versions}."
 
 
 def two_nodes() -> str:
@@ -125,13 +125,13 @@ def two_nodes() -> str:
         mine = [one for one in found["rounds"] if (one["fault"], one["contender"]) == (fault, contender)]
         taken = [one["outage_s"] for one in mine]
         figures = (min(taken), statistics.median(taken), max(taken), max(one["gap_on_return_s"] for one in mine))
-        rows.append([FAULT_WORDS[fault], contender, str(len(mine)), *(f"{one:.3f}" for one in figures)])
-    rows.sort(key=lambda row: list(FAULT_WORDS.values()).index(row[0]))
+        rows.append([FAULT_LABELS[fault], contender, str(len(mine)), *(f"{one:.3f}" for one in figures)])
+    rows.sort(key=lambda row: list(FAULT_LABELS.values()).index(row[0]))
     about = found["machine"]
     versions = "; ".join(dict.fromkeys(str(one["version"]) for one in found["rounds"]))
     return (
         f"Measured on {about['date']}.\n\n"
-        f"{lines_of(['fault', 'contender', 'n', 'min s', 'median s', 'max s', 'gap on return, max s'], rows)}\n\n"
+        f"{markdown_table(['fault', 'contender', 'n', 'min s', 'median s', 'max s', 'gap on return, max s'], rows)}\n\n"
         f"Versions: {versions}."
     )
 
@@ -159,12 +159,12 @@ def updates(found: dict[str, Any]) -> str:
     header = ["contender", "clients", "updates per second", "median ms", "p99 ms", "max ms"]
     versions = ", ".join(f"{name} {version}" for name, version in found["versions"].items())
     return (
-        f"![Updates](performance/updates.svg)\n\n{lines_of(header, rows)}\n\nWriting and syncing 512 bytes alone takes"
+        f"![Updates](performance/updates.svg)\n\n{markdown_table(header, rows)}\n\nWriting and syncing 512 bytes alone takes"
         f" {found['sync_ms']} ms on this disk. Versions: {versions}."
     )
 
 
-def _typed(name: str) -> str:
+def _format_command(name: str) -> str:
     command, *remarks = name.split(" # ")
     return ", ".join((f"`{command}`", *remarks))
 
@@ -172,10 +172,10 @@ def _typed(name: str) -> str:
 def startup(found: dict[str, Any]) -> str:
     """Questions of an administrator."""
     rows = [
-        [_typed(one["program"]), *(str(one[name]) for name in ("median_ms", "min_ms", "max_ms", "cpu_ms"))]
+        [_format_command(one["program"]), *(str(one[name]) for name in ("median_ms", "min_ms", "max_ms", "cpu_ms"))]
         for one in found["programs"]
     ]
-    return lines_of(["program", "median ms", "min ms", "max ms", "processor ms"], rows)
+    return markdown_table(["program", "median ms", "min ms", "max ms", "processor ms"], rows)
 
 
 def planning(found: dict[str, Any]) -> str:
@@ -184,7 +184,7 @@ def planning(found: dict[str, Any]) -> str:
         [one["contender"], one["situation"], *(str(one[name]) for name in ("median_ms", "max_ms", "planned"))]
         for one in found["plans"]
     ]
-    return lines_of(["contender", "situation", "median ms", "max ms", "decisions or actions"], rows)
+    return markdown_table(["contender", "situation", "median ms", "max ms", "decisions or actions"], rows)
 
 
 def bulk(found: dict[str, Any]) -> str:
@@ -206,7 +206,7 @@ def bulk(found: dict[str, Any]) -> str:
         )
         if name in found
     ]
-    parts = [title, lines_of(["step", "seconds", "processor seconds, all nodes"], rows)]
+    parts = [title, markdown_table(["step", "seconds", "processor seconds, all nodes"], rows)]
     if "crash" in found:
         crash = found["crash"]
         parts.append(
@@ -219,7 +219,7 @@ def bulk(found: dict[str, Any]) -> str:
         for node, one in found.get(name, {}).items()
     ]
     if idle:
-        parts.append(lines_of(["idle cluster", "node", "processor, % of a core", "memory (PSS), MiB"], idle))
+        parts.append(markdown_table(["idle cluster", "node", "processor, % of a core", "memory (PSS), MiB"], idle))
     return "\n\n".join(parts)
 
 
@@ -231,7 +231,7 @@ def quorum_disk(found: dict[str, Any]) -> str:
             mine = [one["outage_s"] for one in told["rounds"] if (one["fault"], one["owns"]) == (fault, owns)]
             whose = "which owns the disk" if owns else "which does not own the disk"
             figures = [f"{value:.3f}" for value in (min(mine), statistics.median(mine), max(mine))]
-            outages_of.append([disk, f"{FAULT_WORDS[fault]}, {whose}", str(len(mine)), *figures])
+            outages_of.append([disk, f"{FAULT_LABELS[fault]}, {whose}", str(len(mine)), *figures])
         updates_of.append(
             [
                 disk,
@@ -247,8 +247,8 @@ def quorum_disk(found: dict[str, Any]) -> str:
     return "\n\n".join(
         [
             f"Measured on {about['date']}.",
-            lines_of(["disk", "fault", "rounds", "min s", "median s", "max s"], outages_of),
-            lines_of(
+            markdown_table(["disk", "fault", "rounds", "min s", "median s", "max s"], outages_of),
+            markdown_table(
                 [
                     *("disk", "its own write, median ms", "entry at the log, median ms", "ratio", "entries per second"),
                     *("update by command on the owner, median ms", "on the other node, median ms"),
@@ -319,10 +319,10 @@ def packet_filter(found: dict[str, Any]) -> str:
     kernel_header = ["table", "frame", "least ns", "median ns", "least, harness deducted"]
     return (
         f"Measured on {about['date']}, Linux {about['kernel']}.\n\n"
-        f"{lines_of(kernel_header, cases)}\n\n"
-        f"{lines_of(['path', 'frame', 'least ns', 'median ns'], ways)}\n\n"
-        f"{lines_of(['extension', 'million decisions a second'], batches)}\n\n"
-        f"{lines_of(['buckets', 'busiest host over mean, at worst', 'of a million clients, at worst'], shares)}"
+        f"{markdown_table(kernel_header, cases)}\n\n"
+        f"{markdown_table(['path', 'frame', 'least ns', 'median ns'], ways)}\n\n"
+        f"{markdown_table(['extension', 'million decisions a second'], batches)}\n\n"
+        f"{markdown_table(['buckets', 'busiest host over mean, at worst', 'of a million clients, at worst'], shares)}"
     )
 
 

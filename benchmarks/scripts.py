@@ -49,7 +49,7 @@ def main() -> None:
         many.online()
         many.idle("idle")
         noticed, delays_ms = many.folder / "noticed", []
-        for process in [each for each in lab[1].processes() if each.words[0].endswith("sleep")][:20]:
+        for process in [each for each in lab[1].processes() if each.argv[0].endswith("sleep")][:20]:
             noticed.write_text("")
             killed_s = time.monotonic()
             os.kill(process.pid, signal.SIGKILL)

@@ -49,10 +49,10 @@ def work(kind: str, where: str, name: str, seconds: float) -> None:
     taken_ms = []
     end_s = time.perf_counter() + seconds
     number = 0
-    while (begin_s := time.perf_counter()) < end_s:
+    while (start_s := time.perf_counter()) < end_s:
         number += 1
         change(number)
-        taken_ms.append((time.perf_counter() - begin_s) * 1000)
+        taken_ms.append((time.perf_counter() - start_s) * 1000)
     print(json.dumps(taken_ms))
 
 
@@ -101,7 +101,7 @@ def etcd_cluster(lab: Lab) -> Iterator[tuple[Node, str]]:
     processes = []
     for node in lab.nodes:
         peer, client = f"http://{node.address}:{PEER_PORT}", f"http://{node.address}:{CLIENT_PORT}"
-        words = (
+        args = (
             *("etcd", "--name", node.name, "--data-dir", str(node.folder / "etcd"), "--log-level", "error"),
             *("--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer),
             *("--listen-client-urls", client, "--advertise-client-urls", client),
@@ -110,7 +110,7 @@ def etcd_cluster(lab: Lab) -> Iterator[tuple[Node, str]]:
         with (node.folder / "etcd.out").open("ab") as log:
             processes.append(
                 subprocess.Popen(
-                    node.enter(*words), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment(), cwd="/"
+                    node.enter(*args), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment(), cwd="/"
                 )
             )
     leader: list[Node] = []
@@ -140,10 +140,10 @@ def etcd_cluster(lab: Lab) -> Iterator[tuple[Node, str]]:
 
 def measure(kind: str, node: Node, where: str, clients: int, seconds: float) -> dict[str, Any]:
     """One step: so many clients at once."""
-    words = (sys.executable, "-m", "benchmarks.updates", "--worker", kind, "--where", where, "--seconds", str(seconds))
+    args = (sys.executable, "-m", "benchmarks.updates", "--worker", kind, "--where", where, "--seconds", str(seconds))
     started = [
         subprocess.Popen(
-            node.enter(*words, "--name", f"client{number}"),
+            node.enter(*args, "--name", f"client{number}"),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             text=True,
@@ -177,10 +177,10 @@ def sync_ms(folder: Path, times: int = 200) -> float:
     taken = []
     with (folder / "sync").open("wb", buffering=0) as file:
         for _ in range(times):
-            begin_s = time.perf_counter()
+            start_s = time.perf_counter()
             file.write(bytes(512))
             os.fdatasync(file.fileno())
-            taken.append((time.perf_counter() - begin_s) * 1000)
+            taken.append((time.perf_counter() - start_s) * 1000)
     return sorted(taken)[times // 2]
 
 
@@ -204,8 +204,8 @@ def main() -> int:
         print("etcd: skipped, since it is not installed (Debian: etcd-server)")
         del contenders["etcd"]
     else:
-        said = subprocess.run(["etcd", "--version"], capture_output=True, text=True, check=True).stdout
-        versions["etcd"] = said.splitlines()[0].split()[-1]
+        output = subprocess.run(["etcd", "--version"], capture_output=True, text=True, check=True).stdout
+        versions["etcd"] = output.splitlines()[0].split()[-1]
     print(f"{'contender':<10} {'clients':>7} {'per second':>11} {'median ms':>10} {'p99 ms':>8} {'max ms':>8}")
     synced_ms = 0.0
     for kind, make in contenders.items():

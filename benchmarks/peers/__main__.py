@@ -48,7 +48,7 @@ from cluster_cli.lab.probe import longest_gap
 RESULTS: Final = Path(__file__).parent.parent / "results"
 RATE_HZ: Final = 200
 SETTLED_ANSWERS: Final = RATE_HZ
-SETTLE_LIMIT_S: Final = 180.0
+SETTLE_TIMEOUT_S: Final = 180.0
 RETURN_S: Final = 3.0
 """How long one looks for a gap after everything is back."""
 
@@ -82,11 +82,11 @@ PACKAGES: Final = {
 class Round:
     """One fault and the way back from it."""
 
-    def __init__(self, lab: Lab, contender: Contender, fault: str, chance: random.Random) -> None:
+    def __init__(self, lab: Lab, contender: Contender, fault: str, rng: random.Random) -> None:
         self._lab = lab
         self._contender = contender
         self._fault = fault
-        self._chance = chance
+        self._chance = rng
 
     def run(self) -> dict[str, Any]:
         """The figures, in seconds."""
@@ -95,22 +95,22 @@ class Round:
         victim = self._victim()
         # A client for each round keeps the file that is read again and again short.
         probe = self._lab.probe(rate_hz=RATE_HZ)
-        probe.wait_answered(since_s=time.monotonic(), answers=SETTLED_ANSWERS, timeout_s=SETTLE_LIMIT_S)
+        probe.wait_answered(since_s=time.monotonic(), answers=SETTLED_ANSWERS, timeout_s=SETTLE_TIMEOUT_S)
         time.sleep(self._chance.uniform(0, contender.phase_s))
         fault_s = time.monotonic()
-        self._strike(victim)
+        self._inject(victim)
         if self._fault == "move":
             # A move that is slow to begin must not be taken for one without a gap.
             eventually(
-                lambda: contender.active() not in (None, victim), "the group has moved", timeout_s=SETTLE_LIMIT_S
+                lambda: contender.active() not in (None, victim), "the group has moved", timeout_s=SETTLE_TIMEOUT_S
             )
         probe.wait_answered(since_s=max(fault_s + 0.02, time.monotonic() - 1), answers=SETTLED_ANSWERS)
         over_s = time.monotonic()
         gap = longest_gap(probe.attempts(), since_s=fault_s, until_s=over_s)
         assert gap is not None
         time.sleep(max(0.0, fault_s + contender.hold_s - time.monotonic()) if self._fault in ("cut", "mute") else 0)
-        return_s = self._come_back(victim, probe)
-        probe.end()
+        return_s = self._recover(victim, probe)
+        probe.stop()
         return {
             "fault": self._fault,
             "outage_s": round(gap.length_s, 4),
@@ -120,7 +120,7 @@ class Round:
         }
 
     def _ready(self) -> None:
-        eventually(self._contender.ready, f"{self._contender.name} is ready", timeout_s=SETTLE_LIMIT_S)
+        eventually(self._contender.ready, f"{self._contender.name} is ready", timeout_s=SETTLE_TIMEOUT_S)
 
     def _victim(self) -> Node:
         contender = self._contender
@@ -136,7 +136,7 @@ class Round:
             return leader
         return victim
 
-    def _strike(self, victim: Node) -> None:
+    def _inject(self, victim: Node) -> None:
         match self._fault:
             case "crash" | "leader":
                 victim.crash()
@@ -155,7 +155,7 @@ class Round:
                 others = [node for node in self._lab.nodes if node is not victim]
                 self._contender.move(victim, self._chance.choice(others))
 
-    def _come_back(self, victim: Node, probe: Probe) -> float:
+    def _recover(self, victim: Node, probe: Probe) -> float:
         """Undo the fault; the longest gap meanwhile."""
         back_s = time.monotonic()
         match self._fault:
@@ -167,7 +167,7 @@ class Round:
         self._contender.after(victim)
         self._ready()
         time.sleep(RETURN_S)
-        probe.wait_answered(since_s=time.monotonic(), answers=SETTLED_ANSWERS, timeout_s=SETTLE_LIMIT_S)
+        probe.wait_answered(since_s=time.monotonic(), answers=SETTLED_ANSWERS, timeout_s=SETTLE_TIMEOUT_S)
         gap = longest_gap(probe.attempts(), since_s=back_s)
         assert gap is not None
         return gap.length_s
@@ -177,7 +177,7 @@ def measure(tag: str, faults: list[str], rounds: int, seed: int) -> list[dict[st
     """All rounds of one contender, the faults taking turns."""
     _, make = CONTENDERS[tag]
     found = []
-    chance = random.Random(seed)
+    rng = random.Random(seed)
     nodes = 2 if tag in TWO_NODES else 3
     with (
         tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as name,
@@ -191,11 +191,11 @@ def measure(tag: str, faults: list[str], rounds: int, seed: int) -> list[dict[st
             for fault in faults:
                 if fault not in contender.faults:
                     continue
-                done = Round(lab, contender, fault, chance).run()
-                found.append({"contender": contender.name, "tag": tag, "round": number, **done})
+                completed = Round(lab, contender, fault, rng).run()
+                found.append({"contender": contender.name, "tag": tag, "round": number, **completed})
                 print(
-                    f"{contender.name:<40} {fault:<7} {done['outage_s']:8.3f} s  {done['from']} -> {done['to']}"
-                    f"   on return {done['gap_on_return_s']:.3f} s",
+                    f"{contender.name:<40} {fault:<7} {completed['outage_s']:8.3f} s  {completed['from']} -> {completed['to']}"
+                    f"   on return {completed['gap_on_return_s']:.3f} s",
                     flush=True,
                 )
         for one in found:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import subprocess
 
-from benchmarks.peers.contender import NETMASK_BITS, WEB_SERVER, server_of, server_words
+from benchmarks.peers.contender import NETMASK_BITS, WEB_SERVER, server_command, server_of
 from clussvc import __version__
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN
 from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import VIP, Lab, Node, environment
-from tests.lab.iscsi_target import Storage
+from tests.lab.iscsi_target import IscsiTarget
 
 GROUP = "WEB"
 
@@ -30,7 +30,7 @@ class Clussvc:
         self.name = f"clussvc {profile}{', address alone' if alone else ''}"
         self.name += f", {len(lab.nodes)} nodes with a quorum disk" if disk else ""
         self._disk = disk
-        self._storage: Storage | None = None
+        self._storage: IscsiTarget | None = None
         faults = {"crash", "cut", "mute", "daemon", "move", "leader"}
         self.faults = frozenset(faults if alone else faults | {"server"})
         self._lab = lab
@@ -43,8 +43,8 @@ class Clussvc:
         """Form the cluster and bring the group online."""
         cluster = self._cluster
         if self._disk:
-            self._storage = Storage(self._lab, size_bytes=2 * DISK_BYTES_MIN)
-        cluster.form(self._profile, quorum=self._storage.place if self._storage else "majority")
+            self._storage = IscsiTarget(self._lab, size_bytes=2 * DISK_BYTES_MIN)
+        cluster.form(self._profile, quorum=self._storage.url if self._storage else "majority")
         cluster.command("group", GROUP, "/create")
         private = (f"Address={VIP}", f"SubnetMask={NETMASK_BITS}")
         cluster.command("res", "IP", "/create", f"/group:{GROUP}", "/type:IP Address", "/priv", *private)
@@ -60,7 +60,7 @@ class Clussvc:
     def _serve(self, node: Node) -> None:
         self._servers.append(
             subprocess.Popen(
-                node.enter(*server_words(GROUP)),
+                node.enter(*server_command(GROUP)),
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,
@@ -74,14 +74,14 @@ class Clussvc:
         nodes = self._lab.nodes
         if self._alone and not all(node.up and server_of(node) for node in nodes):
             return False
-        if not all(node.up and node.service() is not None and self._cluster.takes_part(node) for node in nodes):
+        if not all(node.up and node.service() is not None and self._cluster.is_active_member(node) for node in nodes):
             return False
         return set(self._cluster.node_states(nodes[0]).values()) == {"Up"} and self.active() is not None
 
     def active(self) -> Node | None:
         """The owner of the group, if it is online."""
         for node in self._lab.nodes:
-            if node.up and self._cluster.takes_part(node):
+            if node.up and self._cluster.is_active_member(node):
                 group = self._cluster.group(GROUP, on=node)
                 return self._lab.named(group.node) if group is not None and group.state == "Online" else None
         return None

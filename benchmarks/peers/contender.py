@@ -48,23 +48,23 @@ class Contender(Protocol):
         """Names and versions of its programs."""
 
 
-def server_words(name: str) -> tuple[str, ...]:
+def server_command(name: str) -> tuple[str, ...]:
     """The command line of the served program, the same for every contender."""
     return (sys.executable, "-I", "-S", str(WEB_SERVER), "", "80", "", name)
 
 
 def server_of(node: Node) -> int | None:
     """The number of the web server's process on a machine."""
-    return next((one.pid for one in node.processes() if str(WEB_SERVER) in one.words), None)
+    return next((one.pid for one in node.processes() if str(WEB_SERVER) in one.argv), None)
 
 
-def holder_of_the_address(lab: Lab) -> Node | None:
+def address_owner(lab: Lab) -> Node | None:
     """The machine that has the address; None if none has it, or two."""
     having = [node for node in lab.nodes if node.up and VIP in node.addresses()]
     return having[0] if len(having) == 1 else None
 
 
-def own_folders(node: Node, folders: tuple[str, ...]) -> None:
+def mount_private_directories(node: Node, folders: tuple[str, ...]) -> None:
     """Give a machine folders of its own where programs insist on theirs; what a disk would keep stays on the disk."""
     node.run("mount", "-t", "tmpfs", "-o", "mode=1777", "tmpfs", "/dev/shm")
     for folder in folders:
@@ -77,4 +77,4 @@ def own_folders(node: Node, folders: tuple[str, ...]) -> None:
 
 def processes_named(node: Node, *names: str) -> list[int]:
     """The numbers of the processes of these programs."""
-    return [one.pid for one in node.processes() if one.words and Path(one.words[0]).name in names]
+    return [one.pid for one in node.processes() if one.argv and Path(one.argv[0]).name in names]

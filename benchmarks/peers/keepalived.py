@@ -9,11 +9,11 @@ from pathlib import Path
 
 from benchmarks.peers.contender import (
     NETMASK_BITS,
-    holder_of_the_address,
-    own_folders,
+    address_owner,
+    mount_private_directories,
     processes_named,
+    server_command,
     server_of,
-    server_words,
 )
 from cluster_cli.lab.lab import VIP, Lab, Node, environment
 
@@ -94,15 +94,15 @@ class Keepalived:
     def ready(self) -> bool:
         """keepalived and the server on every machine, the address on one."""
         running = all(node.up and processes_named(node, "keepalived") and server_of(node) for node in self._lab.nodes)
-        return running and holder_of_the_address(self._lab) is not None
+        return running and address_owner(self._lab) is not None
 
     def active(self) -> Node | None:
         """Who has the address."""
-        return holder_of_the_address(self._lab)
+        return address_owner(self._lab)
 
     def restart(self, node: Node) -> None:
         """The server first, then keepalived."""
-        own_folders(node, ())
+        mount_private_directories(node, ())
         self.after(node)
 
     def move(self, source: Node, target: Node) -> None:
@@ -114,7 +114,7 @@ class Keepalived:
     def after(self, node: Node) -> None:
         """Start what does not run."""
         if server_of(node) is None:
-            self._spawn(node, *server_words("WEB"))
+            self._spawn(node, *server_command("WEB"))
         if not processes_named(node, "keepalived"):
             self._spawn(node, "keepalived", "-n", "-l", "-f", str(self._configuration(node)))
 
@@ -123,5 +123,5 @@ class Keepalived:
 
     def version(self) -> str:
         """As it says."""
-        done = subprocess.run(["keepalived", "--version"], capture_output=True, text=True, check=False)
-        return (done.stderr or done.stdout).splitlines()[0]
+        completed = subprocess.run(["keepalived", "--version"], capture_output=True, text=True, check=False)
+        return (completed.stderr or completed.stdout).splitlines()[0]

@@ -8,22 +8,17 @@ import time
 import xml.etree.ElementTree as ElementTree
 from typing import Final
 
-from benchmarks.peers.contender import (
-    NETMASK_BITS,
-    holder_of_the_address,
-    own_folders,
-    server_words,
-)
-from cluster_cli.lab.lab import NETWORK, START_LIMIT_S, VIP, Lab, Node, environment, eventually
+from benchmarks.peers.contender import NETMASK_BITS, address_owner, mount_private_directories, server_command
+from cluster_cli.lab.lab import NETWORK, START_TIMEOUT_S, VIP, Lab, Node, environment, eventually
 
-FOLDERS: Final = (
+DIRECTORIES: Final = (
     "/var/lib/corosync",
     "/var/lib/pacemaker",
     "/var/log/corosync",
     "/var/log/pacemaker",
     "/etc/corosync",
 )
-FORM_LIMIT_S: Final = 120.0
+FORM_TIMEOUT_S: Final = 120.0
 QNETD_ADDRESS: Final = f"{NETWORK}.91"
 QNETD = "mount -t tmpfs tmpfs /run && mkdir /run/corosync-qnetd && exec corosync-qnetd -f -s off"
 """With folders of its own, as it insists on fixed ones."""
@@ -137,13 +132,13 @@ class Pacemaker:
         agents = self._lab.folder / "agents" / "lab"
         agents.mkdir(parents=True)
         agent = agents / "web"
-        agent.write_text(AGENT.format(server=" ".join(f"'{word}'" for word in server_words("WEB"))))
+        agent.write_text(AGENT.format(server=" ".join(f"'{word}'" for word in server_command("WEB"))))
         agent.chmod(0o755)
         if self._qdevice:
             self._start_qnetd()
         for node in self._lab.nodes:
             self.restart(node)
-        eventually(lambda: self._online() == len(self._lab.nodes), "all nodes are online", timeout_s=FORM_LIMIT_S)
+        eventually(lambda: self._online() == len(self._lab.nodes), "all nodes are online", timeout_s=FORM_TIMEOUT_S)
         first = self._lab[1]
         self._must(first, "crm_attribute", "-n", "stonith-enabled", "-v", "false")
         self._must(first, "crm_attribute", "-t", "rsc_defaults", "-n", "resource-stickiness", "-v", "1000")
@@ -151,28 +146,28 @@ class Pacemaker:
         self._must(first, "cibadmin", "-o", "resources", "--replace", "-X", resources)
 
     def _start_qnetd(self) -> None:
-        machine = self._lab.hold("qnetd")
+        machine = self._lab.add_machine("qnetd")
         self._lab.plug("qn", machine, address=QNETD_ADDRESS, mac="02:77:00:00:00:c9")
-        words = ("nsenter", "-t", str(machine.pid), "-n", "--", "unshare", "--mount", "sh", "-c", QNETD)
+        args = ("nsenter", "-t", str(machine.pid), "-n", "--", "unshare", "--mount", "sh", "-c", QNETD)
         with (self._lab.folder / "qnetd.out").open("ab") as log:
             self._qnetd = subprocess.Popen(
-                words, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment(), cwd="/"
+                args, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment(), cwd="/"
             )
 
     def end(self) -> None:
         """The machine beside the others ends."""
         if self._qnetd is not None:
             self._qnetd.kill()
-            self._qnetd.wait(START_LIMIT_S)
+            self._qnetd.wait(START_TIMEOUT_S)
 
-    def _must(self, node: Node, *words: str) -> str:
-        done = node.run(*words)
-        assert done.returncode == 0, f"{' '.join(words)} on {node.name}: {done.stdout}{done.stderr}"
-        return done.stdout
+    def _must(self, node: Node, *args: str) -> str:
+        completed = node.run(*args)
+        assert completed.returncode == 0, f"{' '.join(args)} on {node.name}: {completed.stdout}{completed.stderr}"
+        return completed.stdout
 
     def restart(self, node: Node) -> None:
         """Folders of its own, the agent in its place, Corosync, Pacemaker."""
-        own_folders(node, FOLDERS)
+        mount_private_directories(node, DIRECTORIES)
         for folder in ("/run/lock", "/run/crm", "/run/resource-agents", "/var/log/pacemaker", "/var/log/corosync"):
             node.run("mkdir", "-p", folder)
         for folder in ("blackbox", "cib", "cores", "pengine"):
@@ -191,14 +186,16 @@ class Pacemaker:
         if self._qdevice:
             node.run("mkdir", "-p", "/run/corosync-qdevice")
             self._spawn(node, "corosync-qdevice", "-f")
-            eventually(lambda: self._casts_its_vote(node), f"the qdevice of {node.name} votes", timeout_s=FORM_LIMIT_S)
+            eventually(
+                lambda: self._casts_its_vote(node), f"the qdevice of {node.name} votes", timeout_s=FORM_TIMEOUT_S
+            )
         self._spawn(node, "pacemakerd", "-f")
 
     @staticmethod
     def _casts_its_vote(node: Node) -> bool:
         """Whether there is a vote more than there are nodes, as this one sees it."""
-        said = dict(re.findall(r"^(Nodes|Total votes): +(\d+)", node.run("corosync-quorumtool", "-s").stdout, re.M))
-        return len(said) == 2 and int(said["Total votes"]) == int(said["Nodes"]) + 1
+        output = dict(re.findall(r"^(Nodes|Total votes): +(\d+)", node.run("corosync-quorumtool", "-s").stdout, re.M))
+        return len(output) == 2 and int(output["Total votes"]) == int(output["Nodes"]) + 1
 
     def _corosync(self) -> str:
         nodes = "\n".join(
@@ -223,9 +220,9 @@ class Pacemaker:
         for node in self._lab.nodes:
             if not node.up:
                 continue
-            done = node.run("crm_mon", "-1", "--output-as=xml")
+            completed = node.run("crm_mon", "-1", "--output-as=xml")
             try:
-                return ElementTree.fromstring(done.stdout)
+                return ElementTree.fromstring(completed.stdout)
             except ElementTree.ParseError:
                 continue
         return None
@@ -259,7 +256,7 @@ class Pacemaker:
                 found = resource.find("node")
                 name = found.get("name") if found is not None else None
                 node = self._lab.named(name) if name else None
-                return node if node is not None and node is holder_of_the_address(self._lab) else None
+                return node if node is not None and node is address_owner(self._lab) else None
         return None
 
     def move(self, source: Node, target: Node) -> None:
@@ -274,8 +271,8 @@ class Pacemaker:
 
     def version(self) -> str:
         """As they say."""
-        said = [
+        output = [
             subprocess.run([name, option], capture_output=True, text=True, check=False).stdout.splitlines()[0]
             for name, option in (("pacemakerd", "--version"), ("corosync", "-v"))
         ]
-        return ", ".join(said)
+        return ", ".join(output)

@@ -94,24 +94,24 @@ def simulate(content: str, folder: Path) -> tuple[list[float], int]:
     file.write_text(content)
     taken_ms = []
     for _ in range(REPEATS):
-        begin_s = time.perf_counter()
+        start_s = time.perf_counter()
         subprocess.run(
             ["crm_simulate", "--xml-file", str(file), "--save-graph", str(graph), "--quiet"],
             check=True,
             stdout=subprocess.DEVNULL,
         )
-        taken_ms.append((time.perf_counter() - begin_s) * 1000)
+        taken_ms.append((time.perf_counter() - start_s) * 1000)
     return taken_ms, graph.read_text().count("<rsc_op ")
 
 
-def think(config: Config) -> tuple[list[float], int]:
+def time_planner(config: Config) -> tuple[list[float], int]:
     """The times of our planner, in milliseconds, and how many decisions it made."""
     taken_ms = []
     decisions = 0
     for _ in range(REPEATS):
-        begin_s = time.perf_counter()
+        start_s = time.perf_counter()
         decisions = len(plan(config, now_ms=NOW_MS).updates)
-        taken_ms.append((time.perf_counter() - begin_s) * 1000)
+        taken_ms.append((time.perf_counter() - start_s) * 1000)
     return taken_ms, decisions
 
 
@@ -140,7 +140,7 @@ def main() -> int:
         ("at rest", placed),
         ("one node lost", without_node(placed)),
     ):
-        note("clussvc", situation, think(config))
+        note("clussvc", situation, time_planner(config))
     if shutil.which("crm_simulate") is None:
         print("crm_simulate: skipped, since it is not installed (Debian: pacemaker-cli-utils)")
     else:

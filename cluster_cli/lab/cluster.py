@@ -28,16 +28,16 @@ GROUP: Final = "WEB"
 WEB_SERVER: Final = REPOSITORY / "resource_scripts" / "web_server.py"
 WORKER: Final = Path(__file__).with_name("demo_app.py")
 WEB_RESOURCES: Final = ("WEB IP", "WEB Server", "WEB Worker")
-STEP_LIMIT_S: Final = 60.0
+STEP_TIMEOUT_S: Final = 60.0
 """How long one step may take on a machine that is busy with other things; each takes a few seconds at most."""
 
 
 class CommandFailed(AssertionError):
     """A command did not succeed; the message has all that it printed."""
 
-    def __init__(self, node: Node, words: Sequence[str], done: subprocess.CompletedProcess[str]) -> None:
+    def __init__(self, node: Node, words: Sequence[str], completed: subprocess.CompletedProcess[str]) -> None:
         super().__init__(
-            f"on {node.name}: cluster {' '.join(words)}: exit code {done.returncode}\n{done.stdout}{done.stderr}"
+            f"on {node.name}: cluster {' '.join(words)}: exit code {completed.returncode}\n{completed.stdout}{completed.stderr}"
         )
 
 
@@ -56,63 +56,63 @@ class Cluster:
         self.lab = lab
         self.worker_file = lab.folder / "worker.txt"
         self.used_tokens: list[str] = []
-        self._worker_lines_passed = 0
+        self._worker_lines_skipped = 0
 
     def command(self, *words: str, on: Node | None = None) -> str:
         """What a command prints on a node (NODE1 unless said otherwise). Raises CommandFailed unless it succeeds."""
         node = on or self.lab[1]
         # An older release has a program of its own.
-        done = typed(node.socket, words) if node.release is None else node.cluster(*words)
-        if done.returncode:
-            raise CommandFailed(node, words, done)
-        return done.stdout
+        completed = run_cli(node.socket, words) if node.release is None else node.cluster(*words)
+        if completed.returncode:
+            raise CommandFailed(node, words, completed)
+        return completed.stdout
 
-    def ask(self, *words: str, on: Node) -> Any:
+    def query(self, *words: str, on: Node) -> Any:
         """The answer of a command as data; None when the node does not answer."""
-        done = typed(on.socket, words, as_data=True)
-        return None if done.returncode else json.loads(done.stdout)
+        completed = run_cli(on.socket, words, as_data=True)
+        return None if completed.returncode else json.loads(completed.stdout)
 
     def node_states(self, on: Node) -> dict[str, str]:
         """``cluster node``: each node's state, as that node sees it; empty when it does not answer."""
-        return {node["name"]: node["state"] for node in self.ask("node", on=on) or ()}
+        return {node["name"]: node["state"] for node in self.query("node", on=on) or ()}
 
     def group(self, name: str = GROUP, *, on: Node) -> GroupState | None:
         """The line of a group, as that node sees it."""
-        for group in self.ask("group", name, on=on) or ():
+        for group in self.query("group", name, on=on) or ():
             return GroupState(node=group["node"], state=group["state"])
         return None
 
     def resource_states(self, on: Node) -> dict[str, str]:
         """``cluster res``: each resource's state, as that node sees it."""
-        return {resource["name"]: resource["state"] for resource in self.ask("res", on=on) or ()}
+        return {resource["name"]: resource["state"] for resource in self.query("res", on=on) or ()}
 
-    def takes_part(self, node: Node) -> bool:
+    def is_active_member(self, node: Node) -> bool:
         """Whether a node is a member that may act, by its own account."""
-        status = self.ask("cluster", on=node)
+        status = self.query("cluster", on=node)
         return bool(status and status["holds_quorum"] and status["phase"] == NodePhase.MEMBER.value)
 
     def coordinator(self, on: Node) -> str | None:
         """The node that leads, as that node sees it."""
-        status = self.ask("cluster", on=on)
+        status = self.query("cluster", on=on)
         return status["coordinator"] if status else None
 
-    def wait_nodes(self, expected: dict[str, str], *, on: Node, timeout_s: float = STEP_LIMIT_S) -> None:
+    def wait_nodes(self, expected: dict[str, str], *, on: Node, timeout_s: float = STEP_TIMEOUT_S) -> None:
         """Wait until the node sees these states."""
         self._wait(lambda: self.node_states(on), expected, f"{on.name} sees the nodes as", timeout_s)
 
-    def wait_all_up(self, *, on: Node | None = None, timeout_s: float = STEP_LIMIT_S) -> None:
+    def wait_all_up(self, *, on: Node | None = None, timeout_s: float = STEP_TIMEOUT_S) -> None:
         """Wait until every node is Up, seen from every node (or from one)."""
         for node in [on] if on else self.lab.nodes:
             # A service that has just started still shows what it knew when it ended.
-            self._wait(lambda node=node: self.takes_part(node), True, f"{node.name} takes part is", timeout_s)  # type: ignore[misc]
+            self._wait(lambda node=node: self.is_active_member(node), True, f"{node.name} takes part is", timeout_s)  # type: ignore[misc]
             self.wait_nodes({one.name: "Up" for one in self.lab.nodes}, on=node, timeout_s=timeout_s)
 
-    def wait_group(self, node: str, state: str = "Online", *, on: Node, timeout_s: float = STEP_LIMIT_S) -> None:
+    def wait_group(self, node: str, state: str = "Online", *, on: Node, timeout_s: float = STEP_TIMEOUT_S) -> None:
         """Wait until the group of the web server is there, in that state, as ``on`` sees it."""
         expected = GroupState(node=node, state=state)
         self._wait(lambda: self.group(on=on), expected, f"{on.name} sees group {GROUP} as", timeout_s)
 
-    def owner(self, *, on: Node, timeout_s: float = STEP_LIMIT_S) -> Node:
+    def owner(self, *, on: Node, timeout_s: float = STEP_TIMEOUT_S) -> Node:
         """Wait until the group of the web server is Online somewhere, and say where."""
         seen: list[GroupState | None] = [None]
 
@@ -124,20 +124,20 @@ class Cluster:
         assert seen[0] is not None
         return self.lab.named(seen[0].node)
 
-    def _wait(self, look: Callable[[], object], expected: object, what: str, timeout_s: float) -> None:
+    def _wait(self, poll: Callable[[], object], expected: object, what: str, timeout_s: float) -> None:
         seen: list[object] = [None]
 
-        def fits() -> bool:
-            seen[0] = look()
+        def matches() -> bool:
+            seen[0] = poll()
             return seen[0] == expected
 
         try:
-            eventually(fits, what, timeout_s=timeout_s)
+            eventually(matches, what, timeout_s=timeout_s)
         except AssertionError:
             logs = "\n".join(node.tail() for node in self.lab.nodes)
             raise AssertionError(f"{what} {expected}: not within {timeout_s:g} s, but {seen[0]}\n{logs}") from None
 
-    def put_in_order(self) -> None:
+    def reset(self) -> None:
         """Undo whatever was done to the machines, and bring the group home to NODE1, as if it had never failed."""
         first, *_ = self.lab.nodes
         for node in self.lab.nodes:
@@ -149,56 +149,56 @@ class Cluster:
                 node.start_service()
         self.wait_all_up()
         # The cluster may be bringing it home by itself, and refuses a second move meanwhile.
-        home = ("group", GROUP, f"/moveto:{first.name}", "/wait:60")
-        self._wait(lambda: typed(first.socket, home).stderr, "", "the move home ends with", STEP_LIMIT_S)
+        preferred = ("group", GROUP, f"/moveto:{first.name}", "/wait:60")
+        self._wait(lambda: run_cli(first.socket, preferred).stderr, "", "the move home ends with", STEP_TIMEOUT_S)
         self.command("group", GROUP, "/clearfailures")
         for node in self.lab.nodes:
             self.wait_group(first.name, on=node)
 
     def delete_group(self, group: str) -> None:
         """An empty one; the instances of a parallel one go a moment after its last resource."""
-        eventually(lambda: not self.ask("group", group, on=self.lab[1])[0]["instances"], f"{group} has no instances")
+        eventually(lambda: not self.query("group", group, on=self.lab[1])[0]["instances"], f"{group} has no instances")
         self.command("group", group, "/delete")
 
-    def fail_back(self, group: str, home: Node) -> None:
+    def fail_back(self, group: str, preferred: Node) -> None:
         """Let a group prefer a machine that is off, switch that on, and wait until the group has gone there."""
-        asked = next(node for node in self.lab.nodes if node.up)
-        self.command("group", group, f"/setowners:{home.name}", on=asked)
-        self.command("group", group, "/prop", "AutoFailbackType=1", "FailbackDelay=0", on=asked)
-        home.boot()
-        home.start_service()
-        expected = GroupState(node=home.name, state="Online")
-        self._wait(lambda: self.group(group, on=asked), expected, f"group {group} is", STEP_LIMIT_S)
+        via = next(node for node in self.lab.nodes if node.up)
+        self.command("group", group, f"/setowners:{preferred.name}", on=via)
+        self.command("group", group, "/prop", "AutoFailbackType=1", "FailbackDelay=0", on=via)
+        preferred.boot()
+        preferred.start_service()
+        expected = GroupState(node=preferred.name, state="Online")
+        self._wait(lambda: self.group(group, on=via), expected, f"group {group} is", STEP_TIMEOUT_S)
 
     # --- the application --------------------------------------------------------------------------------------------
 
     def check_worker(self) -> None:
         """No two applications ever ran at once: they share a file, where each counts on from the last number in it."""
-        lines = [line.split() for line in self.worker_file.read_text().splitlines()][self._worker_lines_passed :]
+        lines = [line.split() for line in self.worker_file.read_text().splitlines()][self._worker_lines_skipped :]
         wrong = [pair for pair in itertools.pairwise(lines) if int(pair[1][1]) != int(pair[0][1]) + 1]
         assert lines and not wrong, f"two applications counted at once: {wrong[:5]}"
 
-    def pass_over_worker(self) -> None:
+    def skip_worker_history(self) -> None:
         """Leave what was counted so far out of the check, and wait until the application has counted on.
 
         A machine that is paused as a whole goes on for a moment when it wakes, until its deadman has run; no cluster
         without fencing can prevent that moment, and the application writes a number in it.
         """
-        self._worker_lines_passed = self._worker_lines()
-        eventually(lambda: self._worker_lines() > self._worker_lines_passed, "the application counts on")
+        self._worker_lines_skipped = self._worker_lines()
+        eventually(lambda: self._worker_lines() > self._worker_lines_skipped, "the application counts on")
 
     def _worker_lines(self) -> int:
         return len(self.worker_file.read_text().splitlines())
 
-    def traces(self, node: Node) -> list[str]:
+    def group_footprint(self, node: Node) -> list[str]:
         """What a machine still has of the group: its address, its processes."""
         found = [f"address {VIP}"] if VIP in node.addresses() else []
         programs = {str(WEB_SERVER), str(WORKER)}
-        return found + [f"process {one.pid}" for one in node.processes() if programs & set(one.words)]
+        return found + [f"process {one.pid}" for one in node.processes() if programs & set(one.argv)]
 
     def process(self, node: Node, program: Path) -> int | None:
         """The number of the process that runs that program on a machine."""
-        return next((one.pid for one in node.processes() if str(program) in one.words), None)
+        return next((one.pid for one in node.processes() if str(program) in one.argv), None)
 
     # --- forming ----------------------------------------------------------------------------------------------------
 
@@ -237,7 +237,7 @@ class Cluster:
             self.wait_nodes({one.name: "Up" for one in self.lab.nodes[: node.number]}, on=self.lab[1])
         self.wait_all_up()
 
-    def create_web_group(self, *, failback: bool, say: Callable[[str], None] = lambda _: None) -> None:
+    def create_web_group(self, *, failback: bool, report: Callable[[str], None] = lambda _: None) -> None:
         """The group of the demonstration: an address, a web server on it, an application beside it; all online."""
         names = ",".join(node.name for node in self.lab.nodes)
         ip, server, worker = WEB_RESOURCES
@@ -255,21 +255,21 @@ class Cluster:
             ("res", worker, f"/adddep:{server}"),
             ("group", GROUP, f"/online:{self.lab[1].name}", "/wait:60"),
         ):
-            say(shown(words))
+            report(format_command(words))
             self.command(*words)
 
 
-def typed(socket: Path, words: Sequence[str], *, as_data: bool = False) -> subprocess.CompletedProcess[str]:
+def run_cli(socket: Path, words: Sequence[str], *, as_data: bool = False) -> subprocess.CompletedProcess[str]:
     """The program ``cluster`` within this process, which costs a twentieth of one of its own."""
-    with io.StringIO() as answer, io.StringIO() as trouble, redirect_stdout(answer), redirect_stderr(trouble):
+    with io.StringIO() as stdout, io.StringIO() as stderr, redirect_stdout(stdout), redirect_stderr(stderr):
         status = execute(tuple(words), json=as_data, socket_path=str(socket))
-        return subprocess.CompletedProcess(words, status, answer.getvalue(), trouble.getvalue())
+        return subprocess.CompletedProcess(words, status, stdout.getvalue(), stderr.getvalue())
 
 
-def shown(words: Sequence[str]) -> str:
+def format_command(words: Sequence[str]) -> str:
     """A command as one would type it."""
     return " ".join(["cluster", *(f'"{word}"' if " " in word else word for word in words)])
 
 
 def _addresses(node: Node) -> list[str]:
-    return [word for address in node.listed for word in ("--address", address)]
+    return [word for address in node.configured_addresses for word in ("--address", address)]

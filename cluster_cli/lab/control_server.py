@@ -17,21 +17,21 @@ from cluster_cli.lab import private_dirs
 from cluster_cli.lab.lab import REPOSITORY, Lab, LabError, Node, eventually
 
 SOCKET: Final = "control.sock"
-REQUEST_LIMIT_S: Final = 5.0
-START_LIMIT_S: Final = 60.0
-STOP_LIMIT_S: Final = 120.0
+REQUEST_TIMEOUT_S: Final = 5.0
+START_TIMEOUT_S: Final = 60.0
+STOP_TIMEOUT_S: Final = 120.0
 INACTIVE: Final = 3
 """The exit status of systemctl for a unit that is not running."""
 
-Answer = dict[str, Any]
+Response = dict[str, Any]
 
 
-class Control:
+class ControlServer:
     """The control socket of one lab. ``down`` becomes true when a client has asked to end the lab."""
 
     def __init__(self, lab: Lab) -> None:
         self._lab = lab
-        self._aside: list[Node] = []
+        self._split_off: list[Node] = []
         self.down = False
         self.enabled: set[str] = set()
         """The nodes whose service starts at boot."""
@@ -47,21 +47,21 @@ class Control:
     def serve_one(self) -> None:
         """Wait for one request and answer it."""
         with self.listener.accept()[0] as client:
-            client.settimeout(REQUEST_LIMIT_S)
+            client.settimeout(REQUEST_TIMEOUT_S)
             try:
                 with client.makefile() as lines:
                     action, *words = json.loads(lines.readline())
-                client.sendall(json.dumps(self._answer(action, words)).encode() + b"\n")
+                client.sendall(json.dumps(self._respond(action, words)).encode() + b"\n")
             except (OSError, ValueError):
                 return  # The client was interrupted.
 
-    def _answer(self, action: str, words: Sequence[str]) -> Answer:
+    def _respond(self, action: str, words: Sequence[str]) -> Response:
         try:
-            return self._carry_out(action, words) or {}
+            return self._execute(action, words) or {}
         except (AssertionError, LabError, subprocess.SubprocessError) as problem:
             return {"status": 1, "text": str(problem)}
 
-    def _carry_out(self, action: str, words: Sequence[str]) -> Answer | None:
+    def _execute(self, action: str, words: Sequence[str]) -> Response | None:
         match action:
             case "down":
                 self.down = True
@@ -75,13 +75,13 @@ class Control:
             case "start":
                 _start(self._node(words[0]), *words[1:])
             case "split":
-                assert not self._aside, "the network is already split; run 'join' first"
-                self._aside = [self._node(word) for word in words]
-                self._lab.split(*self._aside)
+                assert not self._split_off, "the network is already split; run 'join' first"
+                self._split_off = [self._node(word) for word in words]
+                self._lab.split(*self._split_off)
             case "join":
-                assert self._aside, "the network is not split"
-                self._lab.join_again(*(node for node in self._aside if node.up))
-                self._aside = []
+                assert self._split_off, "the network is not split"
+                self._lab.unsplit(*(node for node in self._split_off if node.up))
+                self._split_off = []
             case "cut" | "mute" | "heal":
                 for node in self._nodes(words[0]):
                     network = int(words[1]) - 1 if words[1:] else None
@@ -109,7 +109,7 @@ class Control:
 
     def _status(self, node: Node) -> str:
         state = "off" if not node.up else "on, service running" if node.service() else "on, service stopped"
-        return f"{node.name}  {', '.join(node.homes)}  {state}"
+        return f"{node.name}  {', '.join(node.network_addresses)}  {state}"
 
     def _nodes(self, word: str) -> list[Node]:
         return self._lab.nodes if word.casefold() == "all" else [self._node(word)]
@@ -119,7 +119,7 @@ class Control:
         assert found, f"there is no machine {word!r}; there are {', '.join(node.name for node in self._lab.nodes)}"
         return found[0]
 
-    def _systemctl(self, node: Node, words: Sequence[str]) -> Answer | None:
+    def _systemctl(self, node: Node, words: Sequence[str]) -> Response | None:
         verb = next((word for word in words if not word.startswith("-")), "")
         now, running = "--now" in words, node.service() is not None
         if verb in ("status", "is-active"):
@@ -141,8 +141,8 @@ def _start(node: Node, *switches: str) -> None:
     """Start the service, and wait until it listens or has ended."""
     assert node.service() is None, f"the service of {node.name} is already running"
     node.start_service(*switches)
-    eventually(lambda: _listens(node) or node.service_ended, f"{node.name} starts", timeout_s=START_LIMIT_S)
-    assert not node.service_ended, f"the service of {node.name} did not start\n{node.tail()}"
+    eventually(lambda: _listens(node) or node.service_exited, f"{node.name} starts", timeout_s=START_TIMEOUT_S)
+    assert not node.service_exited, f"the service of {node.name} did not start\n{node.tail()}"
 
 
 def _listens(node: Node) -> bool:
@@ -152,4 +152,4 @@ def _listens(node: Node) -> bool:
 
 def _stop(node: Node) -> None:
     node.stop_service()
-    node.wait_service_ended(STOP_LIMIT_S)
+    node.wait_service_exit(STOP_TIMEOUT_S)

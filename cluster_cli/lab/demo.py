@@ -29,8 +29,8 @@ from types import FrameType
 import click
 
 from clussvc.model.settings import PROFILES
-from cluster_cli.lab.cluster import GROUP, NAME, STEP_LIMIT_S, Cluster
-from cluster_cli.lab.control_server import Control
+from cluster_cli.lab.cluster import GROUP, NAME, STEP_TIMEOUT_S, Cluster
+from cluster_cli.lab.control_server import ControlServer
 from cluster_cli.lab.lab import CLIENT_ADDRESS, VIP, Lab, LabError, Node, Probe, eventually
 from cluster_cli.lab.probe import LIMIT_MS, RATE_HZ, longest_gap
 
@@ -40,11 +40,11 @@ EVENTS_SHOWN = 12
 MACHINE_COMMANDS = ("crash", "boot", "cut", "mute", "heal", "freeze", "thaw")
 
 
-class Story:
+class Narrator:
     """Tells what happens, with the time since the beginning."""
 
     def __init__(self) -> None:
-        self._begun_s = time.monotonic()
+        self._start_s = time.monotonic()
 
     def title(self, text: str) -> None:
         """A new chapter."""
@@ -69,136 +69,138 @@ class Story:
     def _line(self, text: str, style: str) -> None:
         words = style.split()
         colour = next((word for word in words if word != "bold"), None)
-        passed = f"{time.monotonic() - self._begun_s:6.1f} s "
-        click.echo(f"{passed} {click.style(text, fg=colour, bold='bold' in words)}")
+        elapsed = f"{time.monotonic() - self._start_s:6.1f} s "
+        click.echo(f"{elapsed} {click.style(text, fg=colour, bold='bold' in words)}")
 
 
-def tell(story: Story, lab: Lab, arguments: argparse.Namespace) -> None:
+def run_demo(narrator: Narrator, lab: Lab, arguments: argparse.Namespace) -> None:
     """The whole story."""
     cluster = Cluster(lab)
-    form(story, cluster, arguments.profile)
-    create_group(story, cluster)
-    story.title("A client")
+    form(narrator, cluster, arguments.profile)
+    create_group(narrator, cluster)
+    narrator.title("A client")
     probe = lab.probe(rate_hz=RATE_HZ)
-    begun_s = time.monotonic()
-    probe.wait_answered(since_s=begun_s, answers=int(QUIET_S * RATE_HZ))
-    story.say(f"{CLIENT_ADDRESS} fetches http://{VIP}/whoami {RATE_HZ} times a second, each time over a new")
-    story.say(f"connection that has {LIMIT_MS} ms. The answer: {probe.attempts()[-1].answer!r}.")
-    outages_s = [kill_the_owner(story, cluster, probe, number) for number in range(1, arguments.rounds + 1)]
+    start_s = time.monotonic()
+    probe.wait_answered(since_s=start_s, answers=int(QUIET_S * RATE_HZ))
+    narrator.say(f"{CLIENT_ADDRESS} fetches http://{VIP}/whoami {RATE_HZ} times a second, each time over a new")
+    narrator.say(f"connection that has {LIMIT_MS} ms. The answer: {probe.attempts()[-1].answer!r}.")
+    outages_s = [crash_owner(narrator, cluster, probe, number) for number in range(1, arguments.rounds + 1)]
     if len(outages_s) > 1:
-        story.title(
+        narrator.title(
             f"{len(outages_s)} crashes: outage min {min(outages_s):.2f} s, median {statistics.median(outages_s):.2f} s,"
             f" max {max(outages_s):.2f} s"
         )
-    attempts = probe.end()
+    attempts = probe.stop()
     answered = sum(1 for attempt in attempts if attempt.answer)
-    story.title("The cluster at the end")
+    narrator.title("The cluster at the end")
     for words in ("node", "group", "res"):
-        story.command(f"cluster {words}")
-        story.show(cluster.command(words))
-    story.say(f"The client asked {len(attempts)} times and was answered {answered} times.")
+        narrator.command(f"cluster {words}")
+        narrator.show(cluster.command(words))
+    narrator.say(f"The client asked {len(attempts)} times and was answered {answered} times.")
     cluster.check_worker()
     counted = len(cluster.worker_file.read_text().splitlines())
-    story.say(f"The application counted to {counted} across the nodes; no number is missing, none was counted twice.")
-    story.say(f"The outage that the client saw: {statistics.median(outages_s):.2f} s.", "bold")
+    narrator.say(
+        f"The application counted to {counted} across the nodes; no number is missing, none was counted twice."
+    )
+    narrator.say(f"The outage that the client saw: {statistics.median(outages_s):.2f} s.", "bold")
 
 
-def form(story: Story, cluster: Cluster, profile: str) -> None:
+def form(narrator: Narrator, cluster: Cluster, profile: str) -> None:
     """Three machines become a cluster."""
     lab = cluster.lab
-    story.title(f"Three machines form the cluster {NAME} (timing profile {profile!r})")
+    narrator.title(f"Three machines form the cluster {NAME} (timing profile {profile!r})")
     first, *others = lab.nodes
-    story.say("(The folders of each node, which these commands name as well, are left out here.)")
-    story.command(
+    narrator.say("(The folders of each node, which these commands name as well, are left out here.)")
+    narrator.command(
         f"clussvc create --cluster {NAME} --profile {profile} --node {first.name} --address {first.address} ..."
     )
     cluster.create(profile)
-    story.say(f"{first.name} ({first.address}) is a cluster of one.")
-    story.command(f"cluster /addnodes:{','.join(node.name for node in others)}")
+    narrator.say(f"{first.name} ({first.address}) is a cluster of one.")
+    narrator.command(f"cluster /addnodes:{','.join(node.name for node in others)}")
     for node, token in zip(others, cluster.tokens(), strict=True):
-        story.command(f"clussvc join {token[:16]}... --node {node.name} --address {node.address} ...")
+        narrator.command(f"clussvc join {token[:16]}... --node {node.name} --address {node.address} ...")
         cluster.join(node, token)
         eventually(
             lambda name=node.name: cluster.node_states(first).get(name) == "Up",  # type: ignore[misc]
             f"{node.name} joins",
-            timeout_s=STEP_LIMIT_S,
+            timeout_s=STEP_TIMEOUT_S,
         )
-        story.say(f"{node.name} ({node.address}) is up.")
+        narrator.say(f"{node.name} ({node.address}) is up.")
     cluster.wait_all_up()
 
 
-def create_group(story: Story, cluster: Cluster) -> None:
+def create_group(narrator: Narrator, cluster: Cluster) -> None:
     """The group of three resources, online on its most preferred owner."""
-    story.title(f"A group {GROUP}: an address, a web server that needs it, an application that needs both")
-    cluster.create_web_group(failback=True, say=story.command)
-    story.show(cluster.command("res"))
+    narrator.title(f"A group {GROUP}: an address, a web server that needs it, an application that needs both")
+    cluster.create_web_group(failback=True, report=narrator.command)
+    narrator.show(cluster.command("res"))
 
 
-def kill_the_owner(story: Story, cluster: Cluster, probe: Probe, number: int) -> float:
+def crash_owner(narrator: Narrator, cluster: Cluster, probe: Probe, number: int) -> float:
     """The crash, the outage, the explanation, the return and the failback. Returns the outage in seconds."""
     lab = cluster.lab
     owner = cluster.owner(on=lab[1])
-    witness = next(node for node in lab.nodes if node is not owner)
-    cursor = last_event(cluster, witness)
-    story.title(f"Crash {number}: kill -9 of everything on {owner.name}, which owns {GROUP}, and its cable pulled")
+    observer = next(node for node in lab.nodes if node is not owner)
+    cursor = last_event(cluster, observer)
+    narrator.title(f"Crash {number}: kill -9 of everything on {owner.name}, which owns {GROUP}, and its cable pulled")
     fault_s = time.monotonic()
     owner.crash()
     probe.wait_answered(since_s=fault_s, answers=int(QUIET_S * RATE_HZ))
     gap = longest_gap(probe.attempts(), since_s=fault_s)
     assert gap is not None
-    story.say(f"{gap.after.node} answers. Client-visible outage: {gap.length_s:.2f} s.", "bold yellow")
+    narrator.say(f"{gap.after.node} answers. Client-visible outage: {gap.length_s:.2f} s.", "bold yellow")
     assert gap.after.node is not None and gap.after.node != owner.name, (
         f"{gap.after.node} answers, though it was killed"
     )
-    cluster.wait_group(gap.after.node, on=witness)
-    story.command(f"cluster events /after:{cursor}          (on {witness.name})")
-    story.show(cluster.command("events", f"/after:{cursor}", f"/limit:{EVENTS_SHOWN}", on=witness))
-    story.command(f"cluster explain {GROUP}")
-    story.show(cluster.command("explain", GROUP, on=witness))
-    back(story, cluster, probe, owner, witness)
+    cluster.wait_group(gap.after.node, on=observer)
+    narrator.command(f"cluster events /after:{cursor}          (on {observer.name})")
+    narrator.show(cluster.command("events", f"/after:{cursor}", f"/limit:{EVENTS_SHOWN}", on=observer))
+    narrator.command(f"cluster explain {GROUP}")
+    narrator.show(cluster.command("explain", GROUP, on=observer))
+    rejoin_and_fail_back(narrator, cluster, probe, owner, observer)
     return gap.length_s
 
 
-def back(story: Story, cluster: Cluster, probe: Probe, owner: Node, witness: Node) -> None:
+def rejoin_and_fail_back(narrator: Narrator, cluster: Cluster, probe: Probe, owner: Node, observer: Node) -> None:
     """The killed machine boots, rejoins, and the group comes home."""
-    cursor = last_event(cluster, witness)
-    story.title(f"{owner.name} is switched on again")
+    cursor = last_event(cluster, observer)
+    narrator.title(f"{owner.name} is switched on again")
     return_s = time.monotonic()
     owner.boot()
     owner.start_service()
-    cluster.wait_nodes({node.name: "Up" for node in cluster.lab.nodes}, on=witness)
-    story.say(f"{owner.name} is Up again after {time.monotonic() - return_s:.1f} s.")
-    cluster.wait_group(owner.name, on=witness)
-    home_s = time.monotonic()
+    cluster.wait_nodes({node.name: "Up" for node in cluster.lab.nodes}, on=observer)
+    narrator.say(f"{owner.name} is Up again after {time.monotonic() - return_s:.1f} s.")
+    cluster.wait_group(owner.name, on=observer)
+    failback_s = time.monotonic()
     cluster.wait_all_up()
-    probe.wait_answered(since_s=home_s, answers=int(QUIET_S * RATE_HZ))
+    probe.wait_answered(since_s=failback_s, answers=int(QUIET_S * RATE_HZ))
     gap = longest_gap(probe.attempts(), since_s=return_s)
     assert gap is not None
-    story.say(
+    narrator.say(
         f"Failback: {GROUP} is on {owner.name} again, which it prefers; the client waited {gap.length_s:.2f} s.",
         "bold yellow",
     )
-    story.show(cluster.command("events", f"/after:{cursor}", f"/limit:{EVENTS_SHOWN}", on=witness))
+    narrator.show(cluster.command("events", f"/after:{cursor}", f"/limit:{EVENTS_SHOWN}", on=observer))
 
 
 def last_event(cluster: Cluster, node: Node) -> int:
     """The cursor of the newest event."""
-    newest = cluster.ask("events", "/limit:1", on=node)
+    newest = cluster.query("events", "/limit:1", on=node)
     return int(newest["cursor"]) if newest else 0
 
 
 # --- keeping the cluster --------------------------------------------------------------------------------------------
 
 
-def keep(story: Story, lab: Lab) -> None:
+def keep(narrator: Narrator, lab: Lab) -> None:
     """Leave the cluster up until Ctrl-C. The machines are controlled as by ``script/lab``, or through a pipe."""
-    server = Control(lab)
+    server = ControlServer(lab)
     server.enabled = {node.name for node in lab.nodes}
     control = lab.folder / "machines"
     os.mkfifo(control)
     program = Path(sys.executable).with_name("cluster")
-    story.title("The cluster stays up until Ctrl-C. In another terminal:")
-    story.show(
+    narrator.title("The cluster stays up until Ctrl-C. In another terminal:")
+    narrator.show(
         f"alias lab={shlex.quote(str(lab.folder / 'lab'))}\n"
         f"lab on {lab[2].name}        # a shell on that machine\n"
         f"lab crash {lab[1].name}; lab on client curl http://{VIP}/whoami; lab boot {lab[1].name}\n"
@@ -225,15 +227,15 @@ def keep(story: Story, lab: Lab) -> None:
                 server.serve_one()
             for line in (pipe.read(4096) or b"").decode(errors="replace").splitlines():
                 try:
-                    story.say(obey(lab, line.split()))
+                    narrator.say(run_machine_command(lab, line.split()))
                 except (AssertionError, LabError) as problem:
-                    story.say(str(problem), "red")
+                    narrator.say(str(problem), "red")
 
 
-def obey(lab: Lab, words: list[str]) -> str:
+def run_machine_command(lab: Lab, words: list[str]) -> str:
     """Do one thing to a machine; says what was done."""
     if words == ["ask"]:
-        return ask(lab)
+        return fetch_page(lab)
     if len(words) != 2 or words[0] not in MACHINE_COMMANDS or words[1].upper() not in {one.name for one in lab.nodes}:
         return f"not understood: {' '.join(words)!r}; write one of {', '.join(MACHINE_COMMANDS)} and a node, or 'ask'"
     what, node = words[0], lab.named(words[1].upper())
@@ -246,20 +248,24 @@ def obey(lab: Lab, words: list[str]) -> str:
     return f"{what} {node.name}: done"
 
 
-def ask(lab: Lab) -> str:
+def fetch_page(lab: Lab) -> str:
     """One request of the client."""
     program = f"import urllib.request as r; print(r.urlopen('http://{VIP}/whoami', timeout=2).read().decode().strip())"
-    done = subprocess.run(
+    completed = subprocess.run(
         lab.enter_client(sys.executable, "-c", program), capture_output=True, text=True, timeout=20, check=False
     )
-    return f"the client is answered {done.stdout.strip()!r}" if done.returncode == 0 else "the client gets no answer"
+    return (
+        f"the client is answered {completed.stdout.strip()!r}"
+        if completed.returncode == 0
+        else "the client gets no answer"
+    )
 
 
 # --- the program ----------------------------------------------------------------------------------------------------
 
 
 @contextlib.contextmanager
-def own_folder() -> Iterator[Path]:
+def temporary_directory() -> Iterator[Path]:
     """A new folder for everything that the machines write, gone afterwards."""
     folder = Path(tempfile.mkdtemp(prefix="lab-"))
     try:
@@ -282,45 +288,45 @@ def parse(words: list[str] | None = None) -> argparse.Namespace:
     return arguments
 
 
-def _lab(story: Story, folder: Path, *, keep: bool) -> Lab:
+def _lab(narrator: Narrator, folder: Path, *, keep: bool) -> Lab:
     """Machines that are kept get their own /etc and /var, where the system allows the overlays."""
     if keep:
         try:
             return Lab(folder=folder / "own", own_files=True)
         except LabError as problem:
-            story.say(
+            narrator.say(
                 f"The machines share this computer's /etc and /var; run as root to change that. {problem}", "yellow"
             )
     return Lab(folder=folder)
 
 
-def _ended(number: int, _: FrameType | None) -> None:
+def _exit_on_signal(number: int, _: FrameType | None) -> None:
     raise SystemExit(128 + number)
 
 
 def main() -> int:
     """0 when all went well, 1 when something did not happen, 130 or so when interrupted."""
     arguments = parse()
-    signal.signal(signal.SIGTERM, _ended)
-    signal.signal(signal.SIGHUP, _ended)
-    story = Story()
-    with own_folder() as folder:
+    signal.signal(signal.SIGTERM, _exit_on_signal)
+    signal.signal(signal.SIGHUP, _exit_on_signal)
+    narrator = Narrator()
+    with temporary_directory() as folder:
         try:
-            with _lab(story, folder, keep=arguments.keep) as lab:
+            with _lab(narrator, folder, keep=arguments.keep) as lab:
                 try:
-                    tell(story, lab, arguments)
+                    run_demo(narrator, lab, arguments)
                     if arguments.keep:
-                        keep(story, lab)
+                        keep(narrator, lab)
                 except (AssertionError, subprocess.TimeoutExpired) as problem:
-                    story.say(f"This did not work: {problem}", "bold red")
+                    narrator.say(f"This did not work: {problem}", "bold red")
                     for node in lab.nodes:
                         click.echo(node.tail())
                     return 1
         except LabError as problem:
-            story.say(str(problem), "bold red")
+            narrator.say(str(problem), "bold red")
             return 1
         except KeyboardInterrupt:
-            story.say("Interrupted; everything is taken down.")
+            narrator.say("Interrupted; everything is taken down.")
             return 0 if arguments.keep else 130
     return 0
 

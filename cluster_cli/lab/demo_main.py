@@ -3,8 +3,8 @@
 import sys
 
 from cluster_cli.lab.demo import parse
-from cluster_cli.lab.sandbox import run_apart
+from cluster_cli.lab.sandbox import run_sandboxed
 
 if __name__ == "__main__":
     parse(sys.argv[1:])
-    sys.exit(run_apart("cluster_cli.lab.demo", sys.argv[1:]))
+    sys.exit(run_sandboxed("cluster_cli.lab.demo", sys.argv[1:]))

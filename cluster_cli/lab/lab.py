@@ -47,10 +47,10 @@ PREFIX: Final = 24
 PREFIX_6: Final = 64
 CLIENT_ADDRESS: Final = f"{NETWORK}.100"
 VIP: Final = f"{NETWORK}.200"
-START_LIMIT_S: Final = 20.0
+START_TIMEOUT_S: Final = 20.0
 """How long a holder may take to be there; it takes some ten milliseconds."""
-COMMAND_LIMIT_S: Final = 90.0
-MARK: Final = f"{os.getpid()}-{time.monotonic_ns()}"
+COMMAND_TIMEOUT_S: Final = 90.0
+RUN_ID: Final = f"{os.getpid()}-{time.monotonic_ns()}"
 """In the environment of every process that this run starts."""
 LOG_TAIL_LINES: Final = 25
 
@@ -61,13 +61,13 @@ class LabError(Exception):
 
 def eventually(predicate: Callable[[], object], what: str, *, timeout_s: float = 30.0) -> None:
     """Look again and again until ``predicate`` is true. Raises AssertionError that says ``what`` did not happen."""
-    deadline_s, asked_s = time.monotonic() + timeout_s, time.monotonic()
+    deadline_s, polled_s = time.monotonic() + timeout_s, time.monotonic()
     while not predicate():
         if time.monotonic() > deadline_s:
             raise AssertionError(f"did not happen within {timeout_s:g} s: {what}")
         # A look that costs much is taken seldom, or it takes the processor from what it waits for.
-        time.sleep(min(max(0.05, 3 * (time.monotonic() - asked_s)), 0.3))
-        asked_s = time.monotonic()
+        time.sleep(min(max(0.05, 3 * (time.monotonic() - polled_s)), 0.3))
+        polled_s = time.monotonic()
 
 
 def missing_programs() -> list[str]:
@@ -80,16 +80,16 @@ class Process:
     """One process of a machine, by its number outside."""
 
     pid: int
-    words: tuple[str, ...]
+    argv: tuple[str, ...]
 
     def runs(self, module: str) -> bool:
         """Whether it is ``python -m module``; its children that only were forked from it are too."""
-        return module in self.words
+        return module in self.argv
 
     def is_ours(self) -> bool:
         """Whether this test run started it. The system gives numbers of namespaces again, perhaps to another run."""
         with contextlib.suppress(OSError):
-            return f"LAB_OF={MARK}".encode() in Path(f"/proc/{self.pid}/environ").read_bytes().split(b"\0")
+            return f"LAB_OF={RUN_ID}".encode() in Path(f"/proc/{self.pid}/environ").read_bytes().split(b"\0")
         return False
 
 
@@ -110,9 +110,9 @@ class Holder:
             # Here the program is cat(1): what comes back was read inside the new namespaces.
             self._unshare.stdin.write(b"ready\n")
             self._unshare.stdin.flush()
-        ready, _, _ = select.select([self._unshare.stdout], [], [], START_LIMIT_S)
+        ready, _, _ = select.select([self._unshare.stdout], [], [], START_TIMEOUT_S)
         if not ready or self._unshare.stdout.readline() != b"ready\n":
-            self.end()
+            self.stop()
             raise LabError(
                 "cannot make the namespaces of a machine; run as root or under 'unshare --user --map-root-user'."
                 f" The system says: {log.read_text(errors='replace').strip()[-400:]}"
@@ -124,13 +124,13 @@ class Holder:
             self.namespaces.add(self.pid_namespace)
 
     @property
-    def lives(self) -> bool:
+    def is_running(self) -> bool:
         """Whether it runs."""
         return self._unshare.poll() is None
 
-    def end(self) -> None:
+    def stop(self) -> None:
         """Kill it and wait until it is gone; the namespaces follow."""
-        if self.lives:
+        if self.is_running:
             with contextlib.suppress(ProcessLookupError, AttributeError):
                 os.kill(self.pid, signal.SIGKILL)
         for pipe in (self._unshare.stdin, self._unshare.stdout):
@@ -138,13 +138,13 @@ class Holder:
                 with contextlib.suppress(OSError):
                     pipe.close()
         try:
-            self._unshare.wait(START_LIMIT_S)
+            self._unshare.wait(START_TIMEOUT_S)
         except subprocess.TimeoutExpired:
             self._unshare.kill()
-            self._unshare.wait(START_LIMIT_S)
+            self._unshare.wait(START_TIMEOUT_S)
 
 
-class Started(Protocol):
+class StartedProcess(Protocol):
     """What waits outside for a program on a machine, which is its child."""
 
     pid: int
@@ -159,7 +159,7 @@ class Started(Protocol):
 class Node:
     """One machine of the lab, and the cluster service on it."""
 
-    starter: ClassVar[Callable[..., Started] | None] = None
+    starter: ClassVar[Callable[..., StartedProcess] | None] = None
     """Another way to start the program ``clussvc`` of this repository; the tests have a cheaper one."""
 
     def __init__(self, lab: Lab, number: int) -> None:
@@ -168,9 +168,9 @@ class Node:
         self.name = f"NODE{number}"
         self.address = f"{NETWORK}.{10 + number}"
         other = f"{OTHER_NETWORK_6}:{10 + number}" if lab.ipv6 else f"{OTHER_NETWORK}.{10 + number}"
-        self.homes = (self.address, other)[: lab.networks]
+        self.network_addresses = (self.address, other)[: lab.networks]
         """Its address on each network."""
-        self.listed = self.homes[::-1] if lab.ipv6 else self.homes
+        self.configured_addresses = self.network_addresses[::-1] if lab.ipv6 else self.network_addresses
         """Its addresses as its node file has them; those of IPv6 come first."""
         self.folder = lab.folder / f"n{number}"
         self.folder.mkdir(parents=True, exist_ok=True)
@@ -181,7 +181,7 @@ class Node:
         self.release: Path | None = None
         """Where the programs of this machine come from, if not from this repository as it is."""
         self.holder: Holder | None = None
-        self._services: list[Started] = []
+        self._services: list[StartedProcess] = []
 
     @property
     def paths(self) -> tuple[str, ...]:
@@ -198,7 +198,7 @@ class Node:
     @property
     def ports(self) -> tuple[str, ...]:
         """Its port of the switch on each network."""
-        return (f"p{self.number}", f"q{self.number}")[: len(self.homes)]
+        return (f"p{self.number}", f"q{self.number}")[: len(self.network_addresses)]
 
     def _on(self, network: int | None) -> tuple[str, ...]:
         return self.ports if network is None else (self.ports[network],)
@@ -208,7 +208,7 @@ class Node:
     @property
     def up(self) -> bool:
         """Whether the machine runs."""
-        return self.holder is not None and self.holder.lives
+        return self.holder is not None and self.holder.is_running
 
     def boot(self) -> None:
         """Switch the machine on; nothing but its PID 1 runs then."""
@@ -222,11 +222,14 @@ class Node:
             (sys.executable, "-IS", str(NODE_INIT), self.name),
             self.folder / "init.out",
         )
-        for network, (port, address) in enumerate(zip(self.ports, self.homes, strict=True)):
+        for network, (port, address) in enumerate(zip(self.ports, self.network_addresses, strict=True)):
             mac = f"02:77:00:00:{network:02x}:{self.number:02x}"
             self._lab.plug(port, self.holder, address=address, mac=mac, network=network)
-        if self._lab.own_files and (done := self.run("sh", "-c", private_dirs.boot_script(self.folder))).returncode:
-            raise LabError(f"{self.name} cannot get its own /etc and /var as overlays: {done.stderr.strip()}")
+        if (
+            self._lab.own_files
+            and (completed := self.run("sh", "-c", private_dirs.boot_script(self.folder))).returncode
+        ):
+            raise LabError(f"{self.name} cannot get its own /etc and /var as overlays: {completed.stderr.strip()}")
 
     def crash(self) -> None:
         """Pull the cable and end every process at once, as a power failure does."""
@@ -236,7 +239,7 @@ class Node:
         os.kill(self.holder.pid, signal.SIGKILL)
         # PID 1 does not end before nsenter(1), which is stopped if the service was, has seen the service's end.
         self._wake_services()
-        self.holder.end()
+        self.holder.stop()
         self._forget_services()
         # The kernel takes the card away some time after the machine's end; the port must be free for the next boot.
         for port in self.ports:
@@ -262,12 +265,12 @@ class Node:
 
     def _forward(self, port: str) -> None:
         """A bridge refuses that until the kernel has noticed the carrier, which it may do a second later."""
-        give_up_s = time.monotonic() + START_LIMIT_S
+        deadline_s = time.monotonic() + START_TIMEOUT_S
         while True:
             try:
                 return self._lab.on_switch("bridge", "link", "set", "dev", port, "state", "3")
             except subprocess.CalledProcessError:
-                if time.monotonic() >= give_up_s:
+                if time.monotonic() >= deadline_s:
                     raise
                 time.sleep(0.05)
 
@@ -282,7 +285,7 @@ class Node:
     def _assert_up(self) -> None:
         assert self.up, f"{self.name} is switched off"
 
-    def run(self, *words: str, timeout_s: float = COMMAND_LIMIT_S) -> subprocess.CompletedProcess[str]:
+    def run(self, *words: str, timeout_s: float = COMMAND_TIMEOUT_S) -> subprocess.CompletedProcess[str]:
         """Run a command on the machine to its end."""
         return subprocess.run(
             self.enter(*words),
@@ -338,11 +341,11 @@ class Node:
     def clussvc(self, *words: str) -> None:
         """Run the program ``clussvc`` to its end. Raises AssertionError with what it printed unless it succeeds."""
         with tempfile.TemporaryFile() as output:
-            if self._start(words, output).wait(COMMAND_LIMIT_S):
+            if self._start(words, output).wait(COMMAND_TIMEOUT_S):
                 output.seek(0)
                 raise AssertionError(f"on {self.name}: clussvc {words[0]} failed: {os.fsdecode(output.read())}")
 
-    def _start(self, words: Sequence[str], output: IO[bytes]) -> Started:
+    def _start(self, words: Sequence[str], output: IO[bytes]) -> StartedProcess:
         """The program leads a session, as under systemd."""
         self._assert_up()
         assert self.holder is not None
@@ -366,7 +369,7 @@ class Node:
         return None
 
     @property
-    def service_ended(self) -> bool:
+    def service_exited(self) -> bool:
         """Whether every service that was started has ended."""
         return all(service.poll() is not None for service in self._services)
 
@@ -392,11 +395,11 @@ class Node:
         """Ask the service to end in order (SIGTERM); returns at once."""
         os.kill(self._running(self.service()), signal.SIGTERM)
 
-    def wait_service_ended(self, timeout_s: float = 60.0) -> None:
+    def wait_service_exit(self, timeout_s: float = 60.0) -> None:
         """Wait until every service that was started has ended, also one that has hardly begun."""
         self._forget_services(timeout_s)
 
-    def cluster(self, *words: str, timeout_s: float = COMMAND_LIMIT_S) -> subprocess.CompletedProcess[str]:
+    def cluster(self, *words: str, timeout_s: float = COMMAND_TIMEOUT_S) -> subprocess.CompletedProcess[str]:
         """Run the program ``cluster`` with these words, through the socket of this node."""
         return subprocess.run(
             [sys.executable, "-m", "cluster_cli.main", *words],
@@ -417,7 +420,7 @@ class Node:
         assert pid is not None, f"no service runs on {self.name}; its log ends with:\n{self.tail()}"
         return pid
 
-    def _forget_services(self, timeout_s: float = START_LIMIT_S) -> None:
+    def _forget_services(self, timeout_s: float = START_TIMEOUT_S) -> None:
         for service in self._services:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(service.pid, signal.SIGCONT)
@@ -456,14 +459,14 @@ class Probe:
             timeout_s=timeout_s,
         )
 
-    def end(self) -> list[Attempt]:
+    def stop(self) -> list[Attempt]:
         """Stop asking; all attempts."""
         if self._process.poll() is None:
             self._process.terminate()
         assert self._process.stdin is not None
         self._process.stdin.close()
         try:
-            self._process.wait(START_LIMIT_S)
+            self._process.wait(START_TIMEOUT_S)
         finally:
             self._process.kill()
         return self.attempts()
@@ -488,8 +491,8 @@ class Lab:
         self.nodes: list[Node] = []
         self._holders: list[Holder] = []
         try:
-            self._switch = self.hold("switch")
-            self._client = self.hold("client")
+            self._switch = self.add_machine("switch")
+            self._client = self.add_machine("client")
             self.switch_ip("link set lo up")
             for network in range(networks):
                 self.switch_ip(
@@ -558,20 +561,20 @@ class Lab:
         """Run lines of ip(8) on the switch."""
         self._ip(self._switch, *lines, check=check)
 
-    def snoop(self) -> None:
+    def enable_igmp_snooping(self) -> None:
         """Let the bridge listen to who joins which group, and ask for it."""
         self.switch_ip(
             "link set br0 type bridge mcast_snooping 1 mcast_querier 1 mcast_query_interval 200"
             " mcast_query_response_interval 100 mcast_startup_query_interval 50"
         )
 
-    def members(self, group: str) -> set[str]:
+    def multicast_members(self, group: str) -> set[str]:
         """The ports of the switch behind which a group has members."""
         shown = subprocess.run(
             ["nsenter", "-t", str(self._switch.pid), "-n", "--", "bridge", "mdb", "show", "dev", "br0"],
             capture_output=True,
             text=True,
-            timeout=START_LIMIT_S,
+            timeout=START_TIMEOUT_S,
             check=True,
         ).stdout
         lines = [line.split() for line in shown.splitlines() if group in line.split()]
@@ -590,38 +593,40 @@ class Lab:
         assert node.holder is not None
         self._ip(node.holder, *lines)
 
-    def split(self, *aside: Node) -> None:
+    def split(self, *nodes: Node) -> None:
         """These nodes are on a switch of their own from now on, the rest and the client on the other; links stay up."""
         self.switch_ip("link add br9 type bridge stp_state 0 forward_delay 0 mcast_snooping 0", "link set br9 up")
-        self.switch_ip(*(f"link set {node.port} master br9" for node in aside))
+        self.switch_ip(*(f"link set {node.port} master br9" for node in nodes))
 
-    def join_again(self, *aside: Node) -> None:
+    def unsplit(self, *nodes: Node) -> None:
         """Undo ``split``."""
-        self.switch_ip(*(f"link set {node.port} master br0" for node in aside))
+        self.switch_ip(*(f"link set {node.port} master br0" for node in nodes))
         self.switch_ip("link del br9")
 
     def on_switch(self, *words: str) -> None:
         """Run a command on the switch."""
-        subprocess.run(["nsenter", "-t", str(self._switch.pid), "-n", "--", *words], check=True, timeout=START_LIMIT_S)
+        subprocess.run(
+            ["nsenter", "-t", str(self._switch.pid), "-n", "--", *words], check=True, timeout=START_TIMEOUT_S
+        )
 
     def close(self) -> None:
         """End everything. Raises LabError when a process of the lab is left all the same."""
         for probe in self._probes:
-            probe.end()
+            probe.stop()
         for node in self.nodes:
             if node.holder is not None:
-                node.holder.end()
+                node.holder.stop()
                 node._forget_services()
         for holder in self._holders:
-            holder.end()
-        deadline_s = time.monotonic() + START_LIMIT_S
+            holder.stop()
+        deadline_s = time.monotonic() + START_TIMEOUT_S
         while left := [one for one in processes_in(frozenset(self._seen)) if one.is_ours()]:
             if time.monotonic() > deadline_s:
                 raise LabError(f"left over: {left}")
             time.sleep(0.02)
         remove_groups(self.folder)
 
-    def hold(self, name: str) -> Holder:
+    def add_machine(self, name: str) -> Holder:
         """A network for one more machine, until the lab is closed."""
         holder = Holder(("--net",), ("cat",), self.folder / f"{name}.out")
         self._holders.append(holder)
@@ -630,22 +635,22 @@ class Lab:
 
     @staticmethod
     def _ip(holder: Holder, *lines: str, check: bool = True) -> None:
-        done = subprocess.run(
+        completed = subprocess.run(
             ["nsenter", "-t", str(holder.pid), "-n", "--", "ip", "-batch", "-"],
             input="\n".join(lines) + "\n",
             capture_output=True,
             text=True,
-            timeout=START_LIMIT_S,
+            timeout=START_TIMEOUT_S,
             check=False,
         )
-        if check and done.returncode:
-            raise LabError(f"ip(8) refused: {done.stderr.strip()} (of: {'; '.join(lines)})")
+        if check and completed.returncode:
+            raise LabError(f"ip(8) refused: {completed.stderr.strip()} (of: {'; '.join(lines)})")
 
 
 def environment(**more: str) -> dict[str, str]:
     """The environment of the programs under test: ours, without what another cluster's shell may have set."""
     kept = {name: value for name, value in os.environ.items() if not name.startswith("CLUSSVC_")}
-    return {**kept, "LAB_OF": MARK, **more}
+    return {**kept, "LAB_OF": RUN_ID, **more}
 
 
 def _pids() -> Iterator[int]:
@@ -671,7 +676,7 @@ def processes_in(namespaces: frozenset[str]) -> list[Process]:
             mine = {os.readlink(f"/proc/{pid}/ns/net"), os.readlink(f"/proc/{pid}/ns/pid")}
             words = Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
             if mine & namespaces and words != [b""]:
-                found.append(Process(pid=pid, words=tuple(os.fsdecode(word) for word in words if word)))
+                found.append(Process(pid=pid, argv=tuple(os.fsdecode(word) for word in words if word)))
     return found
 
 

@@ -19,13 +19,13 @@ from typing import Any, Final, NoReturn
 
 from clussvc.model.settings import PROFILES
 from cluster_cli.lab import private_dirs
-from cluster_cli.lab.control_server import SOCKET, Control
+from cluster_cli.lab.control_server import SOCKET, ControlServer
 from cluster_cli.lab.lab import Lab, LabError
 
 NODES_MAX: Final = 16
 MARKER: Final = "lab.out"
 """The output of the lab's server. Only a directory with this file is ever removed."""
-DOWN_LIMIT_S: Final = 60.0
+DOWN_TIMEOUT_S: Final = 60.0
 POLL_S: Final = 0.05
 _ON_MACHINES: Final = {
     "crash": "power a machine off; its files are kept",
@@ -130,7 +130,7 @@ def _serve(folder: Path, options: argparse.Namespace) -> int:
     with Lab(folder=folder, nodes=options.nodes, networks=options.networks, own_files=True) as lab:
         if options.cluster:
             Cluster(lab).form(options.cluster)
-        control = Control(lab)
+        control = ControlServer(lab)
         control.enabled = {node.name for node in lab.nodes if options.cluster}
         while not control.down:
             control.serve_one()
@@ -144,10 +144,10 @@ def _down(folder: Path) -> int:
         raise LabError(f"there is no lab in {folder}")
     if _is_running(folder):
         _request(folder, "down")
-    deadline_s = time.monotonic() + DOWN_LIMIT_S
+    deadline_s = time.monotonic() + DOWN_TIMEOUT_S
     while _is_running(folder):
         if time.monotonic() > deadline_s:
-            raise LabError(f"the lab did not end within {DOWN_LIMIT_S:g} s; see {folder / MARKER}")
+            raise LabError(f"the lab did not end within {DOWN_TIMEOUT_S:g} s; see {folder / MARKER}")
         time.sleep(POLL_S)
     if (folder / MARKER).exists():
         shutil.rmtree(folder)

@@ -88,7 +88,7 @@ class Prober:
     """Asks one address again and again, and writes down what becomes of it."""
 
     def __init__(self, address: str, port: int, output: IO[str], *, limit_ms: int = LIMIT_MS) -> None:
-        self._where = (address, port)
+        self._server = (address, port)
         self._output = output
         self._limit_s = limit_ms / 1000
         self._request = f"GET /whoami HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n".encode()
@@ -109,23 +109,23 @@ class Prober:
         await asyncio.gather(*self._running)
 
     async def _attempt(self) -> None:
-        begun_s = time.monotonic()
+        start_s = time.monotonic()
         answer, error = None, ""
         try:
             async with asyncio.timeout(self._limit_s):
-                answer = await self._ask()
+                answer = await self._fetch()
         except TimeoutError:
             error = "timeout"
         except (OSError, ValueError) as problem:
             error = type(problem).__name__
-        attempt = {"begun_s": begun_s, "ended_s": time.monotonic(), "answer": answer, "error": error}
+        attempt = {"begun_s": start_s, "ended_s": time.monotonic(), "answer": answer, "error": error}
         self._output.write(json.dumps(attempt) + "\n")
 
-    async def _ask(self) -> str:
+    async def _fetch(self) -> str:
         loop = asyncio.get_running_loop()
         with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as client:
             client.setblocking(False)
-            await loop.sock_connect(client, self._where)
+            await loop.sock_connect(client, self._server)
             await loop.sock_sendall(client, self._request)
             received = b""
             while len(received) < ANSWER_BYTES_MAX and (chunk := await loop.sock_recv(client, ANSWER_BYTES_MAX)):

@@ -21,7 +21,7 @@ from typing import Final
 UNSHARE: Final = ("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child=KILL", "--mount-proc")
 NEEDED: Final = ("ip", "unshare", "nsenter", "setpriv", "mount")
 
-TRIAL: Final = (
+PREFLIGHT: Final = (
     "mount -t tmpfs none /run && ip link add probe0 type bridge && ip link add probe1 type veth peer name probe2"
     " && unshare --net --pid --fork --mount-proc true"
 )
@@ -38,21 +38,21 @@ exit "$status"
 lies below /run would vanish with it, and then it stays as it is."""
 
 
-def run_apart(module: str, arguments: Sequence[str]) -> int:
+def run_sandboxed(module: str, arguments: Sequence[str]) -> int:
     """Run a module of Python in a world of its own; its exit status, or 1 with the reason on standard error."""
     # An ordinary user's PATH may lack the folders where ip(8) lives.
     os.environ["PATH"] = f"{os.environ.get('PATH', '')}:/usr/local/sbin:/usr/sbin:/sbin"
     if missing := [program for program in (*NEEDED, "bash") if shutil.which(program) is None]:
         print(f"demo: these programs are missing: {', '.join(missing)} (iproute2, util-linux)", file=sys.stderr)
         return 1
-    world = [*UNSHARE, *(() if os.geteuid() == 0 else ("--user", "--map-root-user"))]
-    trial = subprocess.run([*world, "bash", "-c", TRIAL], capture_output=True, text=True, check=False)
-    if trial.returncode:
-        print(_why_not(trial.stderr.strip()), file=sys.stderr)
+    unshare = [*UNSHARE, *(() if os.geteuid() == 0 else ("--user", "--map-root-user"))]
+    preflight = subprocess.run([*unshare, "bash", "-c", PREFLIGHT], capture_output=True, text=True, check=False)
+    if preflight.returncode:
+        print(_explain_failure(preflight.stderr.strip()), file=sys.stderr)
         return 1
     # Data go to a folder outside, so that commands from another terminal reach the sockets in it.
     with tempfile.TemporaryDirectory(prefix="clussvc-demo.", ignore_cleanup_errors=True) as folder:
-        return _run([*world, "bash", "-c", INSIDE, sys.executable, module, *arguments], folder)
+        return _run([*unshare, "bash", "-c", INSIDE, sys.executable, module, *arguments], folder)
 
 
 def _run(command: list[str], folder: str) -> int:
@@ -62,22 +62,22 @@ def _run(command: list[str], folder: str) -> int:
         ["setpriv", "--pdeathsig", "KILL", *command], env={**os.environ, "TMPDIR": folder}, process_group=0
     )
 
-    def pass_on(number: int, _: FrameType | None) -> None:
+    def forward_signal(number: int, _: FrameType | None) -> None:
         os.killpg(child.pid, signal.SIGINT if number == signal.SIGINT else signal.SIGTERM)
 
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, pass_on)
+        signal.signal(number, forward_signal)
     status = child.wait()
     return status if status >= 0 else 128 - status
 
 
-def _why_not(why: str) -> str:
+def _explain_failure(why: str) -> str:
     """What keeps the system from giving us a world, and the way out."""
     who = getpass.getuser()
-    said = [f"demo: this system does not let {who} make namespaces and interfaces in them: {why or 'no reason given'}"]
+    lines = [f"demo: this system does not let {who} make namespaces and interfaces in them: {why or 'no reason given'}"]
     if os.geteuid() == 0:
-        said.append("Inside a container it takes one that was started with all capabilities (docker: --privileged).")
-        return "\n".join(said)
+        lines.append("Inside a container it takes one that was started with all capabilities (docker: --privileged).")
+        return "\n".join(lines)
     for path, value, reason in (
         ("kernel/apparmor_restrict_unprivileged_userns", "1", "AppArmor forbids it to ordinary users"),
         ("kernel/unprivileged_userns_clone", "0", "The kernel forbids it to ordinary users"),
@@ -85,6 +85,6 @@ def _why_not(why: str) -> str:
     ):
         setting = Path("/proc/sys") / path
         if setting.exists() and setting.read_text().strip() == value:
-            said.append(f"{reason} ({path.replace('/', '.')}={value}).")
+            lines.append(f"{reason} ({path.replace('/', '.')}={value}).")
             break
-    return "\n".join([*said, "Run it as root instead."])
+    return "\n".join([*lines, "Run it as root instead."])

@@ -5,7 +5,7 @@ import pytest
 from clussvc.admin.server import AdminServer
 from clussvc.global_update.updates import AssignGroup, ConfirmNodeDown
 from clussvc.groups.planning.planner import plan
-from cluster_cli.lab.cluster import typed
+from cluster_cli.lab.cluster import run_cli
 from tests.cli.fake_access import FakeAccess
 
 
@@ -19,13 +19,13 @@ def test_a_group_in_maintenance_mode_can_be_brought_online_after_its_node_died(o
             ("group", "G", "/online:NODE2"),
             ("group", "G", "/hold:1h"),
         ):
-            assert typed(socket, words).returncode == 0
+            assert run_cli(socket, words).returncode == 0
         assert list(access.config().holds_left.values()) == [3_600_000]
         access.hold = True  # From here on the real planner decides.
         node = access.config().node_named("NODE2")
         access.execute(ConfirmNodeDown(node=node.id))
         assert not assigned(access)
-        typed(socket, (*online, "/wait:0"))
+        run_cli(socket, (*online, "/wait:0"))
     assert assigned(access)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from clussvc.admin.server import AdminServer
-from cluster_cli.lab.cluster import typed
+from cluster_cli.lab.cluster import run_cli
 from cluster_cli.pacemaker import translate
 from cluster_cli.session import Failed
 from tests.cli.fake_access import FakeAccess
@@ -66,7 +66,7 @@ def test_the_cluster_accepts_the_import(tmp_path, encoding):
     file.write_text(MIRRORED, encoding=encoding)
 
     with AdminServer(access, str(tmp_path / "socket")):
-        done = typed(tmp_path / "socket", ("import", str(file), "/yes"))
+        done = run_cli(tmp_path / "socket", ("import", str(file), "/yes"))
 
     assert not done.returncode, done.stderr
     config = access.config()

@@ -5,7 +5,7 @@ import pytest
 from clussvc.admin.server import AdminServer
 from clussvc.global_update.updates import SetClusterProperties
 from clussvc.model.records import Author
-from cluster_cli.lab.cluster import typed
+from cluster_cli.lab.cluster import run_cli
 from tests.cli.fake_access import FakeAccess
 
 APP = ("res", "A", "/create", "/group:Cluster Group", "/type:Generic Application")
@@ -19,7 +19,7 @@ def access():
 @pytest.fixture
 def run(access, tmp_path):
     with AdminServer(access, str(tmp_path / "admin.sock")):
-        yield lambda *words: typed(tmp_path / "admin.sock", words)
+        yield lambda *words: run_cli(tmp_path / "admin.sock", words)
 
 
 REFUSED = [

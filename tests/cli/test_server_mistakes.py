@@ -8,7 +8,7 @@ from clussvc.admin.server import AdminServer
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.resources.types.config_check import ConfigCheck, run_check
 from clussvc.resources.types.network.network_load_balancing import NetworkLoadBalancing
-from cluster_cli.lab.cluster import typed
+from cluster_cli.lab.cluster import run_cli
 from tests.cli.fake_access import FakeAccess
 
 SCRIPTS = Path(__file__).parents[2] / "resource_scripts"
@@ -17,7 +17,7 @@ SCRIPTS = Path(__file__).parents[2] / "resource_scripts"
 @pytest.fixture
 def run(tmp_path):
     with AdminServer(FakeAccess(), str(tmp_path / "admin.sock")):
-        yield lambda *words: typed(tmp_path / "admin.sock", words)
+        yield lambda *words: run_cli(tmp_path / "admin.sock", words)
 
 
 def create(run, name, type_name, *values):

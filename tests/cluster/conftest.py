@@ -32,7 +32,7 @@ def mark_machines(items: list[pytest.Item], here: Path) -> None:
             item.add_marker(pytest.mark.skipif(os.geteuid() != 0 or bool(missing), reason=why))
 
 
-def short_folder() -> tempfile.TemporaryDirectory[str]:
+def short_directory() -> tempfile.TemporaryDirectory[str]:
     """A folder on the disk whose path is short enough for sockets."""
     return tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True)
 
@@ -40,7 +40,7 @@ def short_folder() -> tempfile.TemporaryDirectory[str]:
 @pytest.fixture(scope="module")
 def folder() -> Iterator[Path]:
     """For a lab of the module's own."""
-    with short_folder() as name:
+    with short_directory() as name:
         yield Path(name)
 
 
@@ -57,13 +57,13 @@ def three_nodes(folder: Path) -> Iterator[Cluster]:
 @pytest.fixture(scope="package")
 def formed() -> Iterator[Cluster]:
     """The one for all."""
-    with short_folder() as name, three_nodes(Path(name)) as made:
+    with short_directory() as name, three_nodes(Path(name)) as made:
         yield made
 
 
 @pytest.fixture
 def cluster(formed: Cluster) -> Iterator[Cluster]:
     """All nodes up, the group online on NODE1; afterwards no two of its applications have run at once."""
-    formed.put_in_order()
+    formed.reset()
     yield formed
     formed.check_worker()

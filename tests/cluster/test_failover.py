@@ -19,33 +19,33 @@ ALL_ONLINE = dict.fromkeys(WEB_RESOURCES, "Online")
 def probe(cluster: Cluster) -> Iterator[Probe]:
     """A client that has been answered by NODE1 and asks on."""
     made = cluster.lab.probe()
-    begun_s = time.monotonic()
-    made.wait_answered(since_s=begun_s)
+    start_s = time.monotonic()
+    made.wait_answered(since_s=start_s)
     yield made
-    made.end()
+    made.stop()
 
 
 def test_tokens_form_a_cluster_of_three(cluster: Cluster) -> None:
     """Every node knows all of it, and the group is where it was brought online."""
     for node in cluster.lab.nodes:
-        status = cluster.ask("cluster", on=node)
+        status = cluster.query("cluster", on=node)
         assert (3, 3, 2) == (status["nodes"], status["votes_held"], status["votes_needed"])
         assert ALL_ONLINE == cluster.resource_states(on=node)
-    assert cluster.traces(cluster.lab[1])
-    assert [] == cluster.traces(cluster.lab[2]) + cluster.traces(cluster.lab[3])
+    assert cluster.group_footprint(cluster.lab[1])
+    assert [] == cluster.group_footprint(cluster.lab[2]) + cluster.group_footprint(cluster.lab[3])
 
 
 def test_a_token_works_once(cluster: Cluster) -> None:
     """Another machine that comes with a used token is refused, and nothing of it is written."""
     other = cluster.lab[3].folder / "other"
-    done = cluster.lab[3].run(
+    completed = cluster.lab[3].run(
         *(sys.executable, "-m", "clussvc.service.main", "join", cluster.used_tokens[0], "--node", "NODE9"),
         *("--address", cluster.lab[3].address, "--config", str(other / "node.toml"), "--data", str(other / "data")),
         *("--socket", str(other / "admin.sock")),
     )
 
-    assert done.returncode == 1
-    assert "token" in done.stderr
+    assert completed.returncode == 1
+    assert "token" in completed.stderr
     assert not (other / "node.toml").exists()
     assert "NODE9" not in cluster.node_states(cluster.lab[1])
 
@@ -53,14 +53,14 @@ def test_a_token_works_once(cluster: Cluster) -> None:
 def test_a_second_cluster_is_refused_on_a_member(cluster: Cluster) -> None:
     """The message names the cluster that the machine is in."""
     node = cluster.lab[2]
-    done = node.run(
+    completed = node.run(
         *(sys.executable, "-m", "clussvc.service.main", "create", "--cluster", "OTHER", "--node", node.name),
         *("--address", node.address, "--config", str(node.config), "--data", str(node.data)),
         *("--socket", str(node.socket)),
     )
 
-    assert done.returncode == 1
-    assert "DEMO" in done.stderr
+    assert completed.returncode == 1
+    assert "DEMO" in completed.stderr
 
 
 def test_the_owner_crashes_and_returns(cluster: Cluster, probe: Probe) -> None:
@@ -84,7 +84,7 @@ def test_the_owner_crashes_and_returns(cluster: Cluster, probe: Probe) -> None:
     cluster.wait_all_up()
     cluster.wait_group(first.name, on=second)
     probe.wait_answered(since_s=return_s)
-    assert [] == cluster.traces(second)
+    assert [] == cluster.group_footprint(second)
 
 
 def test_the_coordinator_crashes(cluster: Cluster, probe: Probe) -> None:
@@ -114,7 +114,7 @@ def test_a_planned_move(cluster: Cluster, probe: Probe) -> None:
     shown = cluster.command("group", GROUP, f"/moveto:{third.name}", "/wait:60")
 
     assert third.name in shown and "Online" in shown
-    assert [] == cluster.traces(first)
+    assert [] == cluster.group_footprint(first)
     probe.wait_answered(since_s=command_s)
     assert probe.attempts()[-1].node == third.name
 
@@ -124,11 +124,11 @@ def test_a_node_is_stopped_in_order(cluster: Cluster, probe: Probe) -> None:
     first, second, _ = cluster.lab.nodes
     stop_s = time.monotonic()
     cluster.command("node", first.name, "/stop", "/wait:60", on=second)
-    first.wait_service_ended()
+    first.wait_service_exit()
 
     cluster.wait_group(second.name, on=second)
     assert cluster.node_states(second)[first.name] == "Down"
-    assert [] == cluster.traces(first)
+    assert [] == cluster.group_footprint(first)
     assert [] == first.monitors()
     probe.wait_answered(since_s=stop_s)
     assert "received no heartbeat" not in cluster.command("events", "/limit:6", on=second)
@@ -162,10 +162,10 @@ def test_a_paused_node_is_passed_over(cluster: Cluster) -> None:
 )
 def test_bad_input_changes_nothing(cluster: Cluster, words: tuple[str, ...], named: str) -> None:
     """The message names what is wrong; the group runs on where it is."""
-    before = cluster.ask("group", GROUP, "/prop", on=cluster.lab[1])
-    done = cluster.lab[1].cluster(*words)
+    before = cluster.query("group", GROUP, "/prop", on=cluster.lab[1])
+    completed = cluster.lab[1].cluster(*words)
 
-    assert done.returncode != 0
-    assert named in done.stdout + done.stderr
-    assert before == cluster.ask("group", GROUP, "/prop", on=cluster.lab[1])
+    assert completed.returncode != 0
+    assert named in completed.stdout + completed.stderr
+    assert before == cluster.query("group", GROUP, "/prop", on=cluster.lab[1])
     assert set(WEB_RESOURCES) == set(cluster.resource_states(on=cluster.lab[1]))

@@ -47,7 +47,7 @@ class Pair:
         self.lab = lab
         self.cluster = Cluster(lab)
         self.farm = Farm(self.cluster)
-        self._server = lab.hold("server")
+        self._server = lab.add_machine("server")
         lab.plug("ps", self._server, address=SERVER_ADDRESS, mac="02:77:00:00:01:ff", network=1)
         lab.holder_ip(self._server, f"route add {NETWORK}.0/24 via {INSIDE}", f"route add 10.79.0.0/16 via {INSIDE}")
         self._process = subprocess.Popen(
@@ -81,27 +81,27 @@ class Pair:
 
     def wall(self, node: Node) -> None:
         """Have a machine route, through a firewall that remembers connections."""
-        done = node.run("sh", "-c", f"echo 1 > /proc/sys/net/ipv4/ip_forward && nft -f - <<'END'\n{RULES}\nEND")
-        assert done.returncode == 0, done.stderr
+        completed = node.run("sh", "-c", f"echo 1 > /proc/sys/net/ipv4/ip_forward && nft -f - <<'END'\n{RULES}\nEND")
+        assert completed.returncode == 0, completed.stderr
 
     def passed(self, node: Node) -> int:
         """How many new connections a wall has let in."""
         shown = node.run("nft", "list", "chain", "inet", "wall", "forward").stdout
         line = next(line for line in shown.splitlines() if "ct state new" in line)
-        words = line.split()
-        return int(words[words.index("packets") + 1])
+        args = line.split()
+        return int(args[args.index("packets") + 1])
 
     def answers(self, count: int = 100) -> Counter[str | None]:
         """How many of so many clients had an answer of the server."""
-        words = (sys.executable, str(CLIENTS), "connect", SERVER_ADDRESS, "80", str(count), "0", "3000")
-        done = subprocess.run(
-            self.lab.enter_client(*words),
+        args = (sys.executable, str(CLIENTS), "connect", SERVER_ADDRESS, "80", str(count), "0", "3000")
+        completed = subprocess.run(
+            self.lab.enter_client(*args),
             capture_output=True,
             text=True,
             timeout=60,
             check=True,
         )
-        return Counter("answered" if answer else None for answer in json.loads(done.stdout))
+        return Counter("answered" if answer else None for answer in json.loads(completed.stdout))
 
 
 @pytest.fixture(scope="module")
@@ -139,7 +139,7 @@ def test_a_wall_that_loses_one_side_leaves_both(pair: Pair) -> None:
 
 def test_one_side_offline_takes_the_other_along(pair: Pair) -> None:
     """A machine on which one member of the team is offline takes nothing on the other."""
-    (inner,) = pair.cluster.ask("res", "IN", on=pair.lab[1])
+    (inner,) = pair.cluster.query("res", "IN", on=pair.lab[1])
     instance = next(one["name"] for one in inner["instances"] if one["node"] == "NODE2")
     pair.cluster.command("res", instance, "/offline", "/wait:30")
     eventually(lambda: pair.answers(40) == {"answered": 40}, "the other wall takes all")

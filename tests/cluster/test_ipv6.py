@@ -12,7 +12,7 @@ import pytest
 from clussvc.admin.client import connect
 from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import OTHER_NETWORK_6, Lab, Node, eventually
-from tests.cluster.nlb.test_multicast import MANY, rises
+from tests.cluster.nlb.test_multicast import MANY, heartbeat_increase
 
 HEART, PUBLIC = "Heart", "Public"
 SIX, FOUR = 1, 0
@@ -48,8 +48,8 @@ def wait_states(cluster: Cluster, network: str, *expected: str, on: Node) -> Non
     """The state of the network, and those of its interfaces by node."""
 
     def look() -> tuple[str, ...]:
-        shown = cluster.ask("net", network, on=on) or [{"state": "no answer"}]
-        lines = cluster.ask("netint", f"/network:{network}", on=on) or ()
+        shown = cluster.query("net", network, on=on) or [{"state": "no answer"}]
+        lines = cluster.query("netint", f"/network:{network}", on=on) or ()
         return (shown[0]["state"], *(line["state"] for line in lines))
 
     eventually(lambda: look() == expected, f"{network} is {expected}, and not {look()}")
@@ -71,9 +71,9 @@ def heartbeats(node: Node) -> int:
 def test_the_network_is_known(cluster: Cluster) -> None:
     """Its subnet, and the adapters of the nodes on it."""
     first = cluster.lab[1]
-    values = {line["name"]: line["value"] for line in cluster.ask("net", HEART, "/prop", on=first)}
+    values = {line["name"]: line["value"] for line in cluster.query("net", HEART, "/prop", on=first)}
     assert (values["Address"], values["AddressMask"]) == (f"{OTHER_NETWORK_6}:", "64")
-    lines = cluster.ask("netint", f"/network:{HEART}", on=first)
+    lines = cluster.query("netint", f"/network:{HEART}", on=first)
     assert [(line["address"], line["adapter"]) for line in lines] == [
         (f"{OTHER_NETWORK_6}:{10 + number}", "eth1") for number in (1, 2, 3)
     ]
@@ -91,7 +91,7 @@ def test_heartbeats_and_the_log_by_ipv6_alone(cluster: Cluster) -> None:
         cluster.command("group", f"G{number}", "/create", on=third)
         cluster.command("group", f"G{number}", "/delete", on=first)
     eventually(lambda: heartbeats(second) >= before + 30, "heartbeats come")
-    eventually(lambda: rises(second)[0] <= MANY // 3, "multicast replaces unicast")
+    eventually(lambda: heartbeat_increase(second)[0] <= MANY // 3, "multicast replaces unicast")
     assert cluster.node_states(second) == {"NODE1": "Up", "NODE2": "Up", "NODE3": "Up"}
     assert deaths == cluster.command("events", "/limit:200").count("went down")
     for node in cluster.lab.nodes:
@@ -113,7 +113,7 @@ def test_its_loss_is_seen(cluster: Cluster) -> None:
 def test_ping_targets(cluster: Cluster) -> None:
     """The third node is the router here, which its own kernel answers for."""
     first, second, third = cluster.lab.nodes
-    target = third.homes[SIX]
+    target = third.network_addresses[SIX]
     cluster.command("net", HEART, "/prop", "Role=2")
     cluster.command("net", HEART, "/priv", f"PingTargets={target}")
     first.mute(SIX)
@@ -132,7 +132,7 @@ def test_remote_administration(cluster: Cluster) -> None:
     first, second, _ = cluster.lab.nodes
     folder = cluster.lab.folder / "olga"
     cluster.command("admincert", "olga", f"/folder:{folder}", "/role:read-only")
-    words = (sys.executable, "-m", "cluster_cli.main", f"[{first.homes[SIX]}]:3344", "node")
-    done = second.run("env", f"CLUSSVC_CERTS={folder}", *words)
-    assert done.returncode == 0, done.stderr
-    assert "NODE3" in done.stdout
+    args = (sys.executable, "-m", "cluster_cli.main", f"[{first.network_addresses[SIX]}]:3344", "node")
+    completed = second.run("env", f"CLUSSVC_CERTS={folder}", *args)
+    assert completed.returncode == 0, completed.stderr
+    assert "NODE3" in completed.stdout

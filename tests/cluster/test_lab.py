@@ -15,9 +15,11 @@ from cluster_cli.lab.lab import environment, eventually
 
 def lab_in(*command):
     def lab(line, *, status=0):
-        done = subprocess.run([*command, *shlex.split(line)], capture_output=True, text=True, timeout=180, check=False)
-        assert status is None or done.returncode == status, f"{line}: {done.stdout}{done.stderr}"
-        return done.stdout + done.stderr
+        completed = subprocess.run(
+            [*command, *shlex.split(line)], capture_output=True, text=True, timeout=180, check=False
+        )
+        assert status is None or completed.returncode == status, f"{line}: {completed.stdout}{completed.stderr}"
+        return completed.stdout + completed.stderr
 
     return lab
 
@@ -66,8 +68,8 @@ def test_down_deletes_nothing_but_a_lab(tmp_path):
 
 
 def test_the_kept_demo_has_machines_to_type_at():
-    words = [sys.executable, "-m", "clussvc.service.main", "demo", "--keep", "--profile", "loopback"]
-    with subprocess.Popen(words, stdout=subprocess.PIPE, text=True, env=environment(PYTHONUNBUFFERED="1")) as demo:
+    args = [sys.executable, "-m", "clussvc.service.main", "demo", "--keep", "--profile", "loopback"]
+    with subprocess.Popen(args, stdout=subprocess.PIPE, text=True, env=environment(PYTHONUNBUFFERED="1")) as demo:
         try:
             program = next(found[1] for line in demo.stdout if (found := re.search(r"alias lab=(\S+)", line)))
             lab = lab_in(program)

@@ -37,8 +37,8 @@ def cluster(cluster: Cluster) -> Cluster:
 
 def states(cluster: Cluster, network: str, *, on: Node) -> tuple[str, ...]:
     """The state of the network, and those of its interfaces by node, as a node shows them."""
-    shown = cluster.ask("net", network, on=on) or [{"state": "no answer"}]
-    lines = cluster.ask("netint", f"/network:{network}", on=on) or ()
+    shown = cluster.query("net", network, on=on) or [{"state": "no answer"}]
+    lines = cluster.query("netint", f"/network:{network}", on=on) or ()
     return (shown[0]["state"], *(line["state"] for line in lines))
 
 
@@ -78,7 +78,7 @@ def test_nodes_survive_the_loss_of_one_network(cluster: Cluster, network: int, w
     wait_states(cluster, name, "Up", "Failed", "Up", "Up")
     if network == 0:
         cluster.wait_group(second.name, on=second)
-        assert cluster.traces(first) == []
+        assert cluster.group_footprint(first) == []
     assert cluster.node_states(second) == {"NODE1": "Up", "NODE2": "Up", "NODE3": "Up"}
 
     first.heal(network)
@@ -131,12 +131,12 @@ def test_the_history_says_why(cluster: Cluster) -> None:
     first, second, _ = cluster.lab.nodes
     first.mute(0)
     cluster.wait_group(second.name, on=second)
-    told = events(cluster)
+    reported = events(cluster)
     assert (
         f"NODE1 has lost {PUBLIC} (NODE1 reaches no other node on {PUBLIC}, although the others reach each other)"
-        in told
+        in reported
     )
-    assert f"The interface of node NODE1 on network {PUBLIC} failed" in told
+    assert f"The interface of node NODE1 on network {PUBLIC} failed" in reported
     explained = cluster.command("explain", "WEB", on=second)
     assert f"NODE1 can take it as a last resort: NODE1 has lost {PUBLIC}" in explained
 
@@ -165,12 +165,12 @@ def test_roles(cluster: Cluster) -> None:
     first, second, _ = cluster.lab.nodes
     cluster.command("net", PUBLIC, "/prop", "Role=2")
     assert first.cluster("net", HEART, "/prop", "Role=0").returncode != 0
-    assert cluster.ask("cluster", "/listnetpri", on=first) == [HEART]
+    assert cluster.query("cluster", "/listnetpri", on=first) == [HEART]
     worker = cluster.process(first, WORKER)
     first.mute(0)
-    before = cluster.ask("net", PUBLIC, on=second)
+    before = cluster.query("net", PUBLIC, on=second)
     cluster.command("net", HEART, "/prop", "Description=seen by all")
-    assert cluster.ask("net", PUBLIC, on=second) == before
+    assert cluster.query("net", PUBLIC, on=second) == before
     assert cluster.process(first, WORKER) == worker
     first.heal(0)
 
@@ -195,11 +195,11 @@ def test_screens(cluster: Cluster) -> None:
     first, second, _ = cluster.lab.nodes
     first.cut(1)
     wait_states(cluster, HEART, "Up", "Failed", "Up", "Up")
-    done = second.cluster("netint", "/network:Heart")
-    shown = done.stdout + done.stderr
+    completed = second.cluster("netint", "/network:Heart")
+    shown = completed.stdout + completed.stderr
     assert [line.split()[-1] for line in shown.splitlines() if line.startswith("NODE")] == ["Failed", "Up", "Up"]
     assert "Heart - NODE1 has failed: the link eth1 is down or has no carrier." in shown
-    properties = cluster.ask("net", HEART, "/prop", on=second)
+    properties = cluster.query("net", HEART, "/prop", on=second)
     values = {line["name"]: line["value"] for line in properties}
     assert (values["Address"], values["AddressMask"], values["Role"]) == ("10.78.0.0", "255.255.255.0", 3)
     first.heal(1)

@@ -67,14 +67,14 @@ def test_a_service_that_dies_takes_its_resources_with_it(cluster: Cluster) -> No
     first, second, _ = cluster.lab.nodes
     first.kill_service()
     cluster.wait_group(second.name, on=second)
-    assert [] == cluster.traces(first)
+    assert [] == cluster.group_footprint(first)
     # The monitor says that it has let go; on a busy machine the silence may be long enough before that.
     events = cluster.command("events", "/limit:40", on=second)
-    said = f"the service on {first.name} exited, and its resource monitors have terminated all resources"
-    assert said in events or "has received no heartbeat" in events
+    output = f"the service on {first.name} exited, and its resource monitors have terminated all resources"
+    assert output in events or "has received no heartbeat" in events
     eventually(lambda: not first.monitors(), "the monitor ends")
 
-    first.wait_service_ended()
+    first.wait_service_exit()
     first.start_service()
     cluster.wait_all_up()
     cluster.wait_group(first.name, on=second)
@@ -100,10 +100,10 @@ def test_a_second_service_on_the_same_data_is_refused(cluster: Cluster) -> None:
     """It says so, and the first one runs on."""
     first = cluster.lab[1]
     running = first.service()
-    done = first.run(sys.executable, "-m", "clussvc.service.main", "run", "--config", str(first.config))
+    completed = first.run(sys.executable, "-m", "clussvc.service.main", "run", "--config", str(first.config))
 
-    assert done.returncode == 1
-    assert "is already running" in done.stderr
+    assert completed.returncode == 1
+    assert "is already running" in completed.stderr
     assert running == first.service()
     cluster.wait_group(first.name, on=first)
 
@@ -111,7 +111,7 @@ def test_a_second_service_on_the_same_data_is_refused(cluster: Cluster) -> None:
 def configuration(cluster: Cluster) -> list[Any]:
     """All properties of all objects."""
     first = cluster.lab[1]
-    return [cluster.ask(kind, what, on=first) for kind in ("node", "group", "res") for what in ("/prop", "/priv")]
+    return [cluster.query(kind, what, on=first) for kind in ("node", "group", "res") for what in ("/prop", "/priv")]
 
 
 def shows(cluster: Cluster, node: Node, profile: str) -> bool:

@@ -24,13 +24,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
         name = socket.gethostname()
         words = self.path.strip("/").split("/")
         if words[0] == "whoami":
-            self._say([name])
+            self._respond([name])
         elif words[0] == "drip":
-            self._say([f"{name} {number}" for number in range(int(words[1]))], interval_s=DRIP_INTERVAL_S)
+            self._respond([f"{name} {number}" for number in range(int(words[1]))], interval_s=DRIP_INTERVAL_S)
         else:
             self.send_error(404)
 
-    def _say(self, lines: list[str], interval_s: float = 0.0) -> None:
+    def _respond(self, lines: list[str], interval_s: float = 0.0) -> None:
         self.send_response(200)
         self.send_header("Content-Length", str(sum(len(line) + 1 for line in lines)))
         self.end_headers()

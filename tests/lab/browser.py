@@ -19,6 +19,6 @@ def browser_of(lab: Lab) -> Iterator[Any]:
     program.write_text(f'#!/bin/sh\nexec {shlex.join(lab.enter_client("chromium"))} "$@"\n')
     program.chmod(0o755)
     with sync_playwright() as driver:
-        words = ["--no-proxy-server", "--disable-gpu", "--ignore-certificate-errors"]
-        with contextlib.closing(driver.chromium.launch(executable_path=program, args=words)) as browser:
+        args = ["--no-proxy-server", "--disable-gpu", "--ignore-certificate-errors"]
+        with contextlib.closing(driver.chromium.launch(executable_path=program, args=args)) as browser:
             yield browser.new_context(viewport={"width": 1200, "height": 760})

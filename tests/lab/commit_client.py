@@ -20,27 +20,27 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from cluster_cli.lab.lab import NETWORK, PREFIX, REPOSITORY, START_LIMIT_S, Lab, Node, environment, eventually
+from cluster_cli.lab.lab import NETWORK, PREFIX, REPOSITORY, START_TIMEOUT_S, Lab, Node, environment, eventually
 
 PROGRAMS: Final = max(Path("/usr/lib/postgresql").glob("*/bin"), default=Path("/usr/lib/postgresql"))
-CONNECT_LIMIT_S: Final = 0.05
-ANSWER_LIMIT_S: Final = 0.5
+CONNECT_TIMEOUT_S: Final = 0.05
+RESPONSE_TIMEOUT_S: Final = 0.5
 TABLE: Final = "create table if not exists commits (number bigint primary key)"
 RULE: Final = f"host all all {NETWORK}.0/{PREFIX} trust"
 PROTOCOL: Final = 196_608
 """Version 3.0."""
 
 
-class Commits:
+class CommitClient:
     """The program on the client machine, from the start until ``end``."""
 
     def __init__(self, lab: Lab, address: str, *, rate_hz: int = 100, first: int = 1, on: Node | None = None) -> None:
         """``first``: the first number; a later client of the same database begins above the earlier ones. Of several
         addresses, with commas between them, it tries one after the other. ``on``: it runs on that machine instead."""
         self.path = lab.folder / f"commits-{time.monotonic_ns()}"
-        words = (sys.executable, "-m", "tests.lab.commit_client", address, str(self.path), str(rate_hz), str(first))
+        args = (sys.executable, "-m", "tests.lab.commit_client", address, str(self.path), str(rate_hz), str(first))
         self._process = subprocess.Popen(
-            (on.enter if on else lab.enter_client)(*words), stdin=subprocess.PIPE, cwd=REPOSITORY, env=environment()
+            (on.enter if on else lab.enter_client)(*args), stdin=subprocess.PIPE, cwd=REPOSITORY, env=environment()
         )
 
     def acknowledged(self) -> list[tuple[int, float, float]]:
@@ -61,62 +61,62 @@ class Commits:
         ended = [ended for _, _, ended in self.acknowledged()]
         return max(after - before for before, after in itertools.pairwise(ended) if after > since_s)
 
-    def end(self) -> None:
+    def stop(self) -> None:
         """Commit no more."""
         assert self._process.stdin is not None
         self._process.stdin.close()
         try:
-            self._process.wait(START_LIMIT_S)
+            self._process.wait(START_TIMEOUT_S)
         finally:
             self._process.kill()
 
     def lost(self, node: Node, data: str) -> list[int]:
         """What was acknowledged and is not in the database, which that node has in the folder ``data``."""
-        stored = {int(number) for number in ask(node, data, "select number from commits").split()}
+        stored = {int(number) for number in run_query(node, data, "select number from commits").split()}
         return [number for number, _, _ in self.acknowledged() if number not in stored]
 
 
-class Load:
+class PgbenchLoad:
     """pgbench on the client machine, begun again whenever it gives up."""
 
     def __init__(self, lab: Lab, address: str, *, rate_hz: int = 0) -> None:
         """``rate_hz``: so many transactions a second; 0: as many as there can be."""
-        place = f"host={address} user=postgres connect_timeout=2 tcp_user_timeout=1500 keepalives_idle=1"
+        conninfo = f"host={address} user=postgres connect_timeout=2 tcp_user_timeout=1500 keepalives_idle=1"
         once = f"{PROGRAMS}/pgbench -n -c 4 -T 3600 {f'-R {rate_hz}' if rate_hz else ''}"
-        busy = f"while kill -0 $PPID; do {once} '{place} target_session_attrs=read-write' 2>&1; sleep 0.1; done"
-        self._told = lab.folder / "pgbench.out"
-        with self._told.open("wb") as output:
+        busy = f"while kill -0 $PPID; do {once} '{conninfo} target_session_attrs=read-write' 2>&1; sleep 0.1; done"
+        self._output = lab.folder / "pgbench.out"
+        with self._output.open("wb") as output:
             self._process = subprocess.Popen(
                 lab.enter_client("sh", "-c", busy), stdout=output, env=environment(), cwd="/", start_new_session=True
             )
 
     def counted(self) -> int:
         """The transactions of all that have ended; those of the one that runs are not known yet."""
-        said = re.findall(r"number of transactions actually processed: (\d+)", self._told.read_text())
+        said = re.findall(r"number of transactions actually processed: (\d+)", self._output.read_text())
         return sum(map(int, said))
 
-    def end(self) -> None:
+    def stop(self) -> None:
         """With all its children."""
         os.killpg(self._process.pid, 9)
         self._process.wait()
 
 
-def ask(node: Node, data: str, question: str) -> str:
+def run_query(node: Node, data: str, question: str) -> str:
     """The answer of the server on that machine, asked by its own user at the socket in its data folder."""
     return as_postgres(node, str(PROGRAMS / "psql"), "-h", data, "-XAtc", question)
 
 
-def let_in(node: Node, data: str) -> None:
+def allow_client(node: Node, data: str) -> None:
     """Have the server accept the client, whatever its later rules say; the rule lies with the data."""
     as_postgres(node, "sed", "-i", f"1i {RULE}", f"{data}/pg_hba.conf")
-    ask(node, data, f"{TABLE}; select pg_reload_conf()")
+    run_query(node, data, f"{TABLE}; select pg_reload_conf()")
 
 
 def as_postgres(node: Node, *words: str) -> str:
     """What a command prints that runs there as the user postgres."""
-    done = node.run("setpriv", "--reuid", "postgres", "--regid", "postgres", "--init-groups", "--", *words)
-    assert not done.returncode, f"{' '.join(words)}: {done.stderr}"
-    return done.stdout
+    completed = node.run("setpriv", "--reuid", "postgres", "--regid", "postgres", "--init-groups", "--", *words)
+    assert not completed.returncode, f"{' '.join(words)}: {completed.stderr}"
+    return completed.stdout
 
 
 # --- the program ------------------------------------------------------------------------------------------------------
@@ -127,13 +127,13 @@ class Connection:
 
     def __init__(self, address: str) -> None:
         """Raises OSError, as ``do`` does."""
-        self._socket = socket.create_connection((address, 5432), timeout=CONNECT_LIMIT_S)
-        self._socket.settimeout(ANSWER_LIMIT_S)
+        self._socket = socket.create_connection((address, 5432), timeout=CONNECT_TIMEOUT_S)
+        self._socket.settimeout(RESPONSE_TIMEOUT_S)
         self._stream = self._socket.makefile("rb")
         said = b"user\0postgres\0database\0postgres\0\0"
         self._send(b"", struct.pack("!I", PROTOCOL) + said)
 
-    def do(self, statement: str) -> None:
+    def execute(self, statement: str) -> None:
         """Return when it is committed."""
         self._send(b"Q", statement.encode() + b"\0")
 
@@ -151,9 +151,9 @@ class Connection:
             if len(head) < 5:
                 raise ConnectionError("the server has closed the connection")
             answer, size = head[:1], int.from_bytes(head[1:], "big")
-            told = self._stream.read(size - 4)
-            if answer == b"E" or (answer == b"R" and told[:4] != b"\0\0\0\0"):
-                raise ConnectionError(told.decode(errors="replace").replace("\0", " "))
+            payload = self._stream.read(size - 4)
+            if answer == b"E" or (answer == b"R" and payload[:4] != b"\0\0\0\0"):
+                raise ConnectionError(payload.decode(errors="replace").replace("\0", " "))
 
 
 def main(words: Sequence[str]) -> None:
@@ -163,16 +163,16 @@ def main(words: Sequence[str]) -> None:
     connection: Connection | None = None
     with open(path, "w", buffering=1) as output:
         for number in itertools.count(int(first)):
-            begun_s = time.monotonic()
+            start_s = time.monotonic()
             try:
                 connection = connection or Connection(next(addresses))
-                connection.do(f"insert into commits values ({number})")
-                output.write(f"{number} {begun_s:.4f} {time.monotonic():.4f}\n")
+                connection.execute(f"insert into commits values ({number})")
+                output.write(f"{number} {start_s:.4f} {time.monotonic():.4f}\n")
             except OSError:
                 if connection is not None:
                     connection.close()
                 connection = None
-            left_s = begun_s + 1 / int(rate_hz) - time.monotonic()
+            left_s = start_s + 1 / int(rate_hz) - time.monotonic()
             if select.select([0], [], [], max(left_s, 0))[0] and not os.read(0, 64):
                 return
 

@@ -13,7 +13,7 @@ from typing import Final
 SECRET: Final = "bm90IGEgc2VjcmV0IGF0IGFsbCwgb25seSBhIHRlc3Q="
 KEY: Final = f"cluster:{SECRET}"
 ZONES: Final = ("corp.test", "0.77.10.in-addr.arpa")
-START_LIMIT_S: Final = 20.0
+START_TIMEOUT_S: Final = 20.0
 
 _CONFIGURATION: Final = """
 options {{
@@ -73,8 +73,8 @@ class NameServer:
             self._process = subprocess.Popen(
                 [*self._enter, "named", "-f", "-n", "1", "-c", str(self.folder / "named.conf")], stdout=log, stderr=log
             )
-        deadline_s = time.monotonic() + START_LIMIT_S
-        while not self.ask("corp.test", "SOA"):
+        deadline_s = time.monotonic() + START_TIMEOUT_S
+        while not self.query("corp.test", "SOA"):
             ended = self._process.poll() is not None
             if ended or time.monotonic() > deadline_s:
                 self.stop()
@@ -86,18 +86,18 @@ class NameServer:
         if self._process is not None:
             self._process.terminate()
             try:
-                self._process.wait(START_LIMIT_S)
+                self._process.wait(START_TIMEOUT_S)
             except subprocess.TimeoutExpired:
                 self._process.kill()
-                self._process.wait(START_LIMIT_S)
+                self._process.wait(START_TIMEOUT_S)
             self._process = None
 
-    def ask(self, name: str, kind: str = "A", enter: Sequence[str] | None = None) -> list[str]:
+    def query(self, name: str, kind: str = "A", enter: Sequence[str] | None = None) -> list[str]:
         """What it says to a client, or to one elsewhere."""
-        words = ["dig", "+short", "+norecurse", "+time=1", "+tries=1", f"@{self.address}", "-p", str(self.port)]
-        words += ["-x", name] if kind == "PTR" and name[0].isdigit() else [name, kind]
-        done = subprocess.run([*(self._enter if enter is None else enter), *words], capture_output=True, text=True)
-        return sorted(line for line in done.stdout.splitlines() if not line.startswith(";"))
+        args = ["dig", "+short", "+norecurse", "+time=1", "+tries=1", f"@{self.address}", "-p", str(self.port)]
+        args += ["-x", name] if kind == "PTR" and name[0].isdigit() else [name, kind]
+        completed = subprocess.run([*(self._enter if enter is None else enter), *args], capture_output=True, text=True)
+        return sorted(line for line in completed.stdout.splitlines() if not line.startswith(";"))
 
 
 def _free_port(address: str) -> int:

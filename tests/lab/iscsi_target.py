@@ -11,19 +11,19 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from clussvc.quorum.devices import iscsi
-from cluster_cli.lab.lab import NETWORK, START_LIMIT_S, Lab, Node, environment, eventually
+from cluster_cli.lab.lab import NETWORK, START_TIMEOUT_S, Lab, Node, environment, eventually
 
 ADDRESS = f"{NETWORK}.90"
 TARGET = "iqn.2026-11.test:quorum"
 NEEDED = ("tgtd", "tgtadm")
 
 
-def can_serve() -> bool:
+def iscsi_available() -> bool:
     """Whether this machine has what it takes."""
     return iscsi.available() and all(shutil.which(program) for program in NEEDED)
 
 
-class Storage:
+class IscsiTarget:
     """The machine; ends with ``close``, before the lab does."""
 
     def __init__(self, lab: Lab, *, size_bytes: int, synchronous: bool = False) -> None:
@@ -35,7 +35,7 @@ class Storage:
         self._socket = lab.folder / "tgt"
         with self._file.open("wb") as lun:
             lun.truncate(size_bytes)
-        self._holder = lab.hold("storage")
+        self._holder = lab.add_machine("storage")
         lab.plug("st", self._holder, address=ADDRESS, mac="02:77:00:00:00:c8")
         self._daemon = subprocess.Popen(
             self._enter("tgtd", "-f", "-C", "7", "--iscsi", f"portal={ADDRESS}:3260"),
@@ -44,15 +44,15 @@ class Storage:
             stderr=subprocess.DEVNULL,
         )
         eventually(lambda: not self._admin("--op", "show", "--mode", "system"), "tgtd answers")
-        for words in (
+        for args in (
             ("--op", "new", "--mode", "target", "--tid", "1", "-T", TARGET),
             self._unit(1, self._file),
             ("--op", "bind", "--mode", "target", "--tid", "1", "-I", "ALL"),
         ):
-            assert not self._admin("--lld", "iscsi", *words), words
+            assert not self._admin("--lld", "iscsi", *args), args
 
     @property
-    def place(self) -> str:
+    def url(self) -> str:
         """Where nodes find the disk."""
         return f"iscsi://{ADDRESS}/{TARGET}/1"
 
@@ -65,8 +65,8 @@ class Storage:
         """One more disk, as large; where nodes find it."""
         lun = self._lab.folder / "lun2"
         lun.write_bytes(bytes(self._file.stat().st_size))
-        words = self._unit(2, lun)
-        assert not self._admin("--lld", "iscsi", *words), words
+        args = self._unit(2, lun)
+        assert not self._admin("--lld", "iscsi", *args), args
         return f"iscsi://{ADDRESS}/{TARGET}/2"
 
     def _unit(self, number: int, file: Path) -> tuple[str, ...]:
@@ -75,7 +75,7 @@ class Storage:
             *self._flags,
         )
 
-    def keep_from(self, node: Node) -> None:
+    def block_access(self, node: Node) -> None:
         """The node reaches the disk no more; everything else it does."""
         assert node.run("ip", "route", "add", "blackhole", ADDRESS).returncode == 0
 
@@ -94,23 +94,23 @@ class Storage:
 
     def break_sessions(self) -> int:
         """End every session, as when a cable is pulled; how many there were."""
-        told = subprocess.run(
+        reported = subprocess.run(
             ["tgtadm", "-C", "7", "--lld", "iscsi", "--op", "show", "--mode", "conn", "--tid", "1"],
             env=self._environment,
             capture_output=True,
             text=True,
             check=True,
         ).stdout
-        sessions = re.findall(r"^Session: (\d+)\n\s+Connection: (\d+)", told, re.MULTILINE)
+        sessions = re.findall(r"^Session: (\d+)\n\s+Connection: (\d+)", reported, re.MULTILINE)
         for session, connection in sessions:
-            words = ("--op", "delete", "--mode", "conn", "--tid", "1", "--sid", session, "--cid", connection)
-            assert not self._admin("--lld", "iscsi", *words)
+            args = ("--op", "delete", "--mode", "conn", "--tid", "1", "--sid", session, "--cid", connection)
+            assert not self._admin("--lld", "iscsi", *args)
         return len(sessions)
 
     def close(self) -> None:
         """Switch it off."""
         self._daemon.kill()
-        self._daemon.wait(START_LIMIT_S)
+        self._daemon.wait(START_TIMEOUT_S)
 
     def _enter(self, *words: str) -> list[str]:
         return ["nsenter", "-t", str(self._holder.pid), "-n", "--", *words]

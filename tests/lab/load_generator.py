@@ -19,7 +19,7 @@ import sys
 import time
 from typing import Any, Final
 
-AT_ONCE: Final = 64
+CONCURRENCY: Final = 64
 REQUEST: Final = b"GET /%s HTTP/1.0\r\n\r\n"
 
 
@@ -28,7 +28,7 @@ def source(number: int) -> str:
     return f"10.79.{number // 250 % 250}.{number % 250 + 1}"
 
 
-def ask(
+def fetch_all(
     path: bytes, where: tuple[str, int], sources: list[str], limit_s: float, *, announce: bool = False
 ) -> list[tuple[float, float, str | None]]:
     """One request from each source, AT_ONCE at a time: start, duration, body (None: none came within the limit).
@@ -41,7 +41,7 @@ def ask(
     waiting = list(enumerate(sources))[::-1]
     open_: dict[socket.socket, list[Any]] = {}
     while waiting or open_:
-        while waiting and len(open_) < AT_ONCE:
+        while waiting and len(open_) < CONCURRENCY:
             number, address = waiting.pop()
             made = socket.socket(socket.AF_INET6 if ":" in where[0] else socket.AF_INET)
             made.setblocking(False)
@@ -95,7 +95,7 @@ def steady(
     attempts = []
     end_s = time.monotonic() + seconds
     while time.monotonic() < end_s:
-        round_ = ask(b"whoami", where, [source(first + number) for number in range(clients)], limit_s)
+        round_ = fetch_all(b"whoami", where, [source(first + number) for number in range(clients)], limit_s)
         attempts += [(number, *each) for number, each in enumerate(round_)]
     return attempts
 
@@ -109,13 +109,13 @@ def main() -> None:
         print(json.dumps(steady(where, count, rest[0], rest[1] / 1000, int(rest[2]))))
         return
     if what == "drip":
-        answers = ask(
+        answers = fetch_all(
             b"drip/%d" % int(rest[0]), where, [source(number) for number in range(count)], 60.0, announce=True
         )
     else:
         first = int(rest[0]) if rest else 0
         limit_s = rest[1] / 1000 if len(rest) > 1 else 5.0
-        answers = ask(b"whoami", where, [source(first + number) for number in range(count)], limit_s)
+        answers = fetch_all(b"whoami", where, [source(first + number) for number in range(count)], limit_s)
     print(json.dumps([None if body is None else body.strip() for _, _, body in answers]))
 
 

@@ -36,9 +36,11 @@ class Farm:
 
     def nlb(self, *words: str, on: Node | None = None) -> str:
         """What ``nlb`` prints on a node. Fails unless it succeeds."""
-        done = self._nlb(*words, on=on)
-        assert done.returncode == 0, f"nlb {' '.join(words)}: {done.returncode}\n{done.stdout}{done.stderr}"
-        return done.stdout
+        completed = self._nlb(*words, on=on)
+        assert completed.returncode == 0, (
+            f"nlb {' '.join(words)}: {completed.returncode}\n{completed.stdout}{completed.stderr}"
+        )
+        return completed.stdout
 
     def nlb_output(self, *words: str, on: Node) -> str:
         """What ``nlb`` prints on a node, whatever its exit code."""
@@ -91,16 +93,16 @@ class Farm:
 
     def clients(self, what: str, *numbers: float, address: str = VIP) -> Any:
         """What clients on the client machine saw."""
-        words = (sys.executable, str(CLIENTS), what, address, "80", *map(str, numbers))
-        elsewhere = ["nsenter", "-t", str(self._client.pid), "-n", "--", *words] if self._client is not None else None
-        done = subprocess.run(
-            elsewhere or self.lab.enter_client(*words),
+        args = (sys.executable, str(CLIENTS), what, address, "80", *map(str, numbers))
+        elsewhere = ["nsenter", "-t", str(self._client.pid), "-n", "--", *args] if self._client is not None else None
+        completed = subprocess.run(
+            elsewhere or self.lab.enter_client(*args),
             capture_output=True,
             text=True,
             timeout=120,
             check=True,
         )
-        return json.loads(done.stdout)
+        return json.loads(completed.stdout)
 
     def answers(self, count: int = 200, first: int = 0, address: str = VIP) -> Counter[str | None]:
         """How many of so many clients, each with an address of its own, each host answered; None: nobody did."""
@@ -124,13 +126,13 @@ class Farm:
 
     def capture(self, node: str, what: str, *fields: str, frames: int = 0, duration_s: int = 20) -> list[list[str]]:
         """What tshark hears on a machine: these fields of each frame, until so many came or the time is over."""
-        done = self.lab.named(node).run(
+        completed = self.lab.named(node).run(
             *("tshark", "-i", "eth0", "-f", what, "-l", "-a", f"duration:{duration_s}", "-T", "fields"),
             *(("-c", str(frames)) if frames else ()),
             *(word for field in fields for word in ("-e", field)),
         )
-        assert done.returncode == 0, done.stderr
-        return [(line + "\t" * len(fields)).split("\t")[: len(fields)] for line in done.stdout.splitlines()]
+        assert completed.returncode == 0, completed.stderr
+        return [(line + "\t" * len(fields)).split("\t")[: len(fields)] for line in completed.stdout.splitlines()]
 
     def foreign_frames(self, node: str) -> int:
         """How many frames for the virtual address a machine receives while 20 clients ask."""

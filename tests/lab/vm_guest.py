@@ -27,24 +27,24 @@ class Guest:
     """Its disk, and what it has said."""
 
     def __init__(self, folder: Path) -> None:
-        self.disk, self._said = folder / "guest.img", folder / "guest.said"
+        self.disk, self._serial_log = folder / "guest.img", folder / "guest.said"
         self.disk.write_bytes((PROGRAM.ljust(510, b"\0") + b"\x55\xaa").ljust(1 << 20, b"\0"))
-        self._said.touch()
-        self.options = f"-chardev file,id=said,path={self._said},append=on -serial chardev:said"
+        self._serial_log.touch()
+        self.options = f"-chardev file,id=said,path={self._serial_log},append=on -serial chardev:said"
 
-    def life(self) -> list[str]:
+    def lifecycle(self) -> list[str]:
         """What has happened to it beside counting. Raises AssertionError if a number came twice or not at all."""
-        story, last = [], SHUT_DOWN
-        for byte in self._said.read_bytes():
+        events, last = [], SHUT_DOWN
+        for byte in self._serial_log.read_bytes():
             if byte < COUNTED:
-                story.append({BOOTED: "booted", SHUT_DOWN: "shut down"}[byte])
+                events.append({BOOTED: "booted", SHUT_DOWN: "shut down"}[byte])
             else:
                 assert last != SHUT_DOWN and byte == COUNTED | (last + 1) % COUNTED, f"{byte} after {last}"
             last = byte
-        return story
+        return events
 
     def runs(self) -> list[str]:
         """Wait until it has counted on; its life by then."""
-        before = self._said.stat().st_size
-        eventually(lambda: self._said.stat().st_size > before + 2, "the guest counts", timeout_s=60)
-        return self.life()
+        before = self._serial_log.stat().st_size
+        eventually(lambda: self._serial_log.stat().st_size > before + 2, "the guest counts", timeout_s=60)
+        return self.lifecycle()

@@ -7,7 +7,7 @@ from pathlib import Path
 from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, eventually
 from tests.releases.released import RELEASES, released
-from tests.releases.test_rolling import in_step, replace_release
+from tests.releases.test_rolling_upgrade import configurations_match, replace_release
 
 
 def test_each_release_follows_the_other(folder: Path) -> None:
@@ -19,12 +19,12 @@ def test_each_release_follows_the_other(folder: Path) -> None:
         replace_release(cluster, new, None)
         cluster.wait_all_up()
         cluster.command("group", "OLD-OWNER", "/create", on=new)
-        assert cluster.ask("/quorum", on=new)["seen_by"] == {"NODE1": None, "NODE2": ""}
+        assert cluster.query("/quorum", on=new)["seen_by"] == {"NODE1": None, "NODE2": ""}
 
         replace_release(cluster, old, old.release)
         cluster.wait_all_up()
         assert cluster.coordinator(old) == new.name
         cluster.command("group", "NEW-OWNER", "/create", on=old)
 
-        eventually(lambda: in_step(cluster), "both have the same configuration")
+        eventually(lambda: configurations_match(cluster), "both have the same configuration")
         assert "quorum.malformed" not in old.log.read_text()

@@ -49,7 +49,7 @@ def test_former_and_printed_secrets(folder, tmp_path):
         assert "hunter-one" in cluster.command("events")
 
         node.stop_service()
-        node.wait_service_ended()
+        node.wait_service_exit()
         node.release = None
         node.start_service()
         cluster.wait_all_up()
@@ -64,9 +64,9 @@ def test_former_and_printed_secrets(folder, tmp_path):
         cluster.command("log", f"/support:{tmp_path}/all.zip")
         with zipfile.ZipFile(tmp_path / "all.zip") as archive:
             shown = [archive.read(name).decode() for name in archive.namelist()]
-        shown += [received.read_text(), node.log.read_text()[written_before:], str(cluster.ask("events", on=node))]
-        for words in ("events", "log", "explain /refusals", "explain APP /changes", "explain G /last"):
-            shown.append(cluster.command(*words.split()))
+        shown += [received.read_text(), node.log.read_text()[written_before:], str(cluster.query("events", on=node))]
+        for args in ("events", "log", "explain /refusals", "explain APP /changes", "explain G /last"):
+            shown.append(cluster.command(*args.split()))
     lines = "\n".join(shown).splitlines()
     assert [line for line in lines if "hunter" in line] == []
     assert any("trying *** and ***" in line for line in lines)

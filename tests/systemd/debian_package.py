@@ -19,11 +19,11 @@ export CLUSSVC_SSH='ssh -F /dev/null -i /run/key -o UserKnownHostsFile=/run/know
 
 def test_its_whole_life(machine):
     def sh(line):
-        done = machine.run(
+        completed = machine.run(
             "env", "-i", "PATH=/usr/sbin:/usr/bin", "HOME=/run", "sh", "-ec", f"cd {machine.folder}; {line}"
         )
-        assert not done.returncode, done.stdout + done.stderr
-        return done.stdout
+        assert not completed.returncode, completed.stdout + completed.stderr
+        return completed.stdout
 
     for version in ("1-1", "1-2"):
         subprocess.run([REPOSITORY / "script" / "build-deb", machine.folder, version], check=True)

@@ -1,4 +1,4 @@
-"""A machine that a real systemd runs as process 1, for tests; see :mod:`tests.systemd.keeper`."""
+"""A machine that a real systemd runs as process 1, for tests; see :mod:`tests.systemd.supervisor`."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ from types import TracebackType
 
 from cluster_cli.lab.lab import REPOSITORY, eventually
 
-KEEPER = Path(__file__).with_name("keeper.py")
+SUPERVISOR = Path(__file__).with_name("keeper.py")
 PROGRAMS = ("systemd-nspawn", "unshare", "nsenter", "ip", "mount")
 MEMORY = Path("/sys/fs/cgroup/memory")
-LITTLE = 64 << 20
-GREEDY = Path(__file__).with_name("greedy.py")
+MEMORY_LIMIT_BYTES = 64 << 20
+MEMORY_HOG = Path(__file__).with_name("greedy.py")
 UNITS = "/run/systemd/system"
-BOOT_LIMIT_S = 60.0
-COMMAND_LIMIT_S = 60.0
+BOOT_TIMEOUT_S = 60.0
+COMMAND_TIMEOUT_S = 60.0
 
 
 def cgroup_root() -> Path | None:
@@ -64,19 +64,19 @@ class Machine:
         self.name = f"clussvc-test-{os.getpid()}-{time.monotonic_ns()}"
         self.cgroup = root / self.name
         self._log = folder / "machine.log"
-        self._keeper: subprocess.Popen[bytes] | None = None
+        self._supervisor: subprocess.Popen[bytes] | None = None
         self.pid = 0
         """Of systemd, as it is seen from outside."""
 
     def __enter__(self) -> Machine:
         folders = [str(self.folder), str(REPOSITORY)]
-        self._keeper = subprocess.Popen(
-            [sys.executable, str(KEEPER), self.name, str(self.cgroup), str(self._log), *folders],
+        self._supervisor = subprocess.Popen(
+            [sys.executable, str(SUPERVISOR), self.name, str(self.cgroup), str(self._log), *folders],
             stdin=subprocess.PIPE,
             start_new_session=True,
         )
         try:
-            eventually(self._booted, "systemd has booted", timeout_s=BOOT_LIMIT_S)
+            eventually(self._booted, "systemd has booted", timeout_s=BOOT_TIMEOUT_S)
         except BaseException:
             self.__exit__(None, None, None)
             raise
@@ -85,29 +85,29 @@ class Machine:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        assert self._keeper is not None and self._keeper.stdin is not None
-        self._keeper.stdin.close()
-        self._keeper.wait(60)
+        assert self._supervisor is not None and self._supervisor.stdin is not None
+        self._supervisor.stdin.close()
+        self._supervisor.wait(60)
         assert not self.cgroup.exists(), "processes of the machine are left"
 
     def _booted(self) -> bool:
-        assert self._keeper is not None
-        assert self._keeper.poll() is None, f"the machine ended: {self._log.read_text(errors='replace')}"
+        assert self._supervisor is not None
+        assert self._supervisor.poll() is None, f"the machine ended: {self._log.read_text(errors='replace')}"
         scopes = self.cgroup / "payload" / "init.scope" / "cgroup.procs"
         if not scopes.exists() or not (pids := scopes.read_text().split()):
             return False
         self.pid = int(pids[0])
         return self.run("systemctl", "is-system-running").stdout.strip() in ("running", "degraded")
 
-    def entrance(self) -> tuple[str, ...]:
+    def enter_command(self) -> tuple[str, ...]:
         """The words that make a command run on the machine."""
         return ("nsenter", f"--target={self.pid}", "--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup")
 
     def run(self, *words: str, check: bool = False) -> subprocess.CompletedProcess[str]:
         """Run a command there to its end."""
         return subprocess.run(
-            [*self.entrance(), *words],
-            check=check, capture_output=True, text=True, timeout=COMMAND_LIMIT_S, env={**os.environ, "LC_ALL": "C"},
+            [*self.enter_command(), *words],
+            check=check, capture_output=True, text=True, timeout=COMMAND_TIMEOUT_S, env={**os.environ, "LC_ALL": "C"},
         )  # fmt: skip
 
     def show(self, unit: str, *names: str) -> dict[str, str]:
@@ -131,10 +131,12 @@ class Machine:
     def processes(self, unit: str) -> list[int]:
         """The processes of a service, by their numbers outside."""
         folder = self.cgroup / "payload" / "system.slice" / f"{unit}.service"
-        return [int(pid) for group, _, _ in os.walk(folder) for pid in unless_gone(Path(group, "cgroup.procs")).split()]
+        return [
+            int(pid) for group, _, _ in os.walk(folder) for pid in read_if_exists(Path(group, "cgroup.procs")).split()
+        ]
 
     @contextlib.contextmanager
-    def little_memory(self, pid: int) -> Iterator[None]:
+    def limit_memory(self, pid: int) -> Iterator[None]:
         """Meanwhile the kernel ends this process, by its number outside, when it takes more than ``LITTLE`` bytes.
 
         Needs the first version of control groups: the machine has the second one, where memory may not be limited.
@@ -142,7 +144,7 @@ class Machine:
         group = MEMORY / self.name
         group.mkdir()
         try:
-            (group / "memory.limit_in_bytes").write_text(str(LITTLE))
+            (group / "memory.limit_in_bytes").write_text(str(MEMORY_LIMIT_BYTES))
             (group / "cgroup.procs").write_text(str(pid))
             yield
             assert "oom_kill 0" not in (group / "memory.oom_control").read_text(), "the kernel killed nobody"
@@ -153,14 +155,14 @@ class Machine:
 
     def ended(self) -> bool:
         """Whether the machine has been switched off."""
-        return self._keeper is not None and self._keeper.poll() is not None
+        return self._supervisor is not None and self._supervisor.poll() is not None
 
     def journal(self, *words: str) -> Sequence[str]:
         """Lines of the journal."""
         return self.run("journalctl", "--no-pager", "--output=cat", *words).stdout.splitlines()
 
 
-def unless_gone(path: Path) -> str:
+def read_if_exists(path: Path) -> str:
     """What the kernel says of a process or a control group; nothing of one that has ended just now."""
     try:
         return path.read_text()

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from cluster_cli.lab.lab import Lab, Node, Started
+from cluster_cli.lab.lab import Lab, Node, StartedProcess
 
 RESTART_S: Final = (0.3, 1.5)
 """How long after its end a service is started again; systemd's RestartSec is 1 s in our unit."""
@@ -180,6 +180,6 @@ class Keeper:
         return True
 
 
-def _waiting(node: Node) -> Started | None:
+def _waiting(node: Node) -> StartedProcess | None:
     """The nsenter(1) that waits for the newest service of that machine."""
     return node._services[-1] if node._services else None

@@ -16,7 +16,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any, Final
 
-from cluster_cli.lab.cluster import STEP_LIMIT_S, Cluster
+from cluster_cli.lab.cluster import STEP_TIMEOUT_S, Cluster
 from cluster_cli.lab.lab import Lab, Node, eventually
 from tests.torture import witness
 from tests.torture.appends import check_appends
@@ -114,7 +114,7 @@ class Run:
             missing = self._observer.missing(self._witnesses)
             return not missing
 
-        eventually(whole, "the cluster is whole before the first fault", timeout_s=STEP_LIMIT_S)
+        eventually(whole, "the cluster is whole before the first fault", timeout_s=STEP_TIMEOUT_S)
 
     def _make_witness(self, cluster: Cluster, group: str, home: Node) -> None:
         """A group that may fail over as often as it must, with one resource that may be restarted as often."""

@@ -11,7 +11,7 @@ from clussvc.admin.client import ClusterClient, CommandRefused, connect
 from clussvc.global_update.updates import RotateKeys
 from clussvc.model.errors import ClusterError
 from clussvc.service.pki.issuer import Issuer
-from cluster_cli.lab.cluster import typed
+from cluster_cli.lab.cluster import run_cli
 from tests.adapters.admin.conftest import write_certificate_directory
 
 
@@ -50,8 +50,8 @@ def test_the_outcome_of_a_lost_answer_can_be_looked_up(place, monkeypatch, name,
         raise ClusterError("connection-lost", "It is unknown whether the change took effect.")
 
     monkeypatch.setattr(ClusterClient, "change", unanswered)
-    option = re.search(r"/outcome:\w+", typed(place.socket, ["group", name, "/create"]).stderr)[0]
-    assert typed(place.socket, [option]).returncode == code
+    option = re.search(r"/outcome:\w+", run_cli(place.socket, ["group", name, "/create"]).stderr)[0]
+    assert run_cli(place.socket, [option]).returncode == code
 
 
 def test_a_command_runs_on_several_clusters_despite_a_failure(place, monkeypatch):
@@ -60,7 +60,7 @@ def test_a_command_runs_on_several_clusters_despite_a_failure(place, monkeypatch
         (shutil.copytree(place.administrator(role), place.directory / "clussvc" / name) / "addresses").write_text(
             place.target
         )
-    done = typed(place.socket, ["/cluster:A,B", "node", "NODE2", "/pause"], as_data=True)
+    done = run_cli(place.socket, ["/cluster:A,B", "node", "NODE2", "/pause"], as_data=True)
     answers = json.loads(done.stdout)
     assert (done.returncode, answers["A"]["error"]["code"], answers["B"][0]["state"]) == (5, "access-denied", "Paused")
 

@@ -24,7 +24,7 @@ import pytest
 from clussvc.admin.client import connect
 from clussvc.comms.authority import Authority, KeyPair, expiry_of, today
 from clussvc.comms.join_token import parse_token
-from cluster_cli.lab.cluster import typed
+from cluster_cli.lab.cluster import run_cli
 from tests import preloaded
 
 SLEEP = f"sleep 1000.{os.getpid()}"
@@ -93,10 +93,10 @@ class Machine:
         return code
 
     def cluster(self, *words: str) -> subprocess.CompletedProcess[str]:
-        return typed(self.folder / "s", words)
+        return run_cli(self.folder / "s", words)
 
     def ask(self, *words: str) -> Any:
-        done = typed(self.folder / "s", words, as_data=True)
+        done = run_cli(self.folder / "s", words, as_data=True)
         return json.loads(done.stdout) if done.returncode == 0 else None
 
     def wait_up(self, *names: str) -> None:

@@ -13,12 +13,12 @@ from tests.adapters.admin.conftest import write_certificate_directory
 def test_who_gets_keys_from_another_machine(cluster, tmp_path, monkeypatch):
     node = cluster.lab[3]
 
-    def remotely(folder, *words):
+    def remotely(folder, *args):
         program = (sys.executable, "-m", "cluster_cli.main", f"{node.address}:3344")
-        done = node.run("env", f"CLUSSVC_CERTS={folder}", *program, *words)
-        return done.stdout + done.stderr
+        completed = node.run("env", f"CLUSSVC_CERTS={folder}", *program, *args)
+        return completed.stdout + completed.stderr
 
-    authority = read_authority(node.data / "keys", cluster.ask("/status", on=node)["id"])
+    authority = read_authority(node.data / "keys", cluster.query("/status", on=node)["id"])
     monkeypatch.setattr("clussvc.comms.authority.today", lambda: datetime(2001, 1, 1, tzinfo=UTC))
     pair = authority.issue_administrator(name="old", role="administrator")
     cluster.command("admincert", "new", "/role:administrator", f"/folder:{tmp_path}/new")
@@ -27,9 +27,9 @@ def test_who_gets_keys_from_another_machine(cluster, tmp_path, monkeypatch):
     )
 
     node.mute()
-    eventually(lambda: not cluster.takes_part(node), "it loses quorum")
-    for words in ((f"/backup:{tmp_path}/remote.zip",), ("admincert", "other", f"/folder:{tmp_path}/other")):
-        assert "by a node that has quorum" in remotely(tmp_path / "new", *words)
+    eventually(lambda: not cluster.is_active_member(node), "it loses quorum")
+    for args in ((f"/backup:{tmp_path}/remote.zip",), ("admincert", "other", f"/folder:{tmp_path}/other")):
+        assert "by a node that has quorum" in remotely(tmp_path / "new", *args)
     cluster.command(f"/backup:{tmp_path}/local.zip", on=node)
     assert "audit.backup" in node.log.read_text()
     node.heal()

@@ -6,14 +6,14 @@ Those that make, stop, evict or clean up a node, change the quorum or delete a t
 import shlex
 from pathlib import Path
 
-from cluster_cli.lab.cluster import typed
+from cluster_cli.lab.cluster import run_cli
 
 
 def test_it_runs_to_its_end(cluster):
     wrong = []
     for line in Path(__file__).with_name("old_script.txt").read_text().splitlines():
-        words, _, expected = line.partition(" |")
-        done = typed(cluster.lab[1].socket, shlex.split(words))
-        if done.returncode or expected.strip() not in done.stdout + done.stderr:
-            wrong.append(f"{line}\n{done.stdout}{done.stderr}")
+        args, _, expected = line.partition(" |")
+        completed = run_cli(cluster.lab[1].socket, shlex.split(args))
+        if completed.returncode or expected.strip() not in completed.stdout + completed.stderr:
+            wrong.append(f"{line}\n{completed.stdout}{completed.stderr}")
     assert not wrong, "\n".join(wrong)

@@ -38,7 +38,7 @@ def page(cluster, context):
     assert errors == []
 
 
-def picture(page, name):
+def screenshot(page, name):
     if folder := os.environ.get("CLUSSVC_PICTURES"):
         page.screenshot(path=f"{folder}/{name}.png")
 
@@ -50,43 +50,43 @@ def press(page, name, role="button"):
     found.press("Enter")
 
 
-def sees(page, text, where="main"):
+def expect_text(page, text, where="main"):
     expect(page.locator(where).last).to_contain_text(text)
 
 
 def test_a_move_a_failure_and_the_loss_of_quorum(cluster, page):
     first, second, third = cluster.lab.nodes
     places = page.get_by_role("row").filter(has_text="WEB").get_by_role("cell")
-    sees(page, "Tolerates one node failure: yes")
-    picture(page, "now")
+    expect_text(page, "Tolerates one node failure: yes")
+    screenshot(page, "now")
     press(page, "Move WEB")
     page.get_by_role("combobox").select_option("NODE2")
     page.get_by_label("Reason").fill("a drill")
-    sees(page, "cluster group WEB /moveto:NODE2 '/reason:a drill'", "dialog")
-    sees(page, "WEB: NODE1 -> NODE2", "dialog")
+    expect_text(page, "cluster group WEB /moveto:NODE2 '/reason:a drill'", "dialog")
+    expect_text(page, "WEB: NODE1 -> NODE2", "dialog")
     assert cluster.group(on=first).node == "NODE1"
-    picture(page, "move")
+    screenshot(page, "move")
     press(page, "Apply")
     expect(places).to_have_text(["ready", "Online", "ready", "Move"])
 
     second.mute()
-    sees(page, "Tolerates one node failure: no")
+    expect_text(page, "Tolerates one node failure: no")
     page.emulate_media(color_scheme="dark")
     press(page, "WEB", "link")
-    sees(page, "Node NODE2 went down")
-    sees(page, "WEB was down for")
-    picture(page, "group")
+    expect_text(page, "Node NODE2 went down")
+    expect_text(page, "WEB was down for")
+    screenshot(page, "group")
     press(page, "History", "link")
     expect(page.get_by_role("button", name="Node NODE2 went down").last).to_be_visible()
-    picture(page, "history")
+    screenshot(page, "history")
 
     first.mute()
     page.set_viewport_size({"width": 375, "height": 760})
     page.goto(cluster.command("/console", on=third).strip())
-    sees(page, "NODE3 has no quorum", "header")
-    sees(page, "2 of 3 nodes are up")
+    expect_text(page, "NODE3 has no quorum", "header")
+    expect_text(page, "2 of 3 nodes are up")
     assert page.evaluate("() => document.documentElement.scrollWidth") <= 375
-    picture(page, "phone")
+    screenshot(page, "phone")
 
 
 def test_a_new_service_that_two_people_edit(cluster, page):
@@ -95,30 +95,30 @@ def test_a_new_service_that_two_people_edit(cluster, page):
     page.get_by_label("Group name").fill(ODD)
     page.locator("[name=program]").fill("nope")
     page.locator("[name=address]").fill(f"{NETWORK}.208/24")
-    picture(page, "new")
+    screenshot(page, "new")
     press(page, "Review")
     press(page, "Apply")
-    sees(page, f"{program} cannot run on NODE2")
+    expect_text(page, f"{program} cannot run on NODE2")
     press(page, ODD, "link")
     for other in (True, False):
         press(page, f"Edit {program}")
         page.get_by_label("CommandLine").fill("sleep 1")
         press(page, "Review")
-        sees(page, "sleep 1", "dialog")
+        expect_text(page, "sleep 1", "dialog")
         if other:
             cluster.command("res", program, "/priv", "CommandLine=sleep 2")
         press(page, "Apply")
         if other:
-            sees(page, "'sleep 2'", "dialog [role=alert]")
+            expect_text(page, "'sleep 2'", "dialog [role=alert]")
             page.reload()
     expect(page.locator("dialog")).to_have_count(0)
     assert "sleep 1" in cluster.command("res", program, "/priv", on=cluster.lab[3])
     assert page.locator("main img").count() == 0
 
     press(page, "Reports", "link")
-    sees(page, f"changed CommandLine of {program}")
-    sees(page, "NODE1 syncs a write")
-    picture(page, "reports")
+    expect_text(page, f"changed CommandLine of {program}")
+    expect_text(page, "NODE1 syncs a write")
+    screenshot(page, "reports")
     press(page, "History", "link")
     with page.expect_download() as saved:
         press(page, "Save as CSV")
@@ -127,22 +127,22 @@ def test_a_new_service_that_two_people_edit(cluster, page):
     for step, state in (("Drain", "Paused"), ("Resume", "Up")):
         press(page, f"{step} NODE1")
         press(page, "Apply")
-        sees(page, f"NODE1 {state}")
+        expect_text(page, f"NODE1 {state}")
         expect(page.locator("dialog")).to_have_count(0)
-        picture(page, step)
+        screenshot(page, step)
     for step, said in (
         ("Maintenance mode for 1 hour", "is in maintenance mode until"),
         ("End maintenance mode", "is no longer in maintenance mode"),
     ):
         press(page, step)
-        sees(page, said, "dialog")
+        expect_text(page, said, "dialog")
         press(page, "Apply")
         expect(page.locator("dialog")).to_have_count(0)
 
-    for words in (("res", program), ("res", f"{ODD} IP"), ("group", ODD)):
-        cluster.command(*words, "/delete")
+    for args in (("res", program), ("res", f"{ODD} IP"), ("group", ODD)):
+        cluster.command(*args, "/delete")
     press(page, "Sign out root")
-    sees(page, "Your session has ended")
+    expect_text(page, "Your session has ended")
 
 
 def test_who_is_let_in_and_may_do_what(cluster, tmp_path):
@@ -151,8 +151,8 @@ def test_who_is_let_in_and_may_do_what(cluster, tmp_path):
 
     def post(path, body, *more, visit="", source=origin):
         headers = ("-H", f"Origin: {source}", "-H", f"Authorization: Bearer {visit}")
-        words = ("curl", "-sk", "--noproxy", "*", *headers, "-d", json.dumps(body), *map(str, more), origin + path)
-        return json.loads(subprocess.run(cluster.lab.enter_client(*words), capture_output=True).stdout or "{}")
+        args = ("curl", "-sk", "--noproxy", "*", *headers, "-d", json.dumps(body), *map(str, more), origin + path)
+        return json.loads(subprocess.run(cluster.lab.enter_client(*args), capture_output=True).stdout or "{}")
 
     link = {"ticket": cluster.command("/console", on=node).strip().partition("=")[2]}
     assert "own pages" in post("/enter", link, source="https://elsewhere.example")["error"]

@@ -48,8 +48,8 @@ def test_who_signs_in_and_for_how_long(cluster, etc):
 
     def post(path, body, visit=""):
         headers = ("-H", f"Origin: {origin}", "-H", f"Authorization: Bearer {visit}")
-        words = ("curl", "-sk", "--noproxy", "*", *headers, "-d", json.dumps(body), origin + path)
-        return json.loads(subprocess.run(cluster.lab.enter_client(*words), capture_output=True).stdout or "{}")
+        args = ("curl", "-sk", "--noproxy", "*", *headers, "-d", json.dumps(body), origin + path)
+        return json.loads(subprocess.run(cluster.lab.enter_client(*args), capture_output=True).stdout or "{}")
 
     def enter(account, password):
         return post("/enter", {"account": account, "password": password}).get("ok", {}).get("pass")
@@ -67,7 +67,7 @@ def test_who_signs_in_and_for_how_long(cluster, etc):
     assert [each.result() for each in attempts] == [None] * len(refused)
 
     bob = enter("bob", "right")
-    listed = cluster.ask("/sessions", on=cluster.lab[1])["sessions"]
+    listed = cluster.query("/sessions", on=cluster.lab[1])["sessions"]
     assert [(each["who"], each["node"]) for each in listed] == [("alice", "NODE3"), ("bob", "NODE3")]
     (etc / "passwd").write_text((etc / "passwd").read_text().replace("alice:", "gone:"))
     assert (works(alice), works(bob)) == (False, True)
@@ -82,6 +82,11 @@ def test_who_signs_in_and_for_how_long(cluster, etc):
 
     cluster.command(f"/backup:{etc}/b.zip", on=cluster.lab[2])
     history = cluster.command("events", "/limit:60", on=cluster.lab[2])
-    for told in ("with a password (alice)", "a password for erin was refused", "A backup with all keys", "was ended"):
-        assert told in history
+    for reported in (
+        "with a password (alice)",
+        "a password for erin was refused",
+        "A backup with all keys",
+        "was ended",
+    ):
+        assert reported in history
     assert "hunter" not in history + node.log.read_text()

@@ -29,10 +29,10 @@ def test_from_the_plan_to_the_recovery(folder):
     env = environment(PATH=path, CLUSSVC_SSH=f"{folder}/ssh", XDG_CONFIG_HOME=str(folder))
 
     def sh(line, on=None, code=0):
-        words = (on.enter if on else lab.enter_client)("sh", "-ec", line)
-        done = subprocess.run(words, env=env, text=True, capture_output=True, timeout=240, check=False)
-        assert code in (None, done.returncode), done.stdout + done.stderr
-        return done.stdout + done.stderr
+        args = (on.enter if on else lab.enter_client)("sh", "-ec", line)
+        completed = subprocess.run(args, env=env, text=True, capture_output=True, timeout=240, check=False)
+        assert code in (None, completed.returncode), completed.stdout + completed.stderr
+        return completed.stdout + completed.stderr
 
     with Lab(folder=folder, nodes=3) as lab:
         one, two, other = lab.nodes

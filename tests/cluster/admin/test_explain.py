@@ -15,7 +15,7 @@ from xml.etree import ElementTree
 import pytest
 
 from clussvc.model.service_log.lines import stamp
-from cluster_cli.lab.cluster import typed
+from cluster_cli.lab.cluster import run_cli
 from cluster_cli.lab.lab import eventually
 from tests.waiting import wait_until
 
@@ -44,17 +44,17 @@ def test_why_did_it_move_and_what_became_of_the_node(cluster, fault, truth):
     then = stamp(time.time_ns() // 1_000_000)
     getattr(first, fault)()
     cluster.wait_group(second.name, on=second)
-    told = cluster.command("explain", "WEB", "/last", on=second)
-    assert "Node NODE1 went down" in told and "moved from NODE1 to NODE2" in told, told
-    assert "it is not yet known" in told and "Resource WEB IP is online on NODE2" in told, told
-    missed_s = float(re.search(r"WEB was down for about ([\d.]+) s", told)[1])
+    reported = cluster.command("explain", "WEB", "/last", on=second)
+    assert "Node NODE1 went down" in reported and "moved from NODE1 to NODE2" in reported, reported
+    assert "it is not yet known" in reported and "Resource WEB IP is online on NODE2" in reported, reported
+    missed_s = float(re.search(r"WEB was down for about ([\d.]+) s", reported)[1])
     assert missed_s >= (0 if fault == "kill_service" else 1.2)
     assert "cannot be shut down safely" in cluster.command("explain", "NODE3", on=second)
 
-    cluster.put_in_order()
+    cluster.reset()
     assert truth in cluster.command("explain", "NODE1", "/last", on=second)
-    told = cluster.command("explain", "WEB", f"/at:{then[11:]}", on=second)
-    assert "WEB was online, on NODE1" in told and truth in told, told
+    reported = cluster.command("explain", "WEB", f"/at:{then[11:]}", on=second)
+    assert "WEB was online, on NODE1" in reported and truth in reported, reported
 
 
 def test_why_not_online_who_changed_this_and_did_that_do_it(cluster):
@@ -71,12 +71,12 @@ def test_why_not_online_who_changed_this_and_did_that_do_it(cluster):
         assert "cluster group BILLING /online" in cluster.command("explain", app)
         assert "changed CommandLine of BILLING App" in cluster.command("explain", "BILLING", "/last")
         # Its exit code is about what other tests have done to this cluster, too.
-        diagnose = partial(typed, cluster.lab[1].socket, ["diagnose"])
+        diagnose = partial(run_cli, cluster.lab[1].socket, ["diagnose"])
         wait_until(lambda: "BILLING App fails repeatedly" in diagnose().stdout, "it is a pattern")
 
-        told = cluster.command("explain", app, "/changes").splitlines()[0]
-        assert "from 'sleep 1000' to 'sleeep 1000'" in told and "CHG-17" in told
-        cluster.command(*shlex.split(told.partition("Undo: cluster ")[2]))
+        reported = cluster.command("explain", app, "/changes").splitlines()[0]
+        assert "from 'sleep 1000' to 'sleeep 1000'" in reported and "CHG-17" in reported
+        cluster.command(*shlex.split(reported.partition("Undo: cluster ")[2]))
         wait_until(lambda: "is online on" in cluster.command("explain", app), "the way back works")
 
 
@@ -90,48 +90,50 @@ def test_why_not_there_why_not_home_and_is_all_well(cluster):
         cluster.command("group", "MAIL", "/moveto:NODE2", "/reason:CHG-18", "/wait:60")
         assert "/run/app.py cannot be read" in cluster.command("explain", "MAIL", "/node:NODE3")
         assert "NODE1 can take it" in cluster.command("explain", "MAIL", "/node:NODE1")
-        told = cluster.command("explain", "MAIL")
-        assert "CHG-18" in told and "To fail back: cluster group MAIL /moveto:NODE1" in told
+        reported = cluster.command("explain", "MAIL")
+        assert "CHG-18" in reported and "To fail back: cluster group MAIL /moveto:NODE1" in reported
 
-        told = cluster.command("explain", on=third)
-        assert "groups are online" in told and "MAIL App cannot run on NODE3" in told, told
-        assert "MAIL App differs between NODE1 and NODE2" in told
-        assert typed(first.socket, ("validate", "MAIL")).returncode == 13
+        reported = cluster.command("explain", on=third)
+        assert "groups are online" in reported and "MAIL App cannot run on NODE3" in reported, reported
+        assert "MAIL App differs between NODE1 and NODE2" in reported
+        assert run_cli(first.socket, ("validate", "MAIL")).returncode == 13
 
-        assert typed(third.socket, ("group", "MAIL", "/delete")).returncode
+        assert run_cli(third.socket, ("group", "MAIL", "/delete")).returncode
         assert "requested Group.delete 'MAIL'" in cluster.command("explain", "MAIL", "/refusals")
 
 
 def test_may_i_switch_it_off_and_what_if_the_switch_dies(cluster):
-    told = cluster.command("explain", "NODE1")
-    assert "can be shut down safely" in told and "WEB to NODE2" in told and "not tolerate every further node" in told, (
-        told
-    )
-    told = cluster.command("explain", "Cluster Network 1")
-    assert "clients would not reach WEB" in told and "no node would hold quorum" in told, told
+    reported = cluster.command("explain", "NODE1")
+    assert (
+        "can be shut down safely" in reported
+        and "WEB to NODE2" in reported
+        and "not tolerate every further node" in reported
+    ), reported
+    reported = cluster.command("explain", "Cluster Network 1")
+    assert "clients would not reach WEB" in reported and "no node would hold quorum" in reported, reported
 
 
 def test_a_template_says_what_is_missing_where(cluster):
     made = cluster.command("group", "NEW", "/create", "/template:application", "address=10.77.0.209/24", "program=nope")
     assert re.findall(r"NEW Program cannot run on (\w+): there is no program nope", made) == ["NODE1", "NODE2", "NODE3"]
-    for words in (("res", "NEW Program"), ("res", "NEW IP"), ("group", "NEW")):
-        cluster.command(*words, "/delete")
+    for args in (("res", "NEW Program"), ("res", "NEW IP"), ("group", "NEW")):
+        cluster.command(*args, "/delete")
 
 
 def test_stress_under_a_trace_and_a_hook(cluster):
-    told = cluster.lab.folder / "told"
-    told.touch()
+    reported = cluster.lab.folder / "told"
+    reported.touch()
     cluster.command("log", "/trace:resources,log,commands")
-    cluster.command("/priv", f"NotifyProgram=sh -c '(cat; echo) >>{told}'", "NotifyEvents=group.moved")
+    cluster.command("/priv", f"NotifyProgram=sh -c '(cat; echo) >>{reported}'", "NotifyEvents=group.moved")
     try:
         with service(cluster, "DRILL", "Generic Application", "CommandLine=sleep 1000"):
             cluster.command("group", "DRILL", "/online:NODE1", "/wait:60")
-            assert "Add /yes" in typed(cluster.lab[1].socket, ("stress", "DRILL")).stderr
+            assert "Add /yes" in run_cli(cluster.lab[1].socket, ("stress", "DRILL")).stderr
             report = cluster.command("stress", "DRILL", "/seconds:0", "/yes")
             assert all(each in report for each in ("fail DRILL App", "offline and online", "move to NODE3")), report
 
         def moves():
-            events = (each for line in told.read_text().split("\n")[:-1] for each in json.loads(line)["events"])
+            events = (each for line in reported.read_text().split("\n")[:-1] for each in json.loads(line)["events"])
             return [each["node"] for each in events if "stress test" in each["message"]]
 
         eventually(lambda: len(moves()) >= 3, "the hook is told", timeout_s=60)

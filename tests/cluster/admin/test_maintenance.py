@@ -5,7 +5,7 @@ import signal
 from dataclasses import replace
 
 from clussvc.setup.backup import pack_backup, read_backup
-from cluster_cli.lab.cluster import GROUP, WORKER, typed
+from cluster_cli.lab.cluster import GROUP, WORKER, run_cli
 from cluster_cli.lab.lab import eventually
 from tests.waiting import ahead_of_other_tests
 
@@ -33,7 +33,7 @@ def test_ten_drains_leave_everything_where_it_was(cluster):
     before, clients = (cluster.command("group"), cluster.command("/export")), cluster.lab.probe()
     for patient in (True, False) * 5:
         cluster.command("node", first.name, "/pause", "/drain", *["/wait:60"] * patient)
-        assert not (patient and cluster.ask("group", f"/node:{first.name}", on=first))
+        assert not (patient and cluster.query("group", f"/node:{first.name}", on=first))
         cluster.command("node", first.name, "/resume", "/wait:60")
         cluster._wait(lambda: cluster.command("group"), before[0], "the groups are", 60)
     clients.end()
@@ -52,10 +52,10 @@ def test_all_ways_are_measured(cluster):
 def test_the_backup_of_another_cluster_changes_nothing(cluster, tmp_path):
     file = tmp_path / "b.zip"
     cluster.command(f"/backup:{file}")
-    assert typed(cluster.lab[1].socket, [f"/restore:{file}"]).returncode == 3
+    assert run_cli(cluster.lab[1].socket, [f"/restore:{file}"]).returncode == 3
     own = read_backup(file)
     file.write_bytes(pack_backup(replace(own, config=replace(own.config, cluster="other"))))
-    assert "is a backup of another cluster" in typed(cluster.lab[1].socket, [f"/restore:{file}", "/yes"]).stderr
+    assert "is a backup of another cluster" in run_cli(cluster.lab[1].socket, [f"/restore:{file}", "/yes"]).stderr
 
 
 def test_a_backup_brings_passwords_back_without_showing_them(cluster, tmp_path):
@@ -69,8 +69,8 @@ def test_a_backup_brings_passwords_back_without_showing_them(cluster, tmp_path):
         "Name=N",
         "TsigKey=k:c2VjcmV0",
     )
-    for words in (made, (f"/backup:{tmp_path}/a.zip",), ("res", "N", "/delete")):
-        cluster.command(*words)
+    for args in (made, (f"/backup:{tmp_path}/a.zip",), ("res", "N", "/delete")):
+        cluster.command(*args)
     assert "c2VjcmV0" not in cluster.command(f"/restore:{tmp_path}/a.zip", "/yes")
     cluster.command(f"/backup:{tmp_path}/b.zip")
     cluster.command("res", "N", "/delete")
@@ -90,7 +90,7 @@ def test_keys_are_exchanged_without_anything_else_happening(cluster):
 
     first.kill_service()
     eventually(lambda: "service of NODE1 ended" in second.log.read_text()[known:], "its last will is understood")
-    refused = typed(second.socket, ["/rotatekeys", "/whatif"])
+    refused = run_cli(second.socket, ["/rotatekeys", "/whatif"])
     assert "5037" in refused.stderr and "NODE1: it " in refused.stderr
 
 
@@ -107,6 +107,6 @@ def test_the_service_restarts_under_its_resources(cluster):
 
     text = first.config.read_text()
     first.config.write_text(f"{text}\nnonsense")
-    refused = typed(cluster.lab[2].socket, ["node", "NODE1", "/restart"])
+    refused = run_cli(cluster.lab[2].socket, ["node", "NODE1", "/restart"])
     first.config.write_text(text)
     assert "could not be started again" in refused.stderr and "/drain" in refused.stderr

@@ -17,6 +17,6 @@ print(len(Pyro5.api.Proxy(f"PYRO:Node@{address}").status()["ok"]))
 def test_it_verifies_the_address_of_a_node_that_joined(cluster, tmp_path):
     cluster.command("admincert", "pyro", "/role:read-only", f"/folder:{tmp_path}")
     address = (tmp_path / "addresses").read_text().split()[-1]
-    words = cluster.lab.enter_client(sys.executable, "-c", PROGRAM, str(tmp_path), address)
-    done = subprocess.run(words, capture_output=True, text=True, timeout=60, check=False)
-    assert "3\n" == done.stdout, done.stderr
+    args = cluster.lab.enter_client(sys.executable, "-c", PROGRAM, str(tmp_path), address)
+    completed = subprocess.run(args, capture_output=True, text=True, timeout=60, check=False)
+    assert "3\n" == completed.stdout, completed.stderr

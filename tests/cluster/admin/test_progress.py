@@ -58,11 +58,13 @@ def test_a_service_that_stops_is_waited_for(cluster: Cluster) -> None:
     """Through another node, and through the one that stops, which cannot answer to the end."""
     first, _, third = cluster.lab.nodes
     for asked in (first, third):
-        done = asked.cluster("node", third.name, "/stop", "/wait:60")
-        assert (done.returncode, "has stopped" in done.stdout) == (0, True), done.stdout + done.stderr
+        completed = asked.cluster("node", third.name, "/stop", "/wait:60")
+        assert (completed.returncode, "has stopped" in completed.stdout) == (0, True), (
+            completed.stdout + completed.stderr
+        )
         cluster.wait_nodes(
             {**dict.fromkeys((node.name for node in cluster.lab.nodes), "Up"), third.name: "Down"}, on=first
         )
-        third.wait_service_ended()
+        third.wait_service_exit()
         third.start_service()
         cluster.wait_all_up()

@@ -19,9 +19,9 @@ pytestmark = pytest.mark.namespaces
 
 def program(node: Node, *words: str) -> str:
     """What ``cluster`` prints on that machine, where nothing tells it which socket to use."""
-    done = node.run(sys.executable, "-m", "cluster_cli.main", *words)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
+    completed = node.run(sys.executable, "-m", "cluster_cli.main", *words)
+    assert completed.returncode == 0, completed.stdout + completed.stderr
+    return completed.stdout
 
 
 def start(node: Node, said: Path) -> None:
@@ -42,8 +42,10 @@ def start(node: Node, said: Path) -> None:
 
 def up(node: Node, *names: str) -> bool:
     """Whether ``cluster node`` answers there and shows these as Up."""
-    done = node.run(sys.executable, "-m", "cluster_cli.main", "node")
-    return done.returncode == 0 and all(re.search(rf"^{name} +\d+ Up$", done.stdout, re.MULTILINE) for name in names)
+    completed = node.run(sys.executable, "-m", "cluster_cli.main", "node")
+    return completed.returncode == 0 and all(
+        re.search(rf"^{name} +\d+ Up$", completed.stdout, re.MULTILINE) for name in names
+    )
 
 
 def test_creating_and_joining_with_the_cluster_command(folder: Path) -> None:
@@ -53,16 +55,16 @@ def test_creating_and_joining_with_the_cluster_command(folder: Path) -> None:
     """
     with Lab(folder=folder, nodes=2) as lab:
         for node in lab.nodes:
-            done = node.run("sh", "-c", "mount -t tmpfs tmpfs /etc && mount -t tmpfs tmpfs /var/lib")
-            assert done.returncode == 0, done.stderr
+            completed = node.run("sh", "-c", "mount -t tmpfs tmpfs /etc && mount -t tmpfs tmpfs /var/lib")
+            assert completed.returncode == 0, completed.stderr
         one, two = lab.nodes
         program(one, "QUICK", "/create", f"/ipaddr:{one.address}", "/node:NODE1")
         start(one, folder / "one")
         eventually(lambda: up(one, "NODE1"), "NODE1 is up", timeout_s=60)
         token = re.search(r"clj1-\S+", program(one, "/addnodes:NODE2"))
         assert token is not None
-        words = (f"/join:{token.group()}", "/node:NODE2", f"/ipaddr:{two.address}")
-        refused = two.run(sys.executable, "-m", "cluster_cli.main", *words)
+        args = (f"/join:{token.group()}", "/node:NODE2", f"/ipaddr:{two.address}")
+        refused = two.run(sys.executable, "-m", "cluster_cli.main", *args)
         assert refused.returncode != 0
         assert "cluster /quorum:majority" in refused.stdout + refused.stderr
         assert "Local Quorum" in program(one, "/quorum")

@@ -50,10 +50,10 @@ def test_clients_are_spread_evenly(farm: Farm) -> None:
     assert set(HOSTS) == set(answers), answers
     assert all(abs(answers[name] - CLIENTS / 3) < 4 * (CLIENTS * (1 / 3) * (2 / 3)) ** 0.5 for name in HOSTS), answers
     for number, name in enumerate(HOSTS, 1):
-        said = farm.nlb("queryport", "80", on=farm.lab[number])
-        counted = re.search(r"^  Packets: Accepted=(\d+), Dropped=(\d+)$", said, re.MULTILINE)
-        assert counted is not None, said
-        assert int(counted[1]) > answers[name] and int(counted[2]) > CLIENTS - answers[name], said
+        output = farm.nlb("queryport", "80", on=farm.lab[number])
+        counted = re.search(r"^  Packets: Accepted=(\d+), Dropped=(\d+)$", output, re.MULTILINE)
+        assert counted is not None, output
+        assert int(counted[1]) > answers[name] and int(counted[2]) > CLIENTS - answers[name], output
 
 
 def test_hosts_stay_converged_while_the_keys_are_exchanged(farm: Farm) -> None:
@@ -76,10 +76,10 @@ def test_an_old_script_runs_to_its_end(farm: Farm, capsys: pytest.CaptureFixture
         eventually(lambda shown=shown: "  Packets:" in shown(), "the host has the rule")
     farm.wait_converged(*HOSTS)
     for line in Path(__file__).with_name("old_nlb_script.txt").read_text().replace("VIP", VIP).splitlines():
-        words, _, expected = line.partition(" | ")
-        code = nlb_main.execute(tuple(words.split()), json=False, socket_path=str(farm.lab[2].socket))
-        said = "".join(capsys.readouterr())
-        wrong += [f"{line}\n{said}"] if code or expected not in said else []
+        args, _, expected = line.partition(" | ")
+        code = nlb_main.execute(tuple(args.split()), json=False, socket_path=str(farm.lab[2].socket))
+        output = "".join(capsys.readouterr())
+        wrong += [f"{line}\n{output}"] if code or expected not in output else []
     farm.nlb("rule", FARM, "remove", f"{VIP} 8080-8080 TCP")
     assert not wrong, "\n".join(wrong)
 
@@ -115,7 +115,7 @@ def test_a_host_drains_for_maintenance(farm: Farm) -> None:
 def test_going_offline_waits_for_open_connections(farm: Farm) -> None:
     """With DrainSeconds: the resource is offline when the downloads have ended, and none was cut off."""
     farm.cluster.command("res", FARM, "/priv", "DrainSeconds=60")
-    (pattern,) = farm.cluster.ask("res", FARM, on=farm.lab[1])
+    (pattern,) = farm.cluster.query("res", FARM, on=farm.lab[1])
     instance = next(one["name"] for one in pattern["instances"] if one["node"] == "NODE2")
     downloads = farm.drip(30, 40)
     farm.cluster.command("res", instance, "/offline", "/wait:60")
@@ -129,13 +129,13 @@ def test_one_rule_is_drained_where_its_resource_is_not_online(farm: Farm) -> Non
     """A dead server is no black hole: its host gets no clients until the server is back."""
     farm.nlb("rule", FARM, "set", "All 80 TCP Multiple None", "/resource:Web")
     assert set(HOSTS) == set(farm.answers())
-    (web,) = farm.cluster.ask("res", "Web", on=farm.lab[1])
+    (web,) = farm.cluster.query("res", "Web", on=farm.lab[1])
     instance = next(one["name"] for one in web["instances"] if one["node"] == "NODE2")
     farm.cluster.command("res", instance, "/offline", "/wait:30")
     eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE3"}, "clients avoid NODE2")
-    said = farm.nlb("queryport", "80", on=farm.lab[2])
-    assert "rule is draining" in said
-    assert "not online on this node" in said
+    output = farm.nlb("queryport", "80", on=farm.lab[2])
+    assert "rule is draining" in output
+    assert "not online on this node" in output
     farm.cluster.command("res", instance, "/online", "/wait:30")
     eventually(lambda: set(farm.answers(60)) == set(HOSTS), "NODE2 has clients again")
 
@@ -144,7 +144,7 @@ def test_one_rule_is_drained_where_its_server_does_not_answer(farm: Farm) -> Non
     """The same without a resource: the host asks its server, and clients notice nothing while it is asked first."""
     farm.nlb("rule", FARM, "set", "All 80 TCP Multiple None interval=200", "/probe:tcp")
     assert set(HOSTS) == set(farm.answers())
-    (web,) = farm.cluster.ask("res", "Web", on=farm.lab[1])
+    (web,) = farm.cluster.query("res", "Web", on=farm.lab[1])
     instance = next(one["name"] for one in web["instances"] if one["node"] == "NODE2")
     farm.cluster.command("res", instance, "/offline", "/wait:30")
     eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE3"}, "clients avoid NODE2")
@@ -254,8 +254,8 @@ def test_a_bridge_that_snoops_sends_to_the_hosts_alone(farm: Farm) -> None:
     """Every host joins the group; a machine that is no host receives no frame of the clients."""
     farm.change_mode("igmp")
     farm.wait_converged(*HOSTS)
-    farm.lab.snoop()
-    eventually(lambda: {"p1", "p2", "p3"} == farm.lab.members(GROUP), "the hosts have joined")
+    farm.lab.enable_igmp_snooping()
+    eventually(lambda: {"p1", "p2", "p3"} == farm.lab.multicast_members(GROUP), "the hosts have joined")
     for node in farm.lab.nodes[:3]:
         # A bridge of this kernel looks IPv4 frames up by their address, which is no group's; see the documentation.
         farm.lab.on_switch("bridge", "link", "set", "dev", node.port, "mcast_router", "2")
@@ -272,6 +272,6 @@ def test_hosts_join_in_the_version_that_was_asked_for(farm: Farm) -> None:
     """The answers of a host to the queries of the bridge, which asks since the test before, are those of version 1."""
     farm.change_mode("igmp", "IGMPVersion=1")
     farm.wait_converged(*HOSTS)
-    said = farm.capture("NODE1", f"igmp and src host {farm.lab[1].address}", "igmp.type", frames=1)
+    output = farm.capture("NODE1", f"igmp and src host {farm.lab[1].address}", "igmp.type", frames=1)
 
-    assert ["0x12"] == [types.split(",")[0] for (types,) in said]
+    assert ["0x12"] == [types.split(",")[0] for (types,) in output]

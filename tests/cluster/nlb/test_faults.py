@@ -52,8 +52,8 @@ def farm(formed: Farm) -> Farm:
 
 def datagram_answers(farm: Farm) -> list[list[str]]:
     """Return the hosts that answered each of 30 datagrams."""
-    words = farm.lab.enter_client(sys.executable, "-c", COUNT_ANSWERS)
-    answers: list[list[str]] = json.loads(subprocess.run(words, capture_output=True, check=True, timeout=30).stdout)
+    args = farm.lab.enter_client(sys.executable, "-c", COUNT_ANSWERS)
+    answers: list[list[str]] = json.loads(subprocess.run(args, capture_output=True, check=True, timeout=30).stdout)
     return answers
 
 

@@ -33,11 +33,11 @@ def site_rule(number: int, address: str) -> str:
 
 def host_text(number: int) -> str:
     """In a site with one host, the host with the number of the site, counted round, comes first."""
-    words = [f"NODE{number} priority={number}"]
+    args = [f"NODE{number} priority={number}"]
     for site, address in enumerate(SITES):
         if site % 3 == 0:
-            words.append(f"handling:{address}:80={(number - 1 - site // 3) % 3 + 1}")
-    return " ".join(words)
+            args.append(f"handling:{address}:80={(number - 1 - site // 3) % 3 + 1}")
+    return " ".join(args)
 
 
 def first_host(site: int) -> str:
@@ -50,7 +50,7 @@ def formed(folder: Path) -> Iterator[tuple[Farm, Holder]]:
     """Three hosts with two adapters, and a further client on the second network."""
     with Lab(folder=folder, nodes=3, networks=2) as lab:
         farm = open_farm(lab, "loopback", HOSTS)
-        client = lab.hold("side")
+        client = lab.add_machine("side")
         lab.plug("ps", client, address=SIDE_CLIENT, mac="02:77:00:00:01:ff", network=1)
         lab.holder_ip(client, MANY_ADDRESSES)
         yield farm, client

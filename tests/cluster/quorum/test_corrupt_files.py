@@ -24,21 +24,21 @@ GAP_S_MAX = 5.0
 
 
 @contextmanager
-def others_go_on(cluster: Cluster) -> Iterator[None]:
+def others_keep_serving(cluster: Cluster) -> Iterator[None]:
     """While this lasts the group is online on NODE1 for a client that never stops asking, and updates are made."""
     first, second, _ = cluster.lab.nodes
     probe = cluster.lab.probe()
-    begun_s = time.monotonic()
-    probe.wait_answered(since_s=begun_s)
-    begun_s = time.monotonic()
+    start_s = time.monotonic()
+    probe.wait_answered(since_s=start_s)
+    start_s = time.monotonic()
     update(cluster, "BEFORE", on=second)
     yield
     update(cluster, "AFTER", on=second)
     ended_s = time.monotonic()
     probe.wait_answered(since_s=ended_s)
-    attempts = probe.end()
-    assert {first.name} == {attempt.node for attempt in attempts if attempt.answer and attempt.begun_s > begun_s}
-    gap = longest_gap(attempts, since_s=begun_s, until_s=ended_s)
+    attempts = probe.stop()
+    assert {first.name} == {attempt.node for attempt in attempts if attempt.answer and attempt.begun_s > start_s}
+    gap = longest_gap(attempts, since_s=start_s, until_s=ended_s)
     assert gap is not None
     assert gap.length_s < GAP_S_MAX
     cluster.wait_group(first.name, on=second)
@@ -54,7 +54,7 @@ def stopped(cluster: Cluster) -> Node:
     """The third node, its service stopped in order."""
     node = cluster.lab[3]
     node.stop_service()
-    node.wait_service_ended()
+    node.wait_service_exit()
     cluster.wait_nodes({each.name: "Down" if each is node else "Up" for each in cluster.lab.nodes}, on=cluster.lab[1])
     return node
 
@@ -63,7 +63,7 @@ def refusal(node: Node) -> str:
     """What a service says that ends because it cannot start."""
     before = node.log.read_text() if node.log.exists() else ""
     node.start_service()
-    node.wait_service_ended()
+    node.wait_service_exit()
     return node.log.read_text().removeprefix(before)
 
 
@@ -75,7 +75,7 @@ def flip(path: str, node: Node, *, share: float) -> None:
     file.write_bytes(data)
 
 
-def evict_and_join_anew(cluster: Cluster, node: Node) -> None:
+def evict_and_rejoin(cluster: Cluster, node: Node) -> None:
     """What the message says, word by word."""
     cluster.command("node", node.name, "/evict", on=cluster.lab[1])
     cleaned = node.cluster("node", node.name, "/forcecleanup")
@@ -87,7 +87,7 @@ def evict_and_join_anew(cluster: Cluster, node: Node) -> None:
     cluster.wait_all_up()
 
 
-def says_how_to_join_anew(said: str, node: Node) -> bool:
+def names_rejoin_steps(said: str, node: Node) -> bool:
     """Whether each step of the way out is named."""
     steps = ("evict the node from the cluster", "/evict", "cluster node /forcecleanup", "add it again")
     return str(node.data) in said and all(step in said for step in steps)
@@ -95,25 +95,25 @@ def says_how_to_join_anew(said: str, node: Node) -> bool:
 
 def test_a_damaged_journal(cluster: Cluster) -> None:
     """One byte in the middle: the node refuses, since it may have forgotten a promise; it comes back as a new one."""
-    with others_go_on(cluster):
+    with others_keep_serving(cluster):
         node = stopped(cluster)
         flip(f"log/{JOURNAL_NAME}", node, share=0.5)
-        said = refusal(node)
-        assert "journal" in said and "damaged" in said
-        assert says_how_to_join_anew(said, node)
+        output = refusal(node)
+        assert "journal" in output and "damaged" in output
+        assert names_rejoin_steps(output, node)
         update(cluster, "MEANWHILE", on=cluster.lab[1])
-        evict_and_join_anew(cluster, node)
+        evict_and_rejoin(cluster, node)
 
 
 def test_a_lost_journal(cluster: Cluster) -> None:
     """The node does not begin as if it had never voted."""
-    with others_go_on(cluster):
+    with others_keep_serving(cluster):
         node = stopped(cluster)
         journal = node.data / "log" / JOURNAL_NAME
         kept = journal.rename(node.data / "kept")
-        said = refusal(node)
-        assert "missing" in said
-        assert says_how_to_join_anew(said, node)
+        output = refusal(node)
+        assert "missing" in output
+        assert names_rejoin_steps(output, node)
         kept.rename(journal)
         node.start_service()
         cluster.wait_all_up()
@@ -121,12 +121,12 @@ def test_a_lost_journal(cluster: Cluster) -> None:
 
 def test_an_evicted_node_cleans_itself_up(cluster: Cluster) -> None:
     """It was away when it was evicted, learns it from the first node that it calls, and can join again."""
-    with others_go_on(cluster):
+    with others_keep_serving(cluster):
         node = stopped(cluster)
         cluster.command("node", node.name, "/evict", on=cluster.lab[1])
         cluster.wait_nodes({each.name: "Up" for each in cluster.lab.nodes[:2]}, on=cluster.lab[1])
-        said = refusal(node)
-        assert "was evicted from the cluster" in said and f"{node.name} is no longer a node" in said
+        output = refusal(node)
+        assert "was evicted from the cluster" in output and f"{node.name} is no longer a node" in output
         assert not node.config.exists() and not (node.data / "keys").exists()
         assert "node.was-evicted" in (node.data / "service.log").read_text()
         (token,) = TOKEN.findall(cluster.command(f"/addnodes:{node.name}"))
@@ -165,16 +165,16 @@ def make_snapshot(node: Node) -> None:
 
 def test_a_damaged_snapshot(cluster: Cluster) -> None:
     """With the snapshot as it should be the node starts; with one byte changed it refuses."""
-    with others_go_on(cluster):
+    with others_keep_serving(cluster):
         node = stopped(cluster)
         make_snapshot(node)
         node.start_service()
         cluster.wait_all_up()
         stopped(cluster)
         flip(f"log/{SNAPSHOT_NAME}", node, share=0.5)
-        said = refusal(node)
-        assert "snapshot" in said and "damaged" in said
-        assert says_how_to_join_anew(said, node)
+        output = refusal(node)
+        assert "snapshot" in output and "damaged" in output
+        assert names_rejoin_steps(output, node)
         flip(f"log/{SNAPSHOT_NAME}", node, share=0.5)
         node.start_service()
         cluster.wait_all_up()
@@ -182,37 +182,37 @@ def test_a_damaged_snapshot(cluster: Cluster) -> None:
 
 def test_a_damaged_database(cluster: Cluster) -> None:
     """It is a copy: moved away, as the message says, it is made again from the log."""
-    with others_go_on(cluster):
+    with others_keep_serving(cluster):
         node = stopped(cluster)
         database = node.data / "cluster.db"
-        before = cluster.ask("group", on=cluster.lab[1])
+        before = cluster.query("group", on=cluster.lab[1])
         # A page in the middle: all of it, since one byte may fall where nothing is stored.
         data = bytearray(database.read_bytes())
         page = len(data) // 4096 // 2 * 4096
         data[page : page + 4096] = b"\xa5" * 4096
         database.write_bytes(data)
-        said = refusal(node)
-        assert f"the configuration database {database} is damaged" in said
-        assert f"move {database} away" in said
+        output = refusal(node)
+        assert f"the configuration database {database} is damaged" in output
+        assert f"move {database} away" in output
         for suffix in ("", "-wal", "-shm"):
             file = database.with_name(database.name + suffix)
             if file.exists():
                 file.rename(file.with_name(f"damaged-{file.name}"))
         node.start_service()
         cluster.wait_all_up()
-        assert before == cluster.ask("group", on=node)
+        assert before == cluster.query("group", on=node)
 
 
 def test_a_copy_of_another_nodes_log_is_refused(cluster: Cluster) -> None:
     """A backup restored on the wrong machine would vote twice; the message says whose it is."""
-    with others_go_on(cluster):
+    with others_keep_serving(cluster):
         node = stopped(cluster)
         own = node.data / "log" / JOURNAL_NAME
         kept = own.read_bytes()
         shutil.copyfile(cluster.lab[2].data / "log" / JOURNAL_NAME, own)
-        said = refusal(node)
-        assert "belongs to node" in said
-        assert "own data directory" in said and "cluster node /forcecleanup" in said
+        output = refusal(node)
+        assert "belongs to node" in output
+        assert "own data directory" in output and "cluster node /forcecleanup" in output
         own.write_bytes(kept)
         node.start_service()
         cluster.wait_all_up()

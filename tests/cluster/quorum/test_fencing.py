@@ -150,10 +150,10 @@ def test_when_no_device_works_it_is_said_and_a_word_ends_the_wait(cluster: Clust
     strip.breaks()
     first.crash()
 
-    def said() -> bool:
+    def output() -> bool:
         return "could not be fenced" in second.cluster("node").stderr
 
-    eventually(said, "the failure is shown by 'cluster node'", timeout_s=60)
+    eventually(output, "the failure is shown by 'cluster node'", timeout_s=60)
     shown = second.cluster("node").stderr
     assert "the power strip does not answer" in shown
     assert "cluster node NODE1 /confirmdown" in shown
@@ -172,7 +172,7 @@ def test_a_node_that_cannot_open_its_watchdog_says_so(cluster: Cluster) -> None:
     assert third.config.read_text() != written
     try:
         third.stop_service()
-        third.wait_service_ended()
+        third.wait_service_exit()
         third.start_service()
         cluster.wait_all_up()
         shown = third.cluster("node").stderr
@@ -181,7 +181,7 @@ def test_a_node_that_cannot_open_its_watchdog_says_so(cluster: Cluster) -> None:
     finally:
         third.config.write_text(written)
         third.stop_service()
-        third.wait_service_ended()
+        third.wait_service_exit()
 
 
 STUCK = """
@@ -205,8 +205,8 @@ def test_a_node_says_why_it_has_reset_itself(cluster: Cluster) -> None:
             written.replace("self_fence = []", f'self_fence = ["/usr/bin/touch {strip.folder}/NODE3.ask"]')
         )
         third.stop_service()
-        third.wait_service_ended()
-        cluster.put_in_order()
+        third.wait_service_exit()
+        cluster.reset()
         cluster.command("group", "STUCK", "/create")
         cluster.command(
             "res", "DB", "/create", "/group:STUCK", "/type:Generic Script", "/priv", f"ScriptFilepath={script}"
@@ -217,9 +217,9 @@ def test_a_node_says_why_it_has_reset_itself(cluster: Cluster) -> None:
     finally:
         strip.close()
         third.config.write_text(written)
-    cluster.put_in_order()
-    said = cluster.command("explain", third.name)
+    cluster.reset()
+    output = cluster.command("explain", third.name)
     cluster.command("group", "STUCK", "/off", "/wait:60")
     cluster.command("res", "DB", "/delete")
     cluster.command("group", "STUCK", "/delete")
-    assert "NODE3 self-fenced" in said and "DB" in said, said
+    assert "NODE3 self-fenced" in output and "DB" in output, output

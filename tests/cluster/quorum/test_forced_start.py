@@ -20,7 +20,7 @@ def formed(folder: Path) -> Iterator[Cluster]:
 
 
 def group_names(cluster: Cluster, on: Node) -> set[str]:
-    return {group["name"] for group in cluster.ask("group", on=on) or ()}
+    return {group["name"] for group in cluster.query("group", on=on) or ()}
 
 
 def test_a_node_without_its_part_of_the_log_waits_for_another_one(cluster: Cluster) -> None:
@@ -31,7 +31,7 @@ def test_a_node_without_its_part_of_the_log_waits_for_another_one(cluster: Clust
     (third.data / "log" / "raft.journal").unlink()
     third.boot()
     third.start_service()
-    third.wait_service_ended()
+    third.wait_service_exit()
     assert "journal-missing" in third.log.read_text()
     third.start_service("/resetquorumlog")
     eventually(lambda: "/renewlog" in third.cluster("node").stderr, "it says what it waits for")
@@ -61,15 +61,15 @@ def test_two_listed_nodes_go_on_with_the_newest_log_of_both(cluster: Cluster) ->
     for node in (second, third):
         node.boot()
     third.start_service("/forcequorum:NODE1,NODE2")
-    third.wait_service_ended()
+    third.wait_service_exit()
     assert "NODE3 is not on the list" in third.log.read_text()
     second.start_service("/fo:NODE2,NODE3")
     eventually(lambda: "NODE3 is unreachable" in second.log.read_text(), "it says for whom it waits")
     third.start_service("/forcequorum:node3,node2")
     for node in (second, third):
-        eventually(lambda node=node: cluster.takes_part(node), f"{node.name} takes part\n{node.tail()}")  # type: ignore[misc]
-    told = cluster.ask("/quorum", on=second)
-    assert (told["type"], told["voters"]) == ("Majority Node Set", ["NODE2", "NODE3"])
+        eventually(lambda node=node: cluster.is_active_member(node), f"{node.name} takes part\n{node.tail()}")  # type: ignore[misc]
+    quorum = cluster.query("/quorum", on=second)
+    assert (quorum["type"], quorum["voters"]) == ("Majority Node Set", ["NODE2", "NODE3"])
     # NODE1 may act by slower times than it does; so long its group is not started elsewhere.
     eventually(lambda: cluster.group(on=third) != gone, "NODE1 is declared down")
     assert cluster.owner(on=third) is not first
@@ -81,7 +81,7 @@ def test_two_listed_nodes_go_on_with_the_newest_log_of_both(cluster: Cluster) ->
     cluster.wait_all_up()
     assert "GOES ON" in group_names(cluster, first)
     eventually(
-        lambda: cluster.ask("/quorum", on=first)["voters"] == ["NODE1", "NODE2", "NODE3"],
+        lambda: cluster.query("/quorum", on=first)["voters"] == ["NODE1", "NODE2", "NODE3"],
         "NODE1 has its vote again",
     )
 
@@ -100,16 +100,16 @@ def test_one_node_goes_on_when_the_quorum_disk_is_lost(folder: Path) -> None:
         # then that NODE1 has stopped, and need not wait for its silence.
         for node in (first, second):
             node.stop_service()
-            node.wait_service_ended()
+            node.wait_service_exit()
         disk.unlink()
 
         second.start_service("/forcequorum:NODE2")
         cluster.wait_group("NODE2", on=second)
         assert "KNOWN" in group_names(cluster, second)
-        assert cluster.ask("/quorum", on=second)["type"] == "Majority Node Set"
+        assert cluster.query("/quorum", on=second)["type"] == "Majority Node Set"
         # The switch may stay: it has been done, and does nothing any more.
         second.stop_service()
-        second.wait_service_ended()
+        second.wait_service_exit()
         second.start_service("/forcequorum:NODE2")
         cluster.wait_group("NODE2", on=second)
         assert "these nodes are already the voters" in second.log.read_text()
@@ -128,21 +128,21 @@ def test_the_damaged_log_of_a_cluster_of_one_node_is_made_anew(folder: Path) -> 
         for number in range(5):
             cluster.command("group", f"G{number}", "/create", on=node)
         node.stop_service()
-        node.wait_service_ended()
+        node.wait_service_exit()
         journal = node.data / "log" / "raft.journal"
         content = bytearray(journal.read_bytes())
         content[len(content) // 2] ^= 0xFF
         journal.write_bytes(content)
 
         node.start_service()
-        node.wait_service_ended()
+        node.wait_service_exit()
         assert "journal-damaged" in node.log.read_text()
         for _ in range(2):
             # The second time it is good, and nothing happens.
             node.start_service("/resetquorumlog")
-            eventually(lambda: cluster.takes_part(node), f"it takes part\n{node.tail()}")
+            eventually(lambda: cluster.is_active_member(node), f"it takes part\n{node.tail()}")
             assert {f"G{number}" for number in range(5)} <= group_names(cluster, node)
             cluster.command("group", "Cluster Group", "/prop", "Description=still works", on=node)
             node.stop_service()
-            node.wait_service_ended()
+            node.wait_service_exit()
         assert node.log.read_text().count("log.reset") == 1

@@ -26,14 +26,14 @@ def test_an_owner_that_is_cut_off_lets_go(cluster: Cluster) -> None:
     cluster.wait_group(second.name, on=second)
 
     # The others waited until it must have let go, so there is nothing to wait for here.
-    assert [] == cluster.traces(first)
-    assert cluster.traces(second)
+    assert [] == cluster.group_footprint(first)
+    assert cluster.group_footprint(second)
     assert cluster.node_states(second)[first.name] == "Down"
 
     first.heal()
     cluster.wait_all_up()
     cluster.wait_group(first.name, on=second)
-    assert [] == cluster.traces(second)
+    assert [] == cluster.group_footprint(second)
 
 
 def test_a_cut_between_the_other_two_moves_nothing(cluster: Cluster) -> None:
@@ -54,14 +54,14 @@ def test_a_node_without_quorum_refuses_commands(cluster: Cluster) -> None:
     third = cluster.lab[3]
     third.cut()
     cluster.wait_nodes({"NODE1": "Up", "NODE2": "Up", "NODE3": "Down"}, on=cluster.lab[1])
-    for words in (("group", "LATER", "/create"), ("group", GROUP, f"/moveto:{third.name}")):
-        done = third.cluster(*words)
-        assert done.returncode != 0, f"{words} was accepted: {done.stdout}"
-        assert "quorum" in (done.stdout + done.stderr).lower()
+    for args in (("group", "LATER", "/create"), ("group", GROUP, f"/moveto:{third.name}")):
+        completed = third.cluster(*args)
+        assert completed.returncode != 0, f"{args} was accepted: {completed.stdout}"
+        assert "quorum" in (completed.stdout + completed.stderr).lower()
     third.heal()
     cluster.wait_all_up()
     cluster.wait_group("NODE1", on=third)
-    groups = {group["name"] for group in cluster.ask("group", on=third)}
+    groups = {group["name"] for group in cluster.query("group", on=third)}
     assert "LATER" not in groups
 
 
@@ -70,16 +70,16 @@ def test_without_any_majority_everything_stops_and_comes_back(cluster: Cluster) 
     first, second, third = cluster.lab.nodes
     for node in (first, second, third):
         node.mute()
-    eventually(lambda: not cluster.traces(first), "the owner lets go")
+    eventually(lambda: not cluster.group_footprint(first), "the owner lets go")
     for node in (first, second, third):
-        assert [] == cluster.traces(node)
+        assert [] == cluster.group_footprint(node)
 
     second.heal()
     third.heal()
     # Until the two have met, each shows what it knew last: the group on NODE1.
     eventually(lambda: cluster.owner(on=second) is not first, "the group runs on one of the two that met")
-    assert cluster.traces(cluster.owner(on=second))
-    assert [] == cluster.traces(first)
+    assert cluster.group_footprint(cluster.owner(on=second))
+    assert [] == cluster.group_footprint(first)
 
 
 def test_a_frozen_service_is_replaced(cluster: Cluster) -> None:
@@ -88,7 +88,7 @@ def test_a_frozen_service_is_replaced(cluster: Cluster) -> None:
     first.freeze_service()
     cluster.wait_group(second.name, on=second)
 
-    assert [] == cluster.traces(first)
+    assert [] == cluster.group_footprint(first)
 
     first.thaw()
     cluster.wait_all_up()
@@ -105,10 +105,10 @@ def test_a_machine_that_is_frozen_wakes_up_into_another_world(cluster: Cluster) 
     assert cluster.process(first, WORKER) is not None, "a frozen machine cannot have let go yet"
 
     first.thaw()
-    eventually(lambda: not cluster.traces(first), "the machine lets go when it wakes up")
+    eventually(lambda: not cluster.group_footprint(first), "the machine lets go when it wakes up")
     cluster.wait_all_up()
     cluster.wait_group(first.name, on=second)
-    cluster.pass_over_worker()
+    cluster.skip_worker_history()
 
 
 def test_a_service_that_dies_with_its_monitor_does_not_keep_the_address(cluster: Cluster) -> None:
@@ -118,7 +118,7 @@ def test_a_service_that_dies_with_its_monitor_does_not_keep_the_address(cluster:
     first.kill_service()
     cluster.wait_group(second.name, on=second)
 
-    assert [] == cluster.traces(first)
+    assert [] == cluster.group_footprint(first)
 
 
 @contextmanager
@@ -129,18 +129,18 @@ def blocked(node: Node, protocol: str) -> Iterator[None]:
         f"table inet wall {{ chain i {{ type filter hook input priority 0; {drop}; }};\n"
         f"chain o {{ type filter hook output priority 0; {drop}; }}; }}"
     )
-    done = node.run("sh", "-c", f"nft -f - <<'END'\n{rules}\nEND")
-    assert done.returncode == 0, done.stderr
+    completed = node.run("sh", "-c", f"nft -f - <<'END'\n{rules}\nEND")
+    assert completed.returncode == 0, completed.stderr
     try:
         yield
     finally:
         node.run("nft", "delete", "table", "inet", "wall")
 
 
-def said(node: Node, *words: str) -> str:
+def command_output(node: Node, *words: str) -> str:
     """All that a command prints, remarks included."""
-    done = node.cluster(*words)
-    return done.stdout + done.stderr
+    completed = node.cluster(*words)
+    return completed.stdout + completed.stderr
 
 
 @needs_nft
@@ -153,12 +153,12 @@ def test_a_group_does_not_stay_with_a_node_that_the_log_does_not_reach(cluster: 
             first.cluster("res", "WEB Server", "/fail")
         cluster.wait_nodes({first.name: "Up", second.name: "Down", third.name: "Up"}, on=first)
         assert cluster.owner(on=first) is not second
-        assert [] == cluster.traces(second)
+        assert [] == cluster.group_footprint(second)
 
-        events = [event["message"] for event in cluster.ask("events", on=first)["events"]]
+        events = [event["message"] for event in cluster.query("events", on=first)["events"]]
         assert any(second.name in text and f"TCP port {PORT}" in text for text in events), events[-12:]
-        assert f"TCP port {PORT}" in said(first, "node")
-        assert f"TCP port {PORT}" in said(second, "/status")
+        assert f"TCP port {PORT}" in command_output(first, "node")
+        assert f"TCP port {PORT}" in command_output(second, "/status")
     cluster.wait_all_up()
 
 
@@ -167,7 +167,7 @@ def test_a_node_whose_heartbeats_are_dropped_is_told_so_with_the_port(cluster: C
     """On both sides: it is connected to the others, and nobody hears it."""
     first, second, _ = cluster.lab.nodes
     with blocked(second, "udp"):
-        eventually(lambda: f"UDP port {PORT}" in said(first, "node"), "the others say which port is closed")
-        eventually(lambda: f"UDP port {PORT}" in said(second, "/status"), "it says so itself")
+        eventually(lambda: f"UDP port {PORT}" in command_output(first, "node"), "the others say which port is closed")
+        eventually(lambda: f"UDP port {PORT}" in command_output(second, "/status"), "it says so itself")
         eventually(lambda: f"UDP port {PORT}" in second.tail(), "so does its own log")
     cluster.wait_all_up()

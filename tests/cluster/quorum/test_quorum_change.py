@@ -12,7 +12,7 @@ from clussvc.quorum.disk.layout import DISK_BYTES_MIN, SECTOR_BYTES, decode_supe
 from cluster_cli.lab.cluster import WORKER, Cluster
 from cluster_cli.lab.lab import Lab, Node, eventually
 from tests.cluster.conftest import three_nodes
-from tests.lab.iscsi_target import Storage, can_serve
+from tests.lab.iscsi_target import IscsiTarget, iscsi_available
 
 
 @pytest.fixture(scope="module")
@@ -23,12 +23,12 @@ def formed(folder: Path) -> Iterator[Cluster]:
 
 
 @pytest.fixture(scope="module")
-def storage(formed: Cluster) -> Iterator[Storage | None]:
+def storage(formed: Cluster) -> Iterator[IscsiTarget | None]:
     """A machine with an iSCSI disk, where that can be had."""
-    if not can_serve():
+    if not iscsi_available():
         yield None
         return
-    made = Storage(formed.lab, size_bytes=2 * DISK_BYTES_MIN)
+    made = IscsiTarget(formed.lab, size_bytes=2 * DISK_BYTES_MIN)
     yield made
     made.close()
 
@@ -38,8 +38,8 @@ def wait_generation(cluster: Cluster, generation: int, *nodes: Node) -> None:
     for node in nodes or cluster.lab.nodes:
 
         def there(node: Node = node) -> bool:
-            told = cluster.ask("/quorum", on=node)
-            return bool(told) and told["generation"] == generation and told["coordinator"] is not None
+            quorum = cluster.query("/quorum", on=node)
+            return bool(quorum) and quorum["generation"] == generation and quorum["coordinator"] is not None
 
         eventually(there, f"{node.name} acts by quorum {generation}")
 
@@ -59,23 +59,23 @@ def left(lab: Lab, name: str) -> bool:
     return block is not None and block.left
 
 
-def incarnations(cluster: Cluster) -> list[str]:
+def membership_losses(cluster: Cluster) -> list[str]:
     """What the nodes are by the log of the first one."""
     lines = cluster.lab[1].data.joinpath("service.log").read_text().splitlines()
     return [line for line in lines if "node.releasing" in line or "node.down" in line]
 
 
-def test_the_quorum_changes_while_a_client_is_served(cluster: Cluster, storage: Storage | None) -> None:
+def test_the_quorum_changes_while_a_client_is_served(cluster: Cluster, storage: IscsiTarget | None) -> None:
     """Majority, a file, majority, another disk: by commands on all nodes, and the group stays what it is. Then a node
     is lost in the middle of a change; it comes back and finds the quorum of that time."""
     lab = cluster.lab
     first, second, third = lab.nodes
     worker = cluster.process(first, WORKER)
     assert worker is not None
-    trouble = incarnations(cluster)
+    trouble = membership_losses(cluster)
     # A client that waits for a busy machine is served; one that is refused, or not heard, is not.
     probe = lab.probe(limit_ms=5_000)
-    other_disk = storage.place if storage else str(lab.folder / "b.disk")
+    other_disk = storage.url if storage else str(lab.folder / "b.disk")
     file = str(lab.folder / "a.disk")
     changes = (
         ("/quorum:disk", f"/path:{file}"),
@@ -83,14 +83,14 @@ def test_the_quorum_changes_while_a_client_is_served(cluster: Cluster, storage: 
         (f"/quorum:{other_disk}",),
         ("/quorum", f"/path:{file}"),
     )
-    for generation, (words, node) in enumerate(zip(changes, itertools.cycle(lab.nodes)), 1):
-        change(cluster, *words, on=node)
+    for generation, (args, node) in enumerate(zip(changes, itertools.cycle(lab.nodes)), 1):
+        change(cluster, *args, on=node)
         wait_generation(cluster, generation)
         cluster.command("group", f"QUORUM{generation}", "/create", on=lab.nodes[generation % 3])
-    told = cluster.ask("/quorum", on=second)
-    assert (told["type"], told["device"]) == ("Physical Disk", file)
-    attempts = probe.end()
-    assert incarnations(cluster) == trouble
+    quorum = cluster.query("/quorum", on=second)
+    assert (quorum["type"], quorum["device"]) == ("Physical Disk", file)
+    attempts = probe.stop()
+    assert membership_losses(cluster) == trouble
     assert cluster.process(first, WORKER) == worker
     assert all(attempt.answer for attempt in attempts), [each for each in attempts if not each.answer][:5]
 
@@ -106,7 +106,7 @@ def test_the_quorum_changes_while_a_client_is_served(cluster: Cluster, storage: 
     third.start_service()
     wait_generation(cluster, 6)
     cluster.wait_all_up()
-    assert "MEANWHILE" in {group["name"] for group in cluster.ask("group", on=third)}
+    assert "MEANWHILE" in {group["name"] for group in cluster.query("group", on=third)}
     cluster.check_worker()
     eventually(
         lambda: {path.name for path in first.data.glob("log*")} == {"log-6"}, "nothing is kept of logs that were left"
@@ -117,7 +117,7 @@ def test_a_node_finds_the_quorum_alone_in_the_log_that_was_left(cluster: Cluster
     """Two of three are told of another disk and lose their power; the third has nothing but the disk that was left."""
     lab = cluster.lab
     first, second, third = lab.nodes
-    generation = cluster.ask("/quorum", on=first)["generation"]
+    generation = cluster.query("/quorum", on=first)["generation"]
     third.crash()
     cluster.wait_nodes({"NODE1": "Up", "NODE2": "Up", "NODE3": "Down"}, on=first)
     disk = lab.folder / "c.disk"
@@ -130,7 +130,7 @@ def test_a_node_finds_the_quorum_alone_in_the_log_that_was_left(cluster: Cluster
     third.start_service()
     wait_generation(cluster, generation + 1, third)
     cluster.wait_group("NODE3", on=third)
-    assert "LAST" in {group["name"] for group in cluster.ask("group", on=third)}
+    assert "LAST" in {group["name"] for group in cluster.query("group", on=third)}
     for node in (first, second):
         node.boot()
         node.start_service()
@@ -140,7 +140,7 @@ def test_a_node_finds_the_quorum_alone_in_the_log_that_was_left(cluster: Cluster
 def test_what_is_refused_names_the_way_out(cluster: Cluster, tmp_path: Path) -> None:
     """Nothing is written on a disk for a change that would be refused, and no living quorum disk is taken."""
     first = cluster.lab[1]
-    present = cluster.ask("/quorum", on=first)
+    present = cluster.query("/quorum", on=first)
     assert present["type"] == "Physical Disk"
     refused = first.cluster("/quorum:local")
     assert "evict NODE2, NODE3 first" in refused.stdout + refused.stderr
@@ -150,4 +150,4 @@ def test_what_is_refused_names_the_way_out(cluster: Cluster, tmp_path: Path) -> 
     assert "use /force to overwrite it" in refused.stdout + refused.stderr
     same = first.cluster("/quorum:disk", f"/path:{present['device']}", "/force")
     assert same.returncode == 0
-    assert cluster.ask("/quorum", on=first)["generation"] == present["generation"]
+    assert cluster.query("/quorum", on=first)["generation"] == present["generation"]

@@ -25,10 +25,10 @@ from clussvc.quorum.disk.layout import (
 )
 from cluster_cli.lab.cluster import TOKEN, WORKER, Cluster
 from cluster_cli.lab.lab import Lab, Node, eventually
-from tests.lab.iscsi_target import Storage, can_serve
+from tests.lab.iscsi_target import IscsiTarget, iscsi_available
 
 FILE = "file"
-ISCSI = pytest.param("iscsi", marks=pytest.mark.skipif(not can_serve(), reason="tgt is not installed"))
+ISCSI = pytest.param("iscsi", marks=pytest.mark.skipif(not iscsi_available(), reason="tgt is not installed"))
 
 
 @pytest.fixture(scope="module", params=[FILE, ISCSI])
@@ -44,21 +44,21 @@ def lab(disk: str, folder: Path) -> Iterator[Lab]:
 
 
 @pytest.fixture(scope="module")
-def storage(disk: str, lab: Lab) -> Iterator[Storage | None]:
+def storage(disk: str, lab: Lab) -> Iterator[IscsiTarget | None]:
     """The machine with the iSCSI disk; none for a file."""
     if disk == FILE:
         yield None
         return
-    made = Storage(lab, size_bytes=2 * DISK_BYTES_MIN)
+    made = IscsiTarget(lab, size_bytes=2 * DISK_BYTES_MIN)
     yield made
     made.close()
 
 
 @pytest.fixture(scope="module")
-def formed(lab: Lab, storage: Storage | None) -> Cluster:
+def formed(lab: Lab, storage: IscsiTarget | None) -> Cluster:
     """Two nodes with the group of the web server on NODE1."""
     cluster = Cluster(lab)
-    cluster.form("loopback", quorum=storage.place if storage else str(lab.folder / "quorum.disk"))
+    cluster.form("loopback", quorum=storage.url if storage else str(lab.folder / "quorum.disk"))
     cluster.create_web_group(failback=False)
     return cluster
 
@@ -76,7 +76,7 @@ def disk_owner(cluster: Cluster) -> tuple[Node, Node]:
     found: list[str] = []
 
     def known() -> bool:
-        found[:] = [cluster.ask("/quorum", on=first)["coordinator"]]
+        found[:] = [cluster.query("/quorum", on=first)["coordinator"]]
         return found[0] is not None
 
     eventually(known, "somebody owns the quorum disk")
@@ -91,9 +91,9 @@ def stored_groups(node: Node) -> set[str]:
 
 
 def test_the_quorum_is_shown(cluster: Cluster, disk: str) -> None:
-    told = cluster.ask("/quorum", on=cluster.lab[2])
-    assert ("Physical Disk", disk != FILE, 4096) == (told["type"], told["reservations"], told["max_log_kb"])
-    assert told["coordinator"] in ("NODE1", "NODE2")
+    reported = cluster.query("/quorum", on=cluster.lab[2])
+    assert ("Physical Disk", disk != FILE, 4096) == (reported["type"], reported["reservations"], reported["max_log_kb"])
+    assert reported["coordinator"] in ("NODE1", "NODE2")
 
 
 def test_the_one_that_is_left_goes_on(cluster: Cluster) -> None:
@@ -103,17 +103,17 @@ def test_the_one_that_is_left_goes_on(cluster: Cluster) -> None:
     first.crash()
     # A node that was started a moment ago waits before it writes on the disk, and may lose its lease over that.
     eventually(
-        lambda: cluster.coordinator(second) == second.name and cluster.takes_part(second),
+        lambda: cluster.coordinator(second) == second.name and cluster.is_active_member(second),
         f"{second.name} goes on alone",
     )
     cluster.wait_group(second.name, on=second)
-    assert "BEFORE" in {group["name"] for group in cluster.ask("group", on=second)}
+    assert "BEFORE" in {group["name"] for group in cluster.query("group", on=second)}
     cluster.command("group", "ALONE", "/create", on=second)
 
     first.boot()
     first.start_service()
     cluster.wait_all_up()
-    assert "ALONE" in {group["name"] for group in cluster.ask("group", on=first)}
+    assert "ALONE" in {group["name"] for group in cluster.query("group", on=first)}
 
 
 def test_of_two_that_do_not_hear_each_other_one_goes_on(cluster: Cluster) -> None:
@@ -124,13 +124,13 @@ def test_of_two_that_do_not_hear_each_other_one_goes_on(cluster: Cluster) -> Non
     assert before is not None
     other.cut()
     cluster.wait_group(owner.name, on=owner)
-    assert [] == cluster.traces(other)
+    assert [] == cluster.group_footprint(other)
 
     other.heal()
     cluster.wait_all_up()
 
 
-def test_an_owner_that_reaches_no_clients_gives_way(cluster: Cluster, storage: Storage | None) -> None:
+def test_an_owner_that_reaches_no_clients_gives_way(cluster: Cluster, storage: IscsiTarget | None) -> None:
     """The cable is pulled at the owner, who still reaches the disk: the better connected node goes on with everything,
     and the owner has let go before."""
     if storage is not None:
@@ -139,7 +139,7 @@ def test_an_owner_that_reaches_no_clients_gives_way(cluster: Cluster, storage: S
     cluster.command("group", "WEB", f"/moveto:{owner.name}", "/wait:60", on=owner)
     owner.cut()
     cluster.wait_group(other.name, on=other)
-    assert [] == cluster.traces(owner)
+    assert [] == cluster.group_footprint(owner)
     assert cluster.coordinator(other) == other.name
     assert f"it yields the quorum disk to {other.name}, which reaches clients" in owner.log.read_text()
 
@@ -159,7 +159,7 @@ def test_a_cluster_that_was_switched_off_as_a_whole_comes_back(cluster: Cluster)
     first.start_service()
     # Until it has read the log, a node shows what it knew last.
     eventually(
-        lambda: "LATEST" in {group["name"] for group in cluster.ask("group", on=first) or ()},
+        lambda: "LATEST" in {group["name"] for group in cluster.query("group", on=first) or ()},
         "NODE1, which was down when it was made, reads of the newest group on the disk",
     )
     cluster.wait_group(first.name, on=first)
@@ -168,13 +168,13 @@ def test_a_cluster_that_was_switched_off_as_a_whole_comes_back(cluster: Cluster)
     cluster.wait_all_up()
 
 
-def test_an_owner_without_the_disk_hands_everything_over(cluster: Cluster, storage: Storage | None) -> None:
+def test_an_owner_without_the_disk_hands_everything_over(cluster: Cluster, storage: IscsiTarget | None) -> None:
     """It alone has lost its way to the storage; the other node takes the disk and the groups."""
     if storage is None:
         pytest.skip("a file cannot be kept from one machine here")
     owner, other = disk_owner(cluster)
     cluster.command("group", "WEB", f"/moveto:{owner.name}", "/wait:60", on=owner)
-    storage.keep_from(owner)
+    storage.block_access(owner)
     try:
         eventually(lambda: disk_owner(cluster)[0] is other, "the other node owns the disk")
         cluster.wait_all_up()
@@ -185,21 +185,26 @@ def test_an_owner_without_the_disk_hands_everything_over(cluster: Cluster, stora
         storage.give_to(owner)
 
 
-def test_a_disk_that_stands_still_stops_everybody_and_loses_nothing(cluster: Cluster, storage: Storage | None) -> None:
+def test_a_disk_that_stands_still_stops_everybody_and_loses_nothing(
+    cluster: Cluster, storage: IscsiTarget | None
+) -> None:
     """For longer than a hold and a lease nobody can show that it owns the disk: nothing runs anywhere meanwhile."""
     if storage is None:
         pytest.skip("a file does not stand still here")
     owner, other = disk_owner(cluster)
     cluster.command("group", "KEPT", "/create", on=other)
     with storage.stalled():
-        eventually(lambda: not any(map(cluster.takes_part, (owner, other))), "neither of them may act")
-        eventually(lambda: not cluster.traces(owner) and not cluster.traces(other), "both have let go of the group")
+        eventually(lambda: not any(map(cluster.is_active_member, (owner, other))), "neither of them may act")
+        eventually(
+            lambda: not cluster.group_footprint(owner) and not cluster.group_footprint(other),
+            "both have let go of the group",
+        )
     cluster.wait_all_up()
     cluster.wait_group(cluster.owner(on=owner).name, on=other)
-    assert "KEPT" in {group["name"] for group in cluster.ask("group", on=owner)}
+    assert "KEPT" in {group["name"] for group in cluster.query("group", on=owner)}
 
 
-def test_a_disk_that_is_lost_by_all_and_comes_back(cluster: Cluster, storage: Storage | None) -> None:
+def test_a_disk_that_is_lost_by_all_and_comes_back(cluster: Cluster, storage: IscsiTarget | None) -> None:
     """Nobody goes on without it; whoever reaches it again first goes on with everything."""
     if storage is None:
         pytest.skip("a file cannot be kept from one machine here")
@@ -207,14 +212,17 @@ def test_a_disk_that_is_lost_by_all_and_comes_back(cluster: Cluster, storage: St
     cluster.command("group", "WEB", f"/moveto:{owner.name}", "/wait:60", on=owner)
     cluster.command("group", "FOUND", "/create", on=other)
     for node in (owner, other):
-        storage.keep_from(node)
-    eventually(lambda: not cluster.traces(owner) and not cluster.traces(other), "both have let go of the group")
+        storage.block_access(node)
+    eventually(
+        lambda: not cluster.group_footprint(owner) and not cluster.group_footprint(other),
+        "both have let go of the group",
+    )
     eventually(lambda: "quorum disk" in owner.tail() and "does not respond" in owner.tail(), "its log says why")
     storage.give_to(other)
     eventually(lambda: cluster.coordinator(other) == other.name, "who reaches the disk owns it")
     # The one without the disk is a member again as well, and may have been quicker to take its group back.
     assert cluster.owner(on=other)
-    assert "FOUND" in {group["name"] for group in cluster.ask("group", on=other)}
+    assert "FOUND" in {group["name"] for group in cluster.query("group", on=other)}
     storage.give_to(owner)
     cluster.wait_all_up()
 
@@ -224,25 +232,25 @@ def test_the_hold_is_set_on_the_running_cluster(cluster: Cluster) -> None:
     """Longer, for a disk with pauses, and back; groups stay where they are."""
     first, second = cluster.lab.nodes
     worker = cluster.process(first, WORKER)
-    assert (1120, False) == held(cluster)
+    assert (1120, False) == disk_lease(cluster)
     cluster.command("/quorum", "/hold:2500", on=second)
-    assert (2500, True) == held(cluster)
+    assert (2500, True) == disk_lease(cluster)
     refused = first.cluster("/quorum", "/hold:50")
     assert refused.returncode != 0
     assert "50 is outside 100..20000" in refused.stderr
     cluster.command("/quorum", "/hold:auto", on=first)
-    assert (1120, False) == held(cluster)
+    assert (1120, False) == disk_lease(cluster)
     cluster.command("group", "AFTER", "/create", on=second)
     assert cluster.process(first, WORKER) == worker
 
 
-def held(cluster: Cluster) -> tuple[int, bool]:
+def disk_lease(cluster: Cluster) -> tuple[int, bool]:
     """How long the owner holds the disk at a time, and whether that was set."""
-    told = cluster.ask("/quorum", on=cluster.lab[1])
-    return told["hold_ms"], told["hold_is_set"]
+    reported = cluster.query("/quorum", on=cluster.lab[1])
+    return reported["hold_ms"], reported["hold_is_set"]
 
 
-def test_a_session_that_breaks_costs_nothing(cluster: Cluster, storage: Storage | None) -> None:
+def test_a_session_that_breaks_costs_nothing(cluster: Cluster, storage: IscsiTarget | None) -> None:
     """The real target takes each session for another initiator; the owner gets its registration back in time."""
     if storage is None:
         pytest.skip("a file has no sessions")
@@ -252,8 +260,8 @@ def test_a_session_that_breaks_costs_nothing(cluster: Cluster, storage: Storage 
         assert storage.break_sessions() > 0
         cluster.command("group", f"THROUGH{number}", "/create", on=other)
     assert disk_owner(cluster)[0] is owner
-    said = owner.log.read_text(errors="replace")[said_before:]
-    assert "no longer owns the quorum disk" not in said
+    output = owner.log.read_text(errors="replace")[said_before:]
+    assert "no longer owns the quorum disk" not in output
 
 
 @pytest.mark.usefixtures("any_disk")
@@ -261,19 +269,19 @@ def test_a_node_started_with_fixquorum_shows_and_takes_no_part(cluster: Cluster)
     """The others see it down, and nothing of it is done; started as always it is a member again."""
     first, second = cluster.lab.nodes
     second.stop_service()
-    second.wait_service_ended()
+    second.wait_service_exit()
     second.start_service("/fixquorum")
-    eventually(lambda: cluster.ask("group", on=second) is not None, "it answers")
-    assert "WEB" in {group["name"] for group in cluster.ask("group", on=second)}
-    for words in (("group", "NEVER", "/create"), ("/addnodes:NODE9",), ("group", "WEB", "/online", "/wait:1")):
-        assert second.cluster(*words).returncode != 0
+    eventually(lambda: cluster.query("group", on=second) is not None, "it answers")
+    assert "WEB" in {group["name"] for group in cluster.query("group", on=second)}
+    for args in (("group", "NEVER", "/create"), ("/addnodes:NODE9",), ("group", "WEB", "/online", "/wait:1")):
+        assert second.cluster(*args).returncode != 0
     assert "fixquorum" in second.cluster("node").stderr
     # It runs nothing, and nobody can join by it: it does not even listen.
-    assert cluster.traces(second) == []
+    assert cluster.group_footprint(second) == []
     assert ":3343" not in second.run("ss", "-Hlnt").stdout + second.run("ss", "-Hlnu").stdout
     assert cluster.node_states(first)[second.name] == "Down"
     second.stop_service()
-    second.wait_service_ended()
+    second.wait_service_exit()
     second.start_service()
     cluster.wait_all_up()
 
@@ -285,18 +293,18 @@ def test_an_evicted_node_that_takes_the_disk_gives_it_back(cluster: Cluster) -> 
     first, second = cluster.lab.nodes
     cluster.command("group", "WEB", f"/moveto:{first.name}", "/wait:60", on=first)
     second.stop_service()
-    second.wait_service_ended()
+    second.wait_service_exit()
     cluster.wait_nodes({first.name: "Up", second.name: "Down"}, on=first)
     cluster.command("node", second.name, "/evict", on=first)
     cluster.wait_nodes({first.name: "Up"}, on=first)
     first.stop_service()
-    first.wait_service_ended()
+    first.wait_service_exit()
 
-    said = second.log.stat().st_size
+    output = second.log.stat().st_size
     second.start_service()
-    second.wait_service_ended()
-    told = second.log.read_text()[said:]
-    assert "was evicted from the cluster DEMO (the log says so)" in told
+    second.wait_service_exit()
+    reported = second.log.read_text()[output:]
+    assert "was evicted from the cluster DEMO (the log says so)" in reported
     assert not second.config.exists() and not (second.data / "keys").exists()
 
     first.start_service()
@@ -318,30 +326,30 @@ def test_a_damaged_log_stops_everybody_until_it_is_given_up(cluster: Cluster) ->
     eventually(lambda: "G7" in stored_groups(first), "the node has stored the newest group")
     first.crash()
     file = cluster.lab.folder / "quorum.disk"
-    _lose_a_sector(file)
+    _zero_log_sector(file)
 
     first.boot()
     first.start_service()
     eventually(lambda: "cannot be taken over" in first.tail(), f"it says what is wrong\n{first.tail()}")
     assert "--resetquorumlog" in first.tail()
-    assert not cluster.takes_part(first)
+    assert not cluster.is_active_member(first)
     first.stop_service()
-    first.wait_service_ended()
+    first.wait_service_exit()
     first.start_service("/nq")
     eventually(
         lambda: "The log on the quorum disk is damaged" in first.cluster("node").stderr, "it says what is damaged"
     )
-    told = first.cluster("node").stderr
-    assert "of the log cannot be read" in told
-    assert "It can be read up to entry " in told
-    assert "This node has stored entry " in told
-    assert not cluster.takes_part(first)
+    reported = first.cluster("node").stderr
+    assert "of the log cannot be read" in reported
+    assert "It can be read up to entry " in reported
+    assert "This node has stored entry " in reported
+    assert not cluster.is_active_member(first)
     first.stop_service()
-    first.wait_service_ended()
+    first.wait_service_exit()
     _damage_the_superblock(file)
     first.start_service("/rq")
     cluster.wait_group(first.name, on=first)
-    assert "G7" in {group["name"] for group in cluster.ask("group", on=first)}
+    assert "G7" in {group["name"] for group in cluster.query("group", on=first)}
     second.boot()
     second.start_service()
     cluster.wait_all_up()
@@ -355,7 +363,7 @@ def _damage_the_superblock(file: Path) -> None:
         disk.write(b"?")
 
 
-def _lose_a_sector(file: Path) -> None:
+def _zero_log_sector(file: Path) -> None:
     content = bytearray(file.read_bytes())
     block = decode_superblock(bytes(content[:SECTOR_BYTES]))
     assert block is not None

@@ -36,18 +36,18 @@ def disk(formed: Cluster) -> Path:
 
 
 def shell(node: Node, line: str) -> None:
-    done = node.run("sh", "-c", line)
-    assert done.returncode == 0, done.stderr
+    completed = node.run("sh", "-c", line)
+    assert completed.returncode == 0, completed.stderr
 
 
 def output(node: Node, *words: str) -> str:
     """Both streams of a command, on one line."""
-    done = node.cluster(*words)
-    return " ".join((done.stdout + done.stderr).split())
+    completed = node.cluster(*words)
+    return " ".join((completed.stdout + completed.stderr).split())
 
 
 def groups(cluster: Cluster, on: Node) -> set[str]:
-    return {group["name"] for group in cluster.ask("group", on=on) or ()}
+    return {group["name"] for group in cluster.query("group", on=on) or ()}
 
 
 def owner_and_standby(cluster: Cluster) -> list[Node]:
@@ -89,12 +89,12 @@ def test_a_file_replaced_by_a_copy_keeps_one_owner_and_every_change(formed: Clus
 
     formed.lab.split(standby)
     formed.wait_nodes({owner.name: "Up", standby.name: "Down"}, on=owner)
-    assert not formed.takes_part(standby)
+    assert not formed.is_active_member(standby)
     # The standby can take over only if the owner has written the missing entries to the copy.
     owner.crash()
-    eventually(lambda: formed.takes_part(standby), "the standby takes over")
+    eventually(lambda: formed.is_active_member(standby), "the standby takes over")
     assert "AFTER-COPY" in groups(formed, standby)
-    formed.lab.join_again(standby)
+    formed.lab.unsplit(standby)
     owner.boot()
     owner.start_service()
 
@@ -104,18 +104,18 @@ def test_one_of_two_owners_stops_when_they_meet_and_rejoins_with_the_other_histo
     owner, rival = owner_and_standby(formed)
     formed.command("group", "WEB", "/offline", "/wait:60", on=owner)
     rival.stop_service()
-    rival.wait_service_ended()
+    rival.wait_service_exit()
     copy = shutil.copy(disk, formed.lab.folder / "copy.disk")
     shell(rival, f"mount --bind {copy} {disk}")
     formed.lab.split(rival)
     rival.start_service()
-    eventually(lambda: formed.takes_part(rival), "it takes the copy over")
+    eventually(lambda: formed.is_active_member(rival), "it takes the copy over")
     for node in (owner, rival):
         formed.command("group", f"OF-{node.name}", "/create", on=node)
 
-    formed.lab.join_again(rival)
+    formed.lab.unsplit(rival)
 
-    owner.wait_service_ended()
+    owner.wait_service_exit()
     assert "so they use different copies of it" in owner.log.read_text()
     owner.start_service()
     formed.wait_all_up(on=rival)
@@ -132,19 +132,19 @@ def test_the_documented_steps_replace_a_disk_that_is_gone(formed: Cluster, disk:
     eventually(lambda: "/forcequorum:NODE1" in output(first, "/status"), "the status names the remedy")
     for node in (first, second):
         node.stop_service()
-        node.wait_service_ended()
+        node.wait_service_exit()
 
     new = disk.with_name("new.disk")
     first.start_service("/fixquorum")
     eventually(lambda: first.cluster("/status").returncode == 0, "it answers")
-    for words in (("/quorum", f"/path:{new}"), ("/quorum:local",)):
-        assert "'clussvc run /forcequorum:NODE1'" in output(first, *words)
+    for args in (("/quorum", f"/path:{new}"), ("/quorum:local",)):
+        assert "'clussvc run /forcequorum:NODE1'" in output(first, *args)
     assert not new.exists()
     first.stop_service()
-    first.wait_service_ended()
+    first.wait_service_exit()
 
     first.start_service("/forcequorum:NODE1")
-    eventually(lambda: formed.takes_part(first), "it goes on alone")
+    eventually(lambda: formed.is_active_member(first), "it goes on alone")
     formed.command("node", "NODE2", "/confirmdown", on=first)
     formed.command("/quorum:disk", f"/path:{new}", on=first)
     second.start_service()

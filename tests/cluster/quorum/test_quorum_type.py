@@ -67,14 +67,14 @@ def _words(pid: int) -> list[bytes]:
         return []
 
 
-def said_since(node: Node, before: int) -> str:
+def log_since(node: Node, before: int) -> str:
     return node.log.read_text(errors="replace")[before:]
 
 
 def test_it_is_shown_as_what_it_is(cluster: Cluster) -> None:
-    told = cluster.command("/quorum", on=cluster.lab[2])
-    assert "locked-file" in told.splitlines()[2]
-    assert "the arbitration of locked-file" in told
+    reported = cluster.command("/quorum", on=cluster.lab[2])
+    assert "locked-file" in reported.splitlines()[2]
+    assert "the arbitration of locked-file" in reported
 
 
 def test_the_one_that_is_left_goes_on(cluster: Cluster) -> None:
@@ -83,12 +83,12 @@ def test_the_one_that_is_left_goes_on(cluster: Cluster) -> None:
     cluster.command("group", "BEFORE", "/create", on=other)
     owner.crash()
     cluster.wait_group(other.name, on=other)
-    assert "BEFORE" in {group["name"] for group in cluster.ask("group", on=other)}
+    assert "BEFORE" in {group["name"] for group in cluster.query("group", on=other)}
     cluster.command("group", "ALONE", "/create", on=other)
     owner.boot()
     owner.start_service()
     cluster.wait_all_up()
-    assert "ALONE" in {group["name"] for group in cluster.ask("group", on=owner)}
+    assert "ALONE" in {group["name"] for group in cluster.query("group", on=owner)}
 
 
 def test_of_two_that_do_not_hear_each_other_the_winner_goes_on(cluster: Cluster) -> None:
@@ -97,7 +97,7 @@ def test_of_two_that_do_not_hear_each_other_the_winner_goes_on(cluster: Cluster)
     assert cluster.process(other, WORKER) is not None
     other.cut()
     cluster.wait_group(owner.name, on=owner)
-    assert [] == cluster.traces(other)
+    assert [] == cluster.group_footprint(other)
     other.heal()
     cluster.wait_all_up()
 
@@ -109,9 +109,9 @@ def test_a_process_of_the_type_that_fails_costs_the_quorum_at_most(cluster: Clus
     before = len(owner.log.read_text(errors="replace"))
     failed = type_process(owner)
     os.kill(failed, signal.SIGKILL)
-    eventually(lambda: "no longer owns the quorum disk" in said_since(owner, before), "the owner has noticed")
+    eventually(lambda: "no longer owns the quorum disk" in log_since(owner, before), "the owner has noticed")
     cluster.wait_all_up()
-    assert "KEPT" in {group["name"] for group in cluster.ask("group", on=owner_of(cluster)[0])}
+    assert "KEPT" in {group["name"] for group in cluster.query("group", on=owner_of(cluster)[0])}
     eventually(lambda: not _words(failed), "the process is gone")
     cluster.command("group", "AFTER", "/create", on=owner)
 
@@ -122,10 +122,10 @@ def test_the_owner_gives_up_what_the_type_says_is_lost(cluster: Cluster, file: P
     cluster.command("group", "SEEN", "/create", on=other)
     before = len(owner.log.read_text(errors="replace"))
     file.rename(file.with_name("aside"))
-    eventually(lambda: "this node has lost the quorum" in said_since(owner, before), "the type has said so")
+    eventually(lambda: "this node has lost the quorum" in log_since(owner, before), "the type has said so")
     file.with_name("aside").rename(file)
     cluster.wait_all_up()
-    assert "SEEN" in {group["name"] for group in cluster.ask("group", on=other)}
+    assert "SEEN" in {group["name"] for group in cluster.query("group", on=other)}
     cluster.command("group", "FOUND", "/create", on=other)
 
 
@@ -135,12 +135,12 @@ def test_it_is_changed_on_the_running_cluster_and_back(cluster: Cluster, file: P
     owner = cluster.owner(on=first)
     worker = cluster.process(owner, WORKER)
     cluster.command("/quorum:majority", on=first)
-    eventually(lambda: cluster.takes_part(first) and cluster.takes_part(second), "both act by the majority")
+    eventually(lambda: cluster.is_active_member(first) and cluster.is_active_member(second), "both act by the majority")
     cluster.command("group", "BETWEEN", "/create", on=second)
     change = ["/quorum:disk", f"/path:locked-file://{file}?SizeMB=64"]
     # Refused for as long as not every node acts by the majority.
     eventually(lambda: second.cluster(*change).returncode == 0, "the locked file is the quorum again")
-    assert cluster.ask("/quorum", on=first)["type"] == "locked-file"
+    assert cluster.query("/quorum", on=first)["type"] == "locked-file"
     owner_of(cluster)
     cluster.command("group", "BACK", "/create", on=first)
     assert cluster.process(owner, WORKER) == worker

@@ -45,7 +45,7 @@ def wait_open(cluster: Cluster) -> None:
     """The witness may decide, and each node sees the share."""
 
     def told(node: Node) -> bool:
-        quorum = cluster.ask("/quorum", on=node)
+        quorum = cluster.query("/quorum", on=node)
         return bool(quorum["witness_open"] and quorum["witness_trouble"] == "" and len(quorum["voters"]) == 2)
 
     for node in cluster.lab.nodes:
@@ -58,35 +58,35 @@ def test_the_one_that_is_left_goes_on(cluster: Cluster) -> None:
     cluster.command("group", "BEFORE", "/create", on=first)
     first.crash()
     cluster.wait_group(second.name, on=second)
-    assert "BEFORE" in {group["name"] for group in cluster.ask("group", on=second)}
+    assert "BEFORE" in {group["name"] for group in cluster.query("group", on=second)}
     cluster.command("group", "ALONE", "/create", on=second)
-    assert [second.name] == cluster.ask("/quorum", on=second)["voters"]
+    assert [second.name] == cluster.query("/quorum", on=second)["voters"]
 
     first.boot()
     first.start_service()
     cluster.wait_all_up()
-    assert "ALONE" in {group["name"] for group in cluster.ask("group", on=first)}
+    assert "ALONE" in {group["name"] for group in cluster.query("group", on=first)}
     wait_open(cluster)
 
 
 def test_of_two_that_do_not_hear_each_other_one_goes_on(cluster: Cluster) -> None:
     """The link is cut, both reach the share: one has let go of everything before the other one takes it."""
-    leader = cluster.lab.named(cluster.ask("/quorum", on=cluster.lab[1])["coordinator"])
+    leader = cluster.lab.named(cluster.query("/quorum", on=cluster.lab[1])["coordinator"])
     other = next(node for node in cluster.lab.nodes if node is not leader)
     cluster.command("group", "WEB", f"/moveto:{other.name}", "/wait:60", on=leader)
     assert cluster.process(other, WORKER) is not None
     other.cut()
     eventually(
         lambda: (
-            sum(cluster.takes_part(node) for node in (leader, other)) == 1
-            and any(len(cluster.ask("/quorum", on=node)["voters"]) == 1 for node in (leader, other))
+            sum(cluster.is_active_member(node) for node in (leader, other)) == 1
+            and any(len(cluster.query("/quorum", on=node)["voters"]) == 1 for node in (leader, other))
         ),
         "exactly one of the two goes on",
     )
-    left = leader if cluster.takes_part(leader) else other
+    left = leader if cluster.is_active_member(leader) else other
     lost = other if left is leader else leader
     cluster.wait_group(left.name, on=left)
-    assert [] == cluster.traces(lost)
+    assert [] == cluster.group_footprint(lost)
 
     other.heal()
     cluster.wait_all_up()
@@ -98,13 +98,15 @@ def test_without_the_share_nothing_happens_until_half_is_lost(cluster: Cluster, 
     away = share.with_name("away")
     share.rename(away)
     eventually(
-        lambda: "is the share mounted there" in str(cluster.ask("/quorum", on=cluster.lab[1])["witness_trouble"]),
+        lambda: "is the share mounted there" in str(cluster.query("/quorum", on=cluster.lab[1])["witness_trouble"]),
         "the loss of the share is told",
     )
     cluster.wait_all_up()
     cluster.lab[2].crash()
-    eventually(lambda: not cluster.takes_part(cluster.lab[1]), "the one that is left stops, since nobody can decide")
-    eventually(lambda: not cluster.traces(cluster.lab[1]), "it lets go of the group")
+    eventually(
+        lambda: not cluster.is_active_member(cluster.lab[1]), "the one that is left stops, since nobody can decide"
+    )
+    eventually(lambda: not cluster.group_footprint(cluster.lab[1]), "it lets go of the group")
     away.rename(share)
     cluster.wait_group("NODE1", on=cluster.lab[1])
     cluster.lab[2].boot()

@@ -34,15 +34,15 @@ def test_files_follow_a_resource(cluster: Cluster) -> None:
         in (refused := second.cluster("res", "Conf", f"/addcheckpoints:{folder}/link")).stdout + refused.stderr
     )
     cluster.command("res", "Conf", f"/addcheckpoints:{key}")
-    eventually(lambda: all(each["bytes"] for each in cluster.ask("res", "Conf", "/checkpoints", on=first)), "saved")
-    plain_bytes = cluster.ask("res", "Conf", "/checkpoints", on=first)[1]["bytes"]
+    eventually(lambda: all(each["bytes"] for each in cluster.query("res", "Conf", "/checkpoints", on=first)), "saved")
+    plain_bytes = cluster.query("res", "Conf", "/checkpoints", on=first)[1]["bytes"]
     cluster.command("res", "Conf", f"/addcryptocheckpoints:{key}")
     eventually(
-        lambda: cluster.ask("res", "Conf", "/cryptocheckpoints", on=first)[0]["bytes"] > plain_bytes, "encrypted"
+        lambda: cluster.query("res", "Conf", "/cryptocheckpoints", on=first)[0]["bytes"] > plain_bytes, "encrypted"
     )
 
     def saved() -> bool:
-        found = (cluster.ask("res", "Conf", option, on=first) for option in ("/checkpoints", "/cryptocheckpoints"))
+        found = (cluster.query("res", "Conf", option, on=first) for option in ("/checkpoints", "/cryptocheckpoints"))
         return all(each["node"] == first.name for shown in found for each in shown)
 
     eventually(saved, "both are saved")
@@ -55,7 +55,7 @@ def test_files_follow_a_resource(cluster: Cluster) -> None:
     assert has(second, "two(key)")
 
     write(second, "three")
-    eventually(lambda: cluster.ask("res", "Conf", "/checkpoints", on=first)[0]["node"] == second.name, "it is saved")
+    eventually(lambda: cluster.query("res", "Conf", "/checkpoints", on=first)[0]["node"] == second.name, "it is saved")
     second.crash()
     eventually(lambda: any(has(node, "three(key)") for node in lab.nodes if node.up), "another node has what was saved")
     cluster.owner(on=first)
@@ -75,7 +75,7 @@ def test_an_oversized_checkpoint_is_reported_and_blocks_nothing(cluster: Cluster
         assert first.run("sh", "-ec", line).returncode == 0
 
     def shown() -> dict:
-        return cluster.ask("res", "Shop", "/checkpoints", on=first)[0]
+        return cluster.query("res", "Shop", "/checkpoints", on=first)[0]
 
     write("fits", 200)
     cluster.command("group", "SHOP", "/create")
@@ -125,7 +125,7 @@ def test_a_path_that_is_added_during_the_start_is_saved(cluster: Cluster) -> Non
     assert first.cluster("res", "Slow", "/addcheckpoints:/run/slow.conf").returncode == 0
     assert first.run("touch", "/run/slow.conf").returncode == 0
 
-    eventually(lambda: cluster.ask("res", "Slow", "/checkpoints", on=first)[0]["bytes"], "it is saved")
+    eventually(lambda: cluster.query("res", "Slow", "/checkpoints", on=first)[0]["bytes"], "it is saved")
     cluster.command("group", "SLOW", "/offline", "/wait:60")
     cluster.command("res", "Slow", "/delete")
     cluster.command("group", "SLOW", "/delete")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster_cli.lab.cluster import typed
+from cluster_cli.lab.cluster import run_cli
 from cluster_cli.lab.lab import eventually
 
 SCRIPT = """
@@ -44,14 +44,14 @@ def server(cluster, tmp_path):
     cluster.command("group", "CHECKED", "/on:NODE2", "/wait:60")
     yield tmp_path
     cluster.command("group", "CHECKED", "/off", "/wait:60")
-    for each in cluster.ask("res", on=cluster.lab[1]):
+    for each in cluster.query("res", on=cluster.lab[1]):
         if each["group"] == "CHECKED":
             cluster.command("res", each["name"], "/delete")
     cluster.command("group", "CHECKED", "/delete")
 
 
 def run(cluster, *words):
-    return typed(cluster.lab[1].socket, words)
+    return run_cli(cluster.lab[1].socket, words)
 
 
 def test_the_checker_on_the_owner_refuses_the_command(cluster, server):
@@ -64,9 +64,9 @@ def test_the_checker_on_the_owner_refuses_the_command(cluster, server):
 
 def test_validate_runs_the_checker_on_stored_values(cluster, server):
     (server / "server.py").write_text(SCRIPT.replace("grep typo", "grep good"))
-    done = run(cluster, "validate", "CHECKED")
-    assert done.returncode
-    assert "unknown mode good" in done.stdout
+    completed = run(cluster, "validate", "CHECKED")
+    assert completed.returncode
+    assert "unknown mode good" in completed.stdout
 
 
 def test_a_failed_reload_keeps_the_last_good_values_through_a_move(cluster, server):
@@ -74,9 +74,9 @@ def test_a_failed_reload_keeps_the_last_good_values_through_a_move(cluster, serv
     eventually(lambda: "could not reload Mode on NODE2" in run(cluster, "res", "SRV").stderr, "status shows it")
     eventually(lambda: (server / "NODE2").read_text() == "good", "the old value is written again")
     eventually(lambda: "the server refuses this mode" in cluster.command("events", "/object:SRV"), "it is an event")
-    done = run(cluster, "validate", "CHECKED")
-    assert done.returncode
-    assert "could not reload Mode" in done.stdout
+    completed = run(cluster, "validate", "CHECKED")
+    assert completed.returncode
+    assert "could not reload Mode" in completed.stdout
 
     cluster.command("group", "CHECKED", "/moveto:NODE3", "/wait:60")
     assert (server / "NODE3").read_text() == "good"
@@ -96,8 +96,8 @@ def test_a_failed_reload_keeps_the_last_good_values_through_a_move(cluster, serv
 def test_a_new_resource_that_cannot_start_leaves_its_running_group_alone(cluster, server, command):
     made = ("/group:CHECKED", "/type:Generic Application", "/priv", f"CommandLine={command}")
     cluster.command("res", "NEW", "/create", *made)
-    epoch = cluster.ask("group", "CHECKED", on=cluster.lab[1])[0]["epoch"]
+    epoch = cluster.query("group", "CHECKED", on=cluster.lab[1])[0]["epoch"]
     run(cluster, "res", "NEW", "/online")
     eventually(lambda: "so the running group is not moved" in run(cluster, "res", "NEW").stderr, "it fails alone")
-    assert cluster.ask("group", "CHECKED", on=cluster.lab[1])[0]["epoch"] == epoch
+    assert cluster.query("group", "CHECKED", on=cluster.lab[1])[0]["epoch"] == epoch
     assert cluster.resource_states(on=cluster.lab[1])["SRV"] == "Online"

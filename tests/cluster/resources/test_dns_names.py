@@ -36,9 +36,9 @@ def test_a_name_leads_to_the_group_before_and_after_a_failover(cluster: Cluster)
 
     def asked(kind: str) -> str:
         """What a client is told that knows only the name."""
-        for address in dns.ask("fs1.corp.test", kind):
-            words = lab.enter_client(sys.executable, "-c", CLIENT, address, PORT)
-            return subprocess.run(words, capture_output=True, text=True, timeout=20).stdout.strip()
+        for address in dns.query("fs1.corp.test", kind):
+            args = lab.enter_client(sys.executable, "-c", CLIENT, address, PORT)
+            return subprocess.run(args, capture_output=True, text=True, timeout=20).stdout.strip()
         return "no address"
 
     def served_by(node: str) -> None:
@@ -62,10 +62,10 @@ def test_a_name_leads_to_the_group_before_and_after_a_failover(cluster: Cluster)
         cluster.command("group", "NAMED", "/online", "/wait:60")
         served_by(second.name)
 
-        begin_s = time.monotonic()
+        start_s = time.monotonic()
         second.crash()
         eventually(lambda: asked("AAAA").startswith("FS1 on"), "the name leads to another node")
-        print(f"a client that asks for the name was served again {time.monotonic() - begin_s:.2f} s after the crash")
+        print(f"a client that asks for the name was served again {time.monotonic() - start_s:.2f} s after the crash")
         state = cluster.group("NAMED", on=first)
         assert state is not None and state.node != second.name
         served_by(state.node)
@@ -76,7 +76,7 @@ def test_a_name_leads_to_the_group_before_and_after_a_failover(cluster: Cluster)
         served_by(first.name)
 
         cluster.command("group", "NAMED", "/offline", "/wait:60")
-        assert [] == dns.ask("fs1.corp.test")
+        assert [] == dns.query("fs1.corp.test")
         for resource in ("Server", "Name", "Six", "Four"):
             cluster.command("res", resource, "/delete")
         cluster.command("group", "NAMED", "/delete")

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from cluster_cli.lab.cluster import typed
+from cluster_cli.lab.cluster import run_cli
 from cluster_cli.lab.lab import NETWORK, eventually
 
 ADDRESS, KEYTAB = f"{NETWORK}.231", "/run/shop.keytab"
@@ -74,9 +74,9 @@ def test_the_identity_follows_the_name(cluster, tmp_path):
     assert sh("kadmin.local cpw -randkey host/shop.lab.test")
     cluster.command("res", "KRB Name", "/prop", "RestartAction=0", on=second)
     cluster.command("res", "KRB Name", "/off", "/wait:60", on=second)
-    assert "the realm does not accept the keys" in typed(second.socket, ["res", "KRB Name", "/on", "/wait:60"]).stdout
+    assert "the realm does not accept the keys" in run_cli(second.socket, ["res", "KRB Name", "/on", "/wait:60"]).stdout
     cluster.command("group", "KRB", "/off", "/wait:60", on=second)
-    for words in (*(("res", name) for name in reversed(resources)), ("group", "KRB")):
-        cluster.command(*words, "/delete", on=second)
+    for args in (*(("res", name) for name in reversed(resources)), ("group", "KRB")):
+        cluster.command(*args, "/delete", on=second)
     assert sh("kill $(cat /run/kdc.pid)", third.enter)
     assert sh("umount /etc/krb5.conf", second.enter)

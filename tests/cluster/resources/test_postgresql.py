@@ -13,7 +13,7 @@ import pytest
 
 from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import NETWORK, Node
-from tests.lab.commit_client import Commits, ask, let_in
+from tests.lab.commit_client import CommitClient, allow_client, run_query
 
 pytestmark = pytest.mark.skipif(
     not Path("/usr/lib/postgresql").is_dir() or shutil.which("mkfs.ext4") is None or not os.path.exists("/dev/loop0"),
@@ -37,7 +37,7 @@ def owner(cluster: Cluster) -> Iterator[Node]:
         *(f"address={ADDRESS}/24", f"disk={disk}", "mount=/run/SQL"),
     )
     cluster.command("group", "SQL", f"/online:{first.name}", "/wait:60")
-    let_in(first, DATA)
+    allow_client(first, DATA)
     yield first
     cluster.command("group", "SQL", "/offline", "/wait:60")
     for resource in ("Server", "IP", "Disk"):
@@ -48,7 +48,7 @@ def owner(cluster: Cluster) -> Iterator[Node]:
 def test_no_commit_is_lost(cluster: Cluster, owner: Node) -> None:
     """Neither in a planned move, nor when the owner is killed or comes back; a new database is made only once."""
     second = cluster.lab[2]
-    client = Commits(cluster.lab, ADDRESS)
+    client = CommitClient(cluster.lab, ADDRESS)
     try:
         client.wait_for(100, since_s=time.monotonic())
         cluster.command("group", "SQL", f"/moveto:{second.name}", "/wait:60")
@@ -58,7 +58,7 @@ def test_no_commit_is_lost(cluster: Cluster, owner: Node) -> None:
         cluster.fail_back("SQL", second)
         client.wait_for(100, since_s=time.monotonic())
     finally:
-        client.end()
+        client.stop()
 
     assert [] == client.lost(second, DATA)
-    assert "0" == ask(second, DATA, "select count(*) - count(distinct number) from commits").strip()
+    assert "0" == run_query(second, DATA, "select count(*) - count(distinct number) from commits").strip()

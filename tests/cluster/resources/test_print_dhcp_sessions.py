@@ -30,13 +30,15 @@ def test_they_follow_their_group(cluster):
     cluster.command("group", "OFFICE", f"/online:{second.name}", "/wait:60")
     token = second.run("cat", "/run/OFFICE/sessions/token").stdout
 
-    def client(*words):
-        done = subprocess.run(cluster.lab.enter_client(*words), capture_output=True, text=True, timeout=60, check=False)
-        return done.stdout + done.stderr
+    def client(*args):
+        completed = subprocess.run(
+            cluster.lab.enter_client(*args), capture_output=True, text=True, timeout=60, check=False
+        )
+        return completed.stdout + completed.stderr
 
     def lease(who):
-        said = client("busybox", "udhcpc", "-fqn", "-t30", "-T1", "-s", "true", "-x", f"0x3d:0000000000000{who}")
-        return re.findall(rf"\.(\d+) obtained from {ADDRESS}", said)
+        output = client("busybox", "udhcpc", "-fqn", "-t30", "-T1", "-s", "true", "-x", f"0x3d:0000000000000{who}")
+        return re.findall(rf"\.(\d+) obtained from {ADDRESS}", output)
 
     def session(server):
         known = ("--noproxy", "*", "-H", f"Authorization: Bearer {token}")

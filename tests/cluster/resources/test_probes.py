@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.cluster import Cluster, typed
+from cluster_cli.lab.cluster import Cluster, run_cli
 from cluster_cli.lab.lab import Node
 
 SCRIPT = """
@@ -39,12 +39,12 @@ ADDRESS = "10.77.0.171"
 
 
 def run(cluster: Cluster, *words: str) -> subprocess.CompletedProcess[str]:
-    return typed(cluster.lab[1].socket, words)
+    return run_cli(cluster.lab[1].socket, words)
 
 
 def shell(node: Node, line: str) -> None:
-    done = node.run("sh", "-ec", line)
-    assert done.returncode == 0, done.stderr
+    completed = node.run("sh", "-ec", line)
+    assert completed.returncode == 0, completed.stderr
 
 
 @contextlib.contextmanager
@@ -90,7 +90,7 @@ def test_what_another_node_runs_is_refused_with_the_name_of_that_node(cluster: C
 
         exported = cluster.command("/export")
         (tmp_path / "online.yaml").write_text(re.sub(r"(?s)(AGENT:.*?PersistentState:) 0", r"\1 1", exported))
-        for words in (
+        for args in (
             ("group", "OLD", "/online"),
             ("group", "OLD", "/online:NODE1"),
             ("group", "*", "/online"),
@@ -98,7 +98,7 @@ def test_what_another_node_runs_is_refused_with_the_name_of_that_node(cluster: C
             ("res", "ADDRESS", "/prop", "PersistentState=1"),
             (f"/apply:{tmp_path}/online.yaml", "/yes"),
         ):
-            refused = run(cluster, *words)
+            refused = run(cluster, *args)
             assert (refused.returncode != 0, "is already active on NODE2" in refused.stderr) == (True, True), refused
         # A disk is not taken over even where it is mounted: the start would fail there, and then fail over.
         assert "is mounted at /run/old" in run(cluster, "group", "OLD", "/online:NODE2").stderr

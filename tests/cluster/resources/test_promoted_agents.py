@@ -18,8 +18,8 @@ def needs(*programs):
 
 
 def must(node, script):
-    done = node.run("sh", "-ec", f"mkdir -p {HOME}; cd {HOME}; {script}")
-    assert not done.returncode, done.stdout + done.stderr
+    completed = node.run("sh", "-ec", f"mkdir -p {HOME}; cd {HOME}; {script}")
+    assert not completed.returncode, completed.stdout + completed.stderr
 
 
 class Redis:
@@ -78,7 +78,7 @@ def test_one_leads_through_a_move_and_a_crash(cluster, service):
     first, second, _ = nodes = cluster.lab.nodes
     written = []
 
-    def only_the_leader_writes():
+    def check_only_primary_writes():
         alive = [node for node in nodes if node.up]
         expected = [(node.name, "Online") for node in alive]
         wait_until(lambda: ((seen := cluster.group("LEAD", on=first)).node, seen.state) in expected)
@@ -99,11 +99,11 @@ def test_one_leads_through_a_move_and_a_crash(cluster, service):
     try:
         cluster.command("group", "COPIES", "/online", "/wait:60")
         cluster.command("group", "LEAD", f"/online:{first.name}", "/wait:60")
-        only_the_leader_writes()
+        check_only_primary_writes()
         cluster.command("group", "LEAD", f"/moveto:{second.name}", "/wait:60")
-        only_the_leader_writes()
+        check_only_primary_writes()
         second.crash()
-        only_the_leader_writes()
+        check_only_primary_writes()
     finally:
         print(*(node.tail() for node in nodes), sep="\n")
         for group, resource in (("LEAD", "Lead"), ("COPIES", "Copy")):

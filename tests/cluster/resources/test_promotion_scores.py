@@ -79,6 +79,6 @@ def test_stale_data_waits_for_an_administrator(cluster, agent):
         if not first.up:
             first.boot()
             install(first)  # Its service needs the agent to clean up after the crash.
-        cluster.put_in_order()
+        cluster.reset()
         for group in ("LEAD", "COPIES"):
             cluster.delete_group(group)

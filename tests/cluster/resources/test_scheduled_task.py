@@ -20,7 +20,7 @@ def test_a_task_follows_its_group(cluster):
     wait_until(lambda: len(set(runs.read_text().split())) == 2, "it runs elsewhere")
     cluster.command("group", "TASKS", "/offline", "/wait:60")
 
-    events = cluster.ask("events", "/object:Task", "/limit:500", on=first)["events"]
+    events = cluster.query("events", "/object:Task", "/limit:500", on=first)["events"]
     noted = [str(change["new"]).split() for each in events for change in each["changes"]]
     begun = [int(datetime.fromisoformat(words[0]).timestamp()) for words in noted if words[1:] == ["begun"]]
     assert len(set(begun)) == len(begun) >= len(runs.read_text().split())

@@ -31,7 +31,7 @@ def test_a_script_knows_where_it_stands(cluster: Cluster) -> None:
         )
     )
 
-    def told(*lines: str) -> None:
+    def wait_for_lines(*lines: str) -> None:
         eventually(lambda: diary.exists() and lines == tuple(diary.read_text().splitlines()), f"the diary says {lines}")
 
     cluster.command("res", "Diary", "/create", f"/group:{GROUP}", "/type:Generic Script")
@@ -39,13 +39,13 @@ def test_a_script_knows_where_it_stands(cluster: Cluster) -> None:
     cluster.command("res", "Diary", "/adddep:WEB Server")
     cluster.command("res", "Diary", "/online", "/wait:60")
     online = f"online at {VIP} {first.name} Administrator"
-    told(online)
+    wait_for_lines(online)
 
     cluster.command("res", "Diary", "/priv", "Size=2:dword")
     reload = f"reload Size=2 {first.name} Administrator"
-    told(online, reload)
+    wait_for_lines(online, reload)
 
     cluster.command("group", GROUP, f"/moveto:{second.name}", "/wait:60")
-    told(online, reload, f"offline {first.name} Move", f"online at {VIP} {second.name} Move")
+    wait_for_lines(online, reload, f"offline {first.name} Move", f"online at {VIP} {second.name} Move")
     cluster.command("res", "Diary", "/offline", "/wait:60")
     cluster.command("res", "Diary", "/delete")

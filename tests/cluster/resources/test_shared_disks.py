@@ -46,7 +46,7 @@ class Data:
         with self.disk.open("wb") as file:
             file.truncate(64 << 20)
         subprocess.run(["mkfs.ext4", "-q", "-F", str(self.disk)], check=True)
-        for words in (
+        for args in (
             ("group", "DATA", "/create"),
             ("res", "DISK", "/create", "/group:DATA", "/type:Physical Disk"),
             ("res", "DISK", "/priv", f"Disk={self.disk}", f"MountPoint={self.point}"),
@@ -55,7 +55,7 @@ class Data:
             ("res", "GROWING", "/adddep:DISK"),
             ("group", "DATA", f"/online:{cluster.lab[1].name}", "/wait:60"),
         ):
-            cluster.command(*words)
+            cluster.command(*args)
 
     def acknowledged(self) -> int:
         """The last number that the program has told."""

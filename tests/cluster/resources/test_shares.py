@@ -54,10 +54,10 @@ class Reader:
 
     def __init__(self, cluster: Cluster) -> None:
         self._path = cluster.lab.folder / f"reader-{time.monotonic_ns()}"
-        words = ["smbclient", f"//{ADDRESS}/data", "-U", f"{USER}%secret", "-c", "get file /dev/null"]
+        args = ["smbclient", f"//{ADDRESS}/data", "-U", f"{USER}%secret", "-c", "get file /dev/null"]
         with self._path.open("wb") as told:
             self._process = subprocess.Popen(
-                cluster.lab.enter_client(sys.executable, "-c", READING, ADDRESS, *words),
+                cluster.lab.enter_client(sys.executable, "-c", READING, ADDRESS, *args),
                 stdout=told,
                 env=environment(),
             )
@@ -116,7 +116,7 @@ def point(cluster: Cluster) -> Iterator[Path]:
     cluster.command("group", "FILES", "/create", "/template:file-server", *values)
     cluster.command("group", "FILES", f"/setowners:{first.name},{second.name}")
     cluster.command("res", "FILES Disk", "/online", "/wait:60")
-    owner = cluster.lab.named(cluster.ask("group", "FILES", on=first)[0]["node"])
+    owner = cluster.lab.named(cluster.query("group", "FILES", on=first)[0]["node"])
     made = owner.run("sh", "-c", f"mkdir -m 777 {point}/data && echo text > {point}/data/file")
     assert 0 == made.returncode, made.stderr
     cluster.command("group", "FILES", "/online", "/wait:60")
@@ -142,7 +142,7 @@ def test_a_file_server_on_two_machines(cluster: Cluster, point: Path) -> None:
         cluster.command("group", "FILES", f"/moveto:{second.name}", "/wait:60")
         outage_s, _ = reader.outage_s(moved_s)
         print(f"\nplanned move: {outage_s:.2f} s without the share")
-        assert [] == [one for one in first.processes() if "smbd" in one.words[0]]
+        assert [] == [one for one in first.processes() if "smbd" in one.argv[0]]
         assert f" {point} " not in first.run("cat", "/proc/self/mountinfo").stdout
         assert outage_s < 10
 
@@ -176,10 +176,10 @@ def test_an_nfs_client_follows_the_group(cluster: Cluster, point: Path) -> None:
     source = cluster.lab.folder / "for-nfs"
     source.write_text("kept")
 
-    def client(*words: str) -> str:
-        address = f"nfs://{ADDRESS}/data/{words[-1]}?version=4"
+    def client(*args: str) -> str:
+        address = f"nfs://{ADDRESS}/data/{args[-1]}?version=4"
         return subprocess.run(
-            cluster.lab.enter_client(*words[:-1], address), capture_output=True, text=True, timeout=60
+            cluster.lab.enter_client(*args[:-1], address), capture_output=True, text=True, timeout=60
         ).stdout
 
     def works(name: str) -> None:

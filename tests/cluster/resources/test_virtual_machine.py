@@ -19,13 +19,15 @@ def test_it_is_moved_while_it_runs(cluster):
     def cards():
         return [node for node in lab.nodes if node.up and node.run("ip", "link", "show", "master", "guests").stdout]
 
-    for words, owner in ((f"/online:{second.name}", second), (f"/moveto:{third.name}", third), ("/move", second)):
-        cluster.command("group", "VM", words, "/wait:60")
+    for args, owner in ((f"/online:{second.name}", second), (f"/moveto:{third.name}", third), ("/move", second)):
+        cluster.command("group", "VM", args, "/wait:60")
         assert (guest.runs(), cards()) == (["booted"], [owner]), cluster.command("events")
 
     second.crash()
-    eventually(lambda: cluster.resource_states(first)["VM Machine"] == "Online" and guest.life()[1:], "it boots again")
+    eventually(
+        lambda: cluster.resource_states(first)["VM Machine"] == "Online" and guest.lifecycle()[1:], "it boots again"
+    )
     cluster.command("group", "VM", "/offline", "/wait:60")
-    assert (guest.life(), cards()) == (["booted", "booted", "shut down"], [])
+    assert (guest.lifecycle(), cards()) == (["booted", "booted", "shut down"], [])
     cluster.command("res", "VM Machine", "/delete")
     cluster.command("group", "VM", "/delete")

@@ -128,7 +128,7 @@ def machine(tmp_path_factory):
         yield inside, driver
         driver.finish()
     finally:
-        holder.end()
+        holder.stop()
 
 
 @pytest.fixture

@@ -84,13 +84,13 @@ def test_the_name_aliases_and_services_are_published(driver: Driver, server: Nam
     }
     # This server has no reverse zone for the IPv6 address, which causes only a warning.
     assert f"the PTR record of {SIX} was not changed: the DNS server 127.0.0.1 is not authoritative" in log_text(driver)
-    assert expected == {asked: server.ask(*asked) for asked in expected}
+    assert expected == {asked: server.query(*asked) for asked in expected}
 
     offline(driver, name, StateChangeReason.MOVE)
-    assert expected == {asked: server.ask(*asked) for asked in expected}
+    assert expected == {asked: server.query(*asked) for asked in expected}
     assert ResourceState.ONLINE is driver.online(name).state
     offline(driver, name, StateChangeReason.ADMINISTRATOR)
-    assert {()} == {tuple(server.ask(*asked)) for asked in expected}
+    assert {()} == {tuple(server.query(*asked)) for asked in expected}
 
 
 @needs_server
@@ -100,9 +100,9 @@ def test_a_changed_alias_is_published_while_online(driver: Driver, server: NameS
 
     driver.send(OpenResource(spec=named(where(server), Aliases=("www",))))
 
-    wait_until(lambda: server.ask("www.corp.test", "CNAME"), "the new alias is known")
-    assert [] == server.ask("files.corp.test", "CNAME")
-    assert [ADDRESS] == server.ask("fs1.corp.test")
+    wait_until(lambda: server.query("www.corp.test", "CNAME"), "the new alias is known")
+    assert [] == server.query("files.corp.test", "CNAME")
+    assert [ADDRESS] == server.query("fs1.corp.test")
 
 
 @needs_server
@@ -113,8 +113,8 @@ def test_a_name_that_is_in_use_is_refused(driver: Driver, server: NameServer, re
 
     assert ResourceState.FAILED is failed.state
     assert "the name taken.corp.test is already in use (A 10.77.0.99)" in failed.detail
-    assert ["10.77.0.99"] == server.ask("taken.corp.test")
-    assert [] == server.ask("free.corp.test", "CNAME")
+    assert ["10.77.0.99"] == server.query("taken.corp.test")
+    assert [] == server.query("free.corp.test", "CNAME")
 
 
 def change_by_hand(server: NameServer, name: str, kind: str, text: str = "") -> None:
@@ -135,11 +135,11 @@ def test_a_taken_alias_is_a_warning_until_it_is_free(driver: Driver, server: Nam
 
     (warning,) = [each for each in driver.seen if isinstance(each, WarningChanged)]
     assert "the name taken.corp.test is already in use (A 10.77.0.99)" in warning.text
-    assert ["10.77.0.99"] == server.ask("taken.corp.test")
-    assert ["fs1.corp.test."] == server.ask("free.corp.test", "CNAME")
+    assert ["10.77.0.99"] == server.query("taken.corp.test")
+    assert ["fs1.corp.test."] == server.query("free.corp.test", "CNAME")
     change_by_hand(server, "taken", "A")
     assert "" == driver.wait(WarningChanged).text
-    assert ["fs1.corp.test."] == server.ask("taken.corp.test", "CNAME")
+    assert ["fs1.corp.test."] == server.query("taken.corp.test", "CNAME")
 
 
 @needs_server
@@ -148,7 +148,7 @@ def test_an_alias_that_was_reassigned_is_left_alone(server: NameServer) -> None:
     ours.publish()
     change_by_hand(server, "www", "CNAME", "other.corp.test.")
     ours.publish()
-    assert ["other.corp.test."] == server.ask("www.corp.test", "CNAME")
+    assert ["other.corp.test."] == server.query("www.corp.test", "CNAME")
     assert ["www"] == list(ours.taken_aliases)
 
 
@@ -157,7 +157,7 @@ def test_servers_that_are_set_while_it_is_online_are_used_at_once(driver: Driver
     """A later change that would keep the name offline on the next node is rejected."""
     assert ResourceState.ONLINE is driver.online(named(where(server), DnsServers=(), TsigKey="")).state
     driver.send(OpenResource(spec=named(where(server))))
-    wait_until(lambda: server.ask("fs1.corp.test") == [ADDRESS], "the name is published")
+    wait_until(lambda: server.query("fs1.corp.test") == [ADDRESS], "the name is published")
 
     driver.send(OpenResource(spec=named(where(server), key="cluster:AAAA", RequireDNS=1)))
     assert "another secret" in driver.wait(ReloadFailed).text
@@ -169,7 +169,7 @@ def test_servers_that_are_set_while_it_is_online_are_used_at_once(driver: Driver
 def test_wrong_records_are_corrected_while_it_is_online(driver: Driver, server: NameServer) -> None:
     assert ResourceState.ONLINE is driver.online(named(where(server), RequireDNS=1)).state
     change_by_hand(server, "fs1", "A", "10.77.1.201")
-    wait_until(lambda: server.ask("fs1.corp.test") == [ADDRESS], "the address is corrected")
+    wait_until(lambda: server.query("fs1.corp.test") == [ADDRESS], "the address is corrected")
 
 
 @needs_server
@@ -179,9 +179,9 @@ def test_correct_records_need_no_update(server: NameServer) -> None:
     ours = publisher(server, addresses=(ADDRESS, "FD77:0::9"), extras=extras)
     assert not ours.is_current()
     ours.publish()
-    serial = server.ask("corp.test", "SOA")
+    serial = server.query("corp.test", "SOA")
     assert ours.is_current()
-    assert serial == server.ask("corp.test", "SOA")
+    assert serial == server.query("corp.test", "SOA")
 
 
 @needs_server
@@ -215,7 +215,7 @@ def test_a_late_update_of_a_former_owner_is_refused(
     else:
         with pytest.raises(ClusterError, match="no longer has"):
             former.publish()
-    assert ["10.77.0.10"] == server.ask("fs1.corp.test")
+    assert ["10.77.0.10"] == server.query("fs1.corp.test")
 
 
 @needs_server
@@ -230,7 +230,7 @@ def test_a_server_that_is_down_is_retried(driver: Driver, server: NameServer) ->
     assert 1 == log_text(driver).count("the next attempt follows in 5 s")
 
     server.start()
-    wait_until(lambda: server.ask("fs1.corp.test"), "the name is published after all")
+    wait_until(lambda: server.query("fs1.corp.test"), "the name is published after all")
 
 
 def test_an_unresponsive_server_does_not_block_online_or_offline(driver: Driver) -> None:
@@ -273,15 +273,15 @@ def test_ownership_of_a_name(server: NameServer) -> None:
     publisher(server, addresses=("10.77.0.10",), extras=("old",)).publish()
     publisher(server, addresses=("10.77.0.10",), identity="r2", extras=("new",)).publish()
     assert (["10.77.0.10"], [], ["fs1.corp.test."]) == (
-        server.ask("fs1.corp.test"),
-        server.ask("old.corp.test", "CNAME"),
-        server.ask("new.corp.test", "CNAME"),
+        server.query("fs1.corp.test"),
+        server.query("old.corp.test", "CNAME"),
+        server.query("new.corp.test", "CNAME"),
     )
     publisher(server, name="hand", addresses=("10.77.0.200",)).publish()
     with pytest.raises(ClusterError, match=r"the name fs1\.corp\.test is already in use"):
         publisher(server).publish()
     publisher(server).withdraw()
-    assert ["10.77.0.10"] == server.ask("fs1.corp.test")
+    assert ["10.77.0.10"] == server.query("fs1.corp.test")
 
 
 @needs_server
@@ -307,4 +307,4 @@ def test_the_first_server_that_works_is_used(server: NameServer) -> None:
     with socket.create_server(("127.0.0.1", 0)) as closed:
         gone = closed.getsockname()
     publisher(server, gone).publish()
-    assert [ADDRESS] == server.ask("fs1.corp.test")
+    assert [ADDRESS] == server.query("fs1.corp.test")

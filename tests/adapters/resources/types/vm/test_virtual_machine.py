@@ -209,7 +209,7 @@ def test_a_paused_guest_is_left_alone_and_shut_down_cleanly(move):
     move.ask(move.old, "stop")
     move.old.send(TakeOffline(resource=move.vm.resource, epoch=1))
     move.released()
-    assert move.guest.life() == ["booted", "shut down"]
+    assert move.guest.lifecycle() == ["booted", "shut down"]
 
 
 def test_a_failing_probe_is_tolerated_and_then_causes_a_clean_shutdown(two, tmp_path):
@@ -224,7 +224,7 @@ def test_a_failing_probe_is_tolerated_and_then_causes_a_clean_shutdown(two, tmp_
         assert guest.runs() == ["booted"]
         monitor.send(OpenResource(spec=replace(vm, private={**vm.private, "ProbeTimeout": 1})))
         assert "(ProbeTimeout) and was shut down" in monitor.wait_state(vm, ResourceState.FAILED).detail
-        assert guest.life() == ["booted", "shut down"]
+        assert guest.lifecycle() == ["booted", "shut down"]
     finally:
         end_all(monitor)
 

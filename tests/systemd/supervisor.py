@@ -19,7 +19,7 @@ import sys
 import time
 from pathlib import Path
 
-END_LIMIT_S = 20
+CLEANUP_TIMEOUT_S = 20
 
 INSIDE = r"""
 set -e
@@ -73,7 +73,7 @@ def main() -> int:
 
 def remove(home: Path) -> None:
     """Kill all that is in the control group, and remove it."""
-    deadline_s = time.monotonic() + END_LIMIT_S
+    deadline_s = time.monotonic() + CLEANUP_TIMEOUT_S
     while home.exists() and time.monotonic() < deadline_s:
         with contextlib.suppress(OSError):
             (home / "cgroup.kill").write_text("1")

@@ -15,7 +15,7 @@ SECONDS: Final = "98765"
 
 def farm(cluster: Cluster, *, on: Node) -> dict[str, tuple[str, str]]:
     """Where each instance is, and in which state, as a node sees it."""
-    (group,) = cluster.ask("group", FARM, on=on) or ({"instances": []},)
+    (group,) = cluster.query("group", FARM, on=on) or ({"instances": []},)
     return {each["name"]: (each["node"], each["state"]) for each in group["instances"]}
 
 
@@ -29,7 +29,7 @@ def test_two_of_three_nodes_and_a_spare(cluster: Cluster, tmp_path: Path) -> Non
     first, second, third = cluster.lab.nodes
     told = tmp_path / "told"
     line = f"sh -c 'echo $CLUSSVC_NODE $CLUSSVC_INSTANCE >> {told}; exec sleep {SECONDS}'"
-    for words in (
+    for args in (
         ("group", FARM, "/create"),
         ("group", FARM, f"/setowners:{first.name},{second.name}"),
         ("res", "ROW", "/create", f"/group:{FARM}", "/type:Generic Application", "/separate"),
@@ -37,7 +37,7 @@ def test_two_of_three_nodes_and_a_spare(cluster: Cluster, tmp_path: Path) -> Non
         ("group", FARM, "/prop", "GroupType=parallel", "MaxInstances=2"),
         ("group", FARM, "/online", "/wait:60"),
     ):
-        cluster.command(*words)
+        cluster.command(*args)
     both = {"FARM#1": (first.name, "Online"), "FARM#2": (second.name, "Online")}
     eventually(lambda: farm(cluster, on=third) == both, "both instances are online")
     undisturbed = application(cluster, second)

@@ -38,12 +38,12 @@ def test_a_lone_node_finds_everything_in_its_log(folder, old, kind):
 
         for release, name in ((None, "NEW"), (old, "OLD")):
             node.stop_service()
-            node.wait_service_ended()
+            node.wait_service_exit()
             for file in node.data.glob("cluster.db*"):
                 file.unlink()
             node.release = release
             node.start_service()
             cluster.wait_all_up()
-            assert made <= {group["name"] for group in cluster.ask("group", on=node)}
+            assert made <= {group["name"] for group in cluster.query("group", on=node)}
             cluster.command("group", name, "/create")
             made.add(name)

@@ -12,16 +12,16 @@ from clussvc.resources.types.base import CANNOT_ASK, STILL_RUNNING, Finished
 from clussvc.resources.types.service import systemctl, systemd_unit, unit_processes
 from clussvc.resources.types.service.systemctl import unit_name
 from clussvc.resources.types.service.systemd_unit import SystemdUnit
-from tests.systemd.conversations import MASKED, UNITS
-from tests.systemd.stand_in import StandIn
+from tests.systemd.fake_systemd import FakeSystemd
+from tests.systemd.transcripts import MASKED, UNITS
 
 LIMIT_MS = 5_000
 
 
 @pytest.fixture
-def systemd(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> StandIn:
+def systemd(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeSystemd:
     """The units of the conversations."""
-    made = StandIn(folder=tmp_path / "units")
+    made = FakeSystemd(folder=tmp_path / "units")
     made.folder.mkdir()
     made.install(UNITS)
     made.masked.add(MASKED)
@@ -38,7 +38,7 @@ def warnings() -> list[str]:
 
 
 @pytest.fixture
-def unit(systemd: StandIn, warnings: list[str]) -> Callable[[str], SystemdUnit]:
+def unit(systemd: FakeSystemd, warnings: list[str]) -> Callable[[str], SystemdUnit]:
     """Makes a unit by its name."""
     return lambda name: SystemdUnit(name, systemd.run, warnings.append)
 
@@ -91,7 +91,7 @@ def test_names_as_people_type_them(typed: str, name: str) -> None:
 
 
 @pytest.mark.parametrize("typed", ["once", "done"])
-def test_an_action_stays_done(typed: str, systemd: StandIn, unit: Callable[[str], SystemdUnit]) -> None:
+def test_an_action_stays_done(typed: str, systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
     """Type=oneshot, with and without RemainAfterExit."""
     made = unit(typed)
     made.start(LIMIT_MS)
@@ -100,11 +100,11 @@ def test_an_action_stays_done(typed: str, systemd: StandIn, unit: Callable[[str]
     assert not made.runs() and 1 == systemd.units[f"{typed}.service"].starts
 
 
-def test_silence_is_no_death(systemd: StandIn, warnings: list[str], unit: Callable[[str], SystemdUnit]) -> None:
+def test_silence_is_no_death(systemd: FakeSystemd, warnings: list[str], unit: Callable[[str], SystemdUnit]) -> None:
     """Where systemd does not answer, the processes tell; and nobody says that anything is stopped."""
     made = unit("runs")
     made.start(LIMIT_MS)
-    systemd.silent = 1_000
+    systemd.failing_calls = 1_000
     assert made.check() and made.looks_alive()
     assert 1 == len(warnings) and "systemd did not report the state of runs.service" in warnings[0]
     for call in (made.runs, lambda: made.stop(LIMIT_MS), lambda: unit("runs").kill(LIMIT_MS)):
@@ -114,38 +114,40 @@ def test_silence_is_no_death(systemd: StandIn, warnings: list[str], unit: Callab
     assert "the main process of runs has ended" in refusal(lambda: made.check()).message
 
 
-def test_ending_at_once_needs_no_systemd(systemd: StandIn, unit: Callable[[str], SystemdUnit]) -> None:
+def test_ending_at_once_needs_no_systemd(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
     """Where the processes are all that there is: by whoever started it, and by whoever comes after a dead monitor."""
     for ended_by in ("itself", "the next"):
         made = unit("whole")
         made.start(LIMIT_MS)
-        systemd.silent = 1_000
+        systemd.failing_calls = 1_000
         ending = made if ended_by == "itself" else SystemdUnit("whole", systemd.run, print, made.groups)
         ending.kill(LIMIT_MS)
         assert not ending.runs() and "failed" == systemd.units["part.service"].active
         assert [] == list(systemd.folder.iterdir())
-        systemd.silent = 0
+        systemd.failing_calls = 0
 
 
-def test_what_has_to_be_undone_needs_systemd(systemd: StandIn, unit: Callable[[str], SystemdUnit]) -> None:
+def test_what_has_to_be_undone_needs_systemd(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
     """A unit without processes that has commands for its stop."""
     systemd.install({"mount.service": "[Service]\nType=oneshot\nExecStart=true\nExecStop=true\n"})
     made = unit("mount")
     made.start(LIMIT_MS)
-    systemd.silent = 1
+    systemd.failing_calls = 1
     assert CANNOT_ASK == refusal(lambda: made.kill(LIMIT_MS)).code
     made.kill(LIMIT_MS)
     assert "inactive" == systemd.units["mount.service"].active
 
 
-def test_a_start_survives_a_systemd_that_executes_itself(systemd: StandIn, unit: Callable[[str], SystemdUnit]) -> None:
+def test_a_start_survives_a_systemd_that_executes_itself(
+    systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]
+) -> None:
     """The connection is lost after the start was accepted."""
 
-    def run(words: Sequence[str], limit_ms: int) -> Finished:
-        answer = systemd.run(words, limit_ms)
-        if "start" in words:
-            systemd.silent = 2 - len(silences)
-            silences.append(systemd.silent)
+    def run(args: Sequence[str], limit_ms: int) -> Finished:
+        answer = systemd.run(args, limit_ms)
+        if "start" in args:
+            systemd.failing_calls = 2 - len(silences)
+            silences.append(systemd.failing_calls)
         return answer
 
     silences: list[int] = []
@@ -154,7 +156,7 @@ def test_a_start_survives_a_systemd_that_executes_itself(systemd: StandIn, unit:
     assert made.check() and 1 == systemd.units["runs.service"].starts
 
 
-def test_the_cluster_alone_restarts(systemd: StandIn, unit: Callable[[str], SystemdUnit]) -> None:
+def test_the_cluster_alone_restarts(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
     """While it has the unit; afterwards all is as it was. systemd reads its units anew only where it must."""
     made = unit("runs")
     made.start(LIMIT_MS)
@@ -170,7 +172,7 @@ def test_the_cluster_alone_restarts(systemd: StandIn, unit: Callable[[str], Syst
     assert [] == list(systemd.folder.iterdir()) and () == systemd.units["runs.service"].drop_ins
 
 
-def test_death_is_told_with_its_reason(systemd: StandIn, unit: Callable[[str], SystemdUnit]) -> None:
+def test_death_is_told_with_its_reason(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
     """What systemd knows of it."""
     made = unit("runs")
     made.start(LIMIT_MS)
@@ -178,16 +180,16 @@ def test_death_is_told_with_its_reason(systemd: StandIn, unit: Callable[[str], S
     assert "lack of memory" in refusal(lambda: made.check()).message
 
 
-def test_a_restart_by_hand_is_waited_for(systemd: StandIn, unit: Callable[[str], SystemdUnit]) -> None:
+def test_a_restart_by_hand_is_waited_for(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
     """An upgrade of its package is no failure of a service."""
     shown = 0
 
-    def run(words: Sequence[str], limit_ms: int) -> Finished:
+    def run(args: Sequence[str], limit_ms: int) -> Finished:
         nonlocal shown
-        shown += "show" in words
+        shown += "show" in args
         if running.job and shown == 3:
             running.active, running.sub, running.job, running.starts = "active", "running", 0, 2
-        return systemd.run(words, limit_ms)
+        return systemd.run(args, limit_ms)
 
     running = systemd.units["runs.service"]
     made = SystemdUnit("runs", run, print)
@@ -198,7 +200,7 @@ def test_a_restart_by_hand_is_waited_for(systemd: StandIn, unit: Callable[[str],
     assert made.looks_alive()
 
 
-def test_a_stubborn_service(systemd: StandIn, unit: Callable[[str], SystemdUnit]) -> None:
+def test_a_stubborn_service(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
     """It is waited for as long as there is time; then somebody has to end it, which does not wait."""
     made = unit("stubborn")
     made.start(LIMIT_MS)
@@ -210,7 +212,7 @@ def test_a_stubborn_service(systemd: StandIn, unit: Callable[[str], SystemdUnit]
     assert not other.runs() and 1 == systemd.units["stubborn.service"].kills
 
 
-def test_nothing_is_left_behind(systemd: StandIn, unit: Callable[[str], SystemdUnit]) -> None:
+def test_nothing_is_left_behind(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
     """A unit with KillMode=process counts as stopped for systemd while its children run."""
     made = unit("leaves")
     made.start(LIMIT_MS)
@@ -218,7 +220,7 @@ def test_nothing_is_left_behind(systemd: StandIn, unit: Callable[[str], SystemdU
     assert 1 == systemd.units["leaves.service"].kills and not made.runs()
 
 
-def test_a_unit_lives_and_dies_with_its_parts(systemd: StandIn, unit: Callable[[str], SystemdUnit]) -> None:
+def test_a_unit_lives_and_dies_with_its_parts(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
     """As postgresql.service of Debian, which does nothing itself."""
     made = unit("whole")
     made.start(LIMIT_MS)
@@ -234,7 +236,7 @@ def test_a_unit_lives_and_dies_with_its_parts(systemd: StandIn, unit: Callable[[
 
 
 def test_a_shutdown_does_not_wait_for_itself(
-    systemd: StandIn, unit: Callable[[str], SystemdUnit], monkeypatch: pytest.MonkeyPatch
+    systemd: FakeSystemd, unit: Callable[[str], SystemdUnit], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """systemd has planned to stop the unit after the cluster service, which waits for the unit."""
     made = unit("runs")
@@ -262,7 +264,7 @@ def test_a_shutdown_does_not_wait_for_itself(
 
 
 def test_a_move_asks_little(
-    systemd: StandIn, unit: Callable[[str], SystemdUnit], monkeypatch: pytest.MonkeyPatch
+    systemd: FakeSystemd, unit: Callable[[str], SystemdUnit], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Dozens of groups may move at once, and systemd answers one question after the other."""
     monkeypatch.setattr(systemd_unit, "CACHE_MS", 60_000)
@@ -271,8 +273,8 @@ def test_a_move_asks_little(
     assert not made.runs()
     made.start(LIMIT_MS)
     assert made.check()
-    assert ["show", "start", "show"] == [words[0] for words in systemd.calls]
+    assert ["show", "start", "show"] == [args[0] for args in systemd.calls]
     systemd.calls.clear()
     made.stop(LIMIT_MS)
     assert not made.runs()
-    assert ["show", "stop", "show"] == [words[0] for words in systemd.calls]
+    assert ["show", "stop", "show"] == [args[0] for args in systemd.calls]

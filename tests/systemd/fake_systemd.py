@@ -24,7 +24,7 @@ PREFIX_WORDS = 5
 
 
 @dataclass
-class StandInUnit:
+class FakeUnit:
     """One unit that was installed."""
 
     name: str
@@ -57,10 +57,10 @@ class StandInUnit:
 
 
 @dataclass(frozen=True)
-class StandInGroup:
+class FakeControlGroup:
     """The control group of a unit."""
 
-    systemd: StandIn
+    systemd: FakeSystemd
     unit: str
 
     def members(self) -> set[int]:
@@ -75,13 +75,13 @@ class StandInGroup:
 
 
 @dataclass
-class StandIn:
+class FakeSystemd:
     """All units of a machine. ``folder`` is where drop-ins are written."""
 
     folder: Path
-    units: dict[str, StandInUnit] = field(default_factory=dict)
+    units: dict[str, FakeUnit] = field(default_factory=dict)
     masked: set[str] = field(default_factory=set)
-    silent: int = 0
+    failing_calls: int = 0
     """So many of the next calls get no connection."""
     calls: list[tuple[str, ...]] = field(default_factory=list)
     reloads: int = 0
@@ -91,7 +91,7 @@ class StandIn:
         """Make units known, each by its name and the text of its file."""
         for name, text in units.items():
             pairs = (line.partition("=") for line in text.splitlines())
-            self.units[name] = StandInUnit(name, {key.strip(): value.strip() for key, equals, value in pairs if equals})
+            self.units[name] = FakeUnit(name, {key.strip(): value.strip() for key, equals, value in pairs if equals})
 
     def run(self, words: Sequence[str], limit_ms: int) -> FinishedCommand:
         """What :class:`clussvc.resources.types.service.systemctl.Systemctl` is given to run commands with."""
@@ -104,8 +104,8 @@ class StandIn:
     def systemctl(self, *words: str) -> tuple[int, str]:
         """Exit status and output."""
         self.calls.append(words)
-        if self.silent > 0:
-            self.silent -= 1
+        if self.failing_calls > 0:
+            self.failing_calls -= 1
             return 1, NO_CONNECTION
         verb = words[0]
         options = [word for word in words[1:] if word.startswith("--") and word != "--"]
@@ -147,7 +147,7 @@ class StandIn:
                 self._stop(part)
         return self._stop(unit)
 
-    def _start(self, name: str, unit: StandInUnit | None) -> tuple[int, str]:
+    def _start(self, name: str, unit: FakeUnit | None) -> tuple[int, str]:
         if name in self.masked:
             return 1, f"Failed to start {name}: Unit {name} is masked."
         if unit is None:
@@ -170,7 +170,7 @@ class StandIn:
         unit.active, unit.sub = "active", "running"
         return 0, ""
 
-    def _stop(self, unit: StandInUnit) -> tuple[int, str]:
+    def _stop(self, unit: FakeUnit) -> tuple[int, str]:
         if unit.active in ("inactive", "failed"):
             return 0, ""
         if "stubborn" in unit.program and unit.active == "active":
@@ -182,7 +182,7 @@ class StandIn:
         unit.leftovers = "child" in unit.program and unit.settings.get("KillMode") == "process"
         return 0, ""
 
-    def _kill(self, unit: StandInUnit) -> tuple[int, str]:
+    def _kill(self, unit: FakeUnit) -> tuple[int, str]:
         if unit.sub == "exited":
             return 0, ""
         if not unit.group:
@@ -194,23 +194,23 @@ class StandIn:
             unit.active, unit.sub, unit.result = "failed", "failed", "signal"
         return 0, ""
 
-    def find_group(self, name: str) -> StandInGroup:
+    def find_group(self, name: str) -> FakeControlGroup:
         """In place of :func:`clussvc.linux.process.cgroups.find_group`."""
-        return StandInGroup(self, name.rpartition("/")[2])
+        return FakeControlGroup(self, name.rpartition("/")[2])
 
     def die(self, name: str, result: str = "signal") -> None:
         """The processes of a unit end by themselves."""
         unit = self.units[name]
         unit.active, unit.sub, unit.result = "failed", "failed", result
 
-    def _files(self, unit: StandInUnit) -> tuple[str, ...]:
+    def _files(self, unit: FakeUnit) -> tuple[str, ...]:
         return tuple(str(path) for path in sorted((self.folder / f"{unit.name}.d").glob("*.conf")))
 
-    def _remains_by_drop_in(self, unit: StandInUnit) -> bool:
+    def _remains_by_drop_in(self, unit: FakeUnit) -> bool:
         return any("RemainAfterExit=yes" in Path(path).read_text() for path in unit.drop_ins if Path(path).exists())
 
-    def _show(self, name: str, unit: StandInUnit | None, wanted: Sequence[str]) -> str:
-        known = unit or StandInUnit(name, {})
+    def _show(self, name: str, unit: FakeUnit | None, wanted: Sequence[str]) -> str:
+        known = unit or FakeUnit(name, {})
         load = "masked" if name in self.masked else "loaded" if unit else "not-found"
         errors = {
             "masked": f'org.freedesktop.systemd1.UnitMasked "Unit {name} is masked."',

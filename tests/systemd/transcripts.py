@@ -32,7 +32,7 @@ MASKED = "masked.service"
 
 GONE = "ActiveState=inactive SubState=dead ControlGroup="
 
-CONVERSATIONS: dict[str, list[Line]] = {
+TRANSCRIPTS: dict[str, list[Line]] = {
     "a service that runs": [
         Line("show --property=Id runs", 0, f"Id=runs.service LoadState=loaded {GONE} Job= Type=simple"),
         Line("start runs", 0, "ActiveState=active SubState=running ControlGroup=/system.slice/runs.service"),

@@ -43,7 +43,7 @@ def cluster(folder: Path, old: Path) -> Iterator[Cluster]:
         yield made
 
 
-def in_step(cluster: Cluster) -> bool:
+def configurations_match(cluster: Cluster) -> bool:
     """Whether all nodes have come to one configuration at one index of the log."""
     found = set()
     for node in cluster.lab.nodes:
@@ -55,7 +55,7 @@ def in_step(cluster: Cluster) -> bool:
 def replace_release(cluster: Cluster, node: Node, release: Path | None) -> None:
     """Stop the service in order, and start that of another release on what it has stored."""
     node.cluster("node", node.name, "/stop", "/wait:60")
-    node.wait_service_ended()
+    node.wait_service_exit()
     node.release = release
     node.start_service()
     cluster.wait_all_up()
@@ -66,12 +66,12 @@ def test_a_rolling_upgrade_under_load(cluster: Cluster, old: Path, release: Rele
     by nodes of both, and clients miss no more than planned moves take."""
     lab = cluster.lab
     probe = lab.probe()
-    begun_s = time.monotonic()
-    probe.wait_answered(since_s=begun_s)
+    start_s = time.monotonic()
+    probe.wait_answered(since_s=start_s)
 
     for replaced in lab.nodes:
         replace_release(cluster, replaced, None)
-        eventually(lambda: in_step(cluster), "all nodes have one configuration")
+        eventually(lambda: configurations_match(cluster), "all nodes have one configuration")
         for asked, programs in ((replaced, old), (lab[3], None)):
             # Commands of the other release, and a change through each node.
             before, asked.release = asked.release, programs
@@ -84,7 +84,7 @@ def test_a_rolling_upgrade_under_load(cluster: Cluster, old: Path, release: Rele
             assert f"supports only level {release.level}" in lab[2].cluster("/upgrade").stderr
     cluster.command("group", GROUP, f"/moveto:{lab[2].name}", "/wait:60")
     probe.wait_answered(since_s=time.monotonic())
-    gap = longest_gap(probe.end(), since_s=begun_s)
+    gap = longest_gap(probe.stop(), since_s=start_s)
 
     assert gap is None or gap.length_s < GAP_S_MAX, gap
     assert dict.fromkeys(WEB_RESOURCES, "Online") == cluster.resource_states(on=lab[1])
@@ -97,12 +97,12 @@ def test_a_node_may_go_back_until_the_level_is_raised(cluster: Cluster, old: Pat
     replace_release(cluster, node, old)
 
     assert len(cluster.command("events", on=node).splitlines()) >= min(events, 20)
-    eventually(lambda: in_step(cluster), "all nodes have one configuration")
+    eventually(lambda: configurations_match(cluster), "all nodes have one configuration")
     replace_release(cluster, node, None)
 
 
 def test_the_level_is_raised_when_all_are_new(cluster: Cluster, old: Path) -> None:
     """From then on an older release says that it is too old, and harms nobody."""
     assert f"level {LEVEL_MAX}" in cluster.command("/upgrade")
-    eventually(lambda: in_step(cluster), "all nodes have one configuration")
+    eventually(lambda: configurations_match(cluster), "all nodes have one configuration")
     assert "already" in cluster.command("/upgrade", on=cluster.lab[2])

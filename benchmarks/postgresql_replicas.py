@@ -1,6 +1,6 @@
 """How long clients of a replicated database cannot commit, whether what was acknowledged stays, and what that costs.
 
-``python -m benchmarks.postgresql_copies [--contenders lan,fast,patroni,patroni-tuned] [--faults crash,move]`` runs
+``python -m benchmarks.postgresql_replicas [--contenders lan,fast,patroni,patroni-tuned] [--faults crash,move]`` runs
 three copies on machines made of namespaces, under pgbench and a client that commits a hundred numbers a second. The
 outage is the longest time between two acknowledgements. Before each fault (``tests.lab.replicated_database.FAULTS``)
 all copies are in step, and a random delay passes; after each, every acknowledged number is looked for.
@@ -33,7 +33,7 @@ from benchmarks.machine import machine
 from benchmarks.peers.patroni import TUNED, Patroni
 from benchmarks.postgresql import RESULTS, table
 from cluster_cli.lab.lab import Lab, signal_all
-from tests.lab.commit_client import PROGRAMS, Load
+from tests.lab.commit_client import PROGRAMS, PgbenchLoad
 from tests.lab.replicated_database import FAULTS, Database
 
 PEERS = {"patroni": {}, "patroni-tuned": TUNED}
@@ -55,21 +55,21 @@ def running(contender: str, *, small_disks: bool = False) -> Iterator[Database]:
         yield database
 
 
-def outages(contender: str, faults: list[str], rounds: int, chance: random.Random) -> Iterator[dict[str, Any]]:
+def outages(contender: str, faults: list[str], rounds: int, rng: random.Random) -> Iterator[dict[str, Any]]:
     """All rounds, the faults taking turns."""
     with running(contender, small_disks="full" in faults) as database:
-        load = Load(database.lab, database.address, rate_hz=RATE_HZ)
+        load = PgbenchLoad(database.lab, database.address, rate_hz=RATE_HZ)
         try:
             for fault in faults * rounds:
                 found = {
                     "contender": f"{contender}: {fault}",
-                    **asdict(database.suffer(fault, after_s=chance.random())),
+                    **asdict(database.run_fault(fault, after_s=rng.random())),
                 }
                 print(found, flush=True)
                 yield found
         finally:
-            load.end()
-        stored = int(database.ask(database.leader, "select count(*) from pgbench_history"))
+            load.stop()
+        stored = int(database.query(database.primary, "select count(*) from pgbench_history"))
         print(f"{contender}: pgbench has counted {load.counted()} transactions, and {stored} are there")
 
 
@@ -78,10 +78,10 @@ def cost(profile: str, pairs: int) -> None:
     with running(profile) as database:
         lab, client = database.lab, database.client()
         client.wait_for(500, since_s=0)
-        client.end()
+        client.stop()
         monitors = [one for node in lab.nodes for one in node.processes() if one.pid in node.monitors()]
-        words = (f"{PROGRAMS}/pgbench", "-nNl", "-c4", f"-T{2 * pairs + 5}", f"host={database.address} user=postgres")
-        with subprocess.Popen(lab.enter_client(*words), cwd=lab.folder, stdout=subprocess.DEVNULL) as busy:
+        args = (f"{PROGRAMS}/pgbench", "-nNl", "-c4", f"-T{2 * pairs + 5}", f"host={database.address} user=postgres")
+        with subprocess.Popen(lab.enter_client(*args), cwd=lab.folder, stdout=subprocess.DEVNULL) as busy:
             first_s = int(time.time()) + 4
             for turn in range(2 * pairs + 1):
                 time.sleep(max(first_s + turn - time.time(), 0))
@@ -89,8 +89,8 @@ def cost(profile: str, pairs: int) -> None:
         assert not busy.returncode
         lines = next(lab.folder.glob("pgbench_log.*")).read_text().splitlines()
         assert "commits no longer wait" not in lab[1].log.read_text(), "a copy fell out of step"
-    done = Counter(int(line.split()[4]) - first_s for line in lines)
-    ours, alone = ([done[2 * pair + odd] for pair in range(pairs)] for odd in (0, 1))
+    completed = Counter(int(line.split()[4]) - first_s for line in lines)
+    ours, alone = ([completed[2 * pair + odd] for pair in range(pairs)] for odd in (0, 1))
     costs = [100 * (theirs - mine) / statistics.mean(alone) for mine, theirs in zip(ours, alone, strict=True)]
     print(f"{statistics.mean(ours):.0f} beside {statistics.mean(alone):.0f} transactions a second")
     print(f"cost {statistics.mean(costs):.1f} %, standard error {statistics.stdev(costs) / pairs**0.5:.1f}")
@@ -108,8 +108,8 @@ def main() -> int:
     if arguments.cost:
         cost(arguments.contenders[0], arguments.rounds)
         return 0
-    chance = random.Random(arguments.seed)
-    found = [one for each in arguments.contenders for one in outages(each, arguments.faults, arguments.rounds, chance)]
+    rng = random.Random(arguments.seed)
+    found = [one for each in arguments.contenders for one in outages(each, arguments.faults, arguments.rounds, rng)]
     print(table(found))
     RESULTS.mkdir(exist_ok=True)
     path = RESULTS / f"copies-{time.strftime('%Y%m%dT%H%M%S')}.json"

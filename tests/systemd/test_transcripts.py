@@ -9,21 +9,21 @@ import pytest
 
 from clussvc.model.errors import ClusterError
 from cluster_cli.lab.lab import eventually
-from tests.systemd.conversations import CONVERSATIONS, MASKED, UNITS
+from tests.systemd.fake_systemd import FakeSystemd
 from tests.systemd.machine import Machine
-from tests.systemd.stand_in import StandIn
+from tests.systemd.transcripts import MASKED, TRANSCRIPTS, UNITS
 
 Systemctl = Callable[..., tuple[int | None, str]]
 
 
-def hold(systemctl: Systemctl, name: str) -> None:
+def replay(systemctl: Systemctl, name: str) -> None:
     """Say each line, and compare the answers."""
-    for words, status, then in CONVERSATIONS[name]:
-        answered, text = systemctl(*words.split())
-        assert status == answered, f"{words}: {text}"
+    for args, status, then in TRANSCRIPTS[name]:
+        answered, text = systemctl(*args.split())
+        assert status == answered, f"{args}: {text}"
         expected = dict(pair.split("=", 1) for pair in then.split(" "))
 
-        def as_expected(unit: str = words.split()[-1], expected: dict[str, str] = expected) -> bool:
+        def as_expected(unit: str = args.split()[-1], expected: dict[str, str] = expected) -> bool:
             _, shown = systemctl("show", f"--property={','.join(expected)}", unit)
             known = dict(line.split("=", 1) for line in shown.splitlines() if line)
             # Wants has what every unit wants besides.
@@ -31,23 +31,23 @@ def hold(systemctl: Systemctl, name: str) -> None:
                        for key, value in expected.items())  # fmt: skip
 
         # systemd notes the end of a process a moment after it.
-        eventually(as_expected, f"after {words!r}: {then}", timeout_s=5)
+        eventually(as_expected, f"after {args!r}: {then}", timeout_s=5)
 
 
-@pytest.mark.parametrize("name", CONVERSATIONS)
+@pytest.mark.parametrize("name", TRANSCRIPTS)
 def test_the_stand_in_answers_as_written(name: str, tmp_path: Path) -> None:
     """Every conversation, without a machine."""
-    systemd = StandIn(folder=tmp_path / "units")
+    systemd = FakeSystemd(folder=tmp_path / "units")
     systemd.install(UNITS)
     systemd.masked.add(MASKED)
 
-    def systemctl(*words: str) -> tuple[int | None, str]:
+    def systemctl(*args: str) -> tuple[int | None, str]:
         try:
-            return systemd.systemctl(*words)
+            return systemd.systemctl(*args)
         except ClusterError as error:
             return None, error.message
 
-    hold(systemctl, name)
+    replay(systemctl, name)
 
 
 @pytest.fixture(scope="module")
@@ -58,12 +58,12 @@ def real(machine: Machine) -> Machine:
     return machine
 
 
-@pytest.mark.parametrize("name", CONVERSATIONS)
+@pytest.mark.parametrize("name", TRANSCRIPTS)
 def test_systemd_answers_as_written(name: str, real: Machine) -> None:
     """Every conversation, with a real systemd."""
 
-    def systemctl(*words: str) -> tuple[int | None, str]:
-        done = real.run("timeout", "1", "systemctl", *words)
-        return None if done.returncode == 124 else done.returncode, done.stdout + done.stderr
+    def systemctl(*args: str) -> tuple[int | None, str]:
+        completed = real.run("timeout", "1", "systemctl", *args)
+        return None if completed.returncode == 124 else completed.returncode, completed.stdout + completed.stderr
 
-    hold(systemctl, name)
+    replay(systemctl, name)

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from cluster_cli.lab.lab import REPOSITORY, eventually
-from tests.systemd.machine import GREEDY, MEMORY, Machine, unless_gone
+from tests.systemd.machine import MEMORY, MEMORY_HOG, Machine, read_if_exists
 
 UNIT = "/etc/systemd/system/clussvc.service"
 PROGRAMS = Path(sys.executable).parent
@@ -25,9 +25,9 @@ def installed(machine: Machine) -> Machine:
 
 def test_the_unit_file_is_understood(installed: Machine) -> None:
     """But for what only newer versions of systemd know. What would hurt a cluster by default is not left to default."""
-    said = installed.run("systemd-analyze", "verify", UNIT)
+    output = installed.run("systemd-analyze", "verify", UNIT)
     newer = ("RestartSteps", "RestartMaxDelaySec")
-    assert [] == [line for line in said.stderr.splitlines() if not any(f"'{key}'" in line for key in newer)]
+    assert [] == [line for line in output.stderr.splitlines() if not any(f"'{key}'" in line for key in newer)]
     wanted = {"OOMPolicy": "continue", "TasksMax": "infinity", "Delegate": "yes", "KillMode": "process"}
     assert wanted == installed.show("clussvc", *wanted)
 
@@ -63,22 +63,24 @@ def node(installed: Machine) -> Machine:
     )  # fmt: skip
     installed.run("systemctl", "start", "clussvc", check=True)
     eventually(lambda: log.exists() and "node.admitted" in log.read_text(), "the node is a member", timeout_s=60)
-    application = f"{sys.executable} {GREEDY} {folder}/greed {folder}/diary"
-    for words in (
+    application = f"{sys.executable} {MEMORY_HOG} {folder}/greed {folder}/diary"
+    for args in (
         ("group", "G", "/create"),
         ("res", "DB", "/create", "/group:G", "/type:Generic Service", "/priv", "ServiceName=db"),
         ("res", "FRONT", "/create", "/group:G", "/type:Generic Application", "/priv", f"CommandLine={application}"),
         ("res", "FRONT", "/adddep:DB"),
         ("group", "G", "/online", "/wait:60"),
     ):
-        done = installed.run(str(PROGRAMS / "cluster"), *words)
-        assert 0 == done.returncode, f"{words}: {done.stdout}{done.stderr}"
+        completed = installed.run(str(PROGRAMS / "cluster"), *args)
+        assert 0 == completed.returncode, f"{args}: {completed.stdout}{completed.stderr}"
     return installed
 
 
 def applications(machine: Machine) -> list[int]:
     """The processes of the application, by their numbers outside."""
-    return [pid for pid in machine.processes("clussvc") if str(GREEDY) in unless_gone(Path(f"/proc/{pid}/cmdline"))]
+    return [
+        pid for pid in machine.processes("clussvc") if str(MEMORY_HOG) in read_if_exists(Path(f"/proc/{pid}/cmdline"))
+    ]
 
 
 def test_memory_and_shutdown(node: Machine) -> None:
@@ -87,7 +89,7 @@ def test_memory_and_shutdown(node: Machine) -> None:
     before = [node.show(unit, "MainPID") for unit in ("clussvc", "db")]
     (pid,) = applications(node)
     if MEMORY.is_dir():
-        with node.little_memory(pid):
+        with node.limit_memory(pid):
             (node.folder / "greed").touch()
             eventually(lambda: pid not in applications(node), "the kernel ends the application")
             (node.folder / "greed").unlink()

@@ -24,19 +24,19 @@ def formed(folder: Path) -> Iterator[Cluster]:
 def test_the_half_with_the_owner_of_the_disk_goes_on(cluster: Cluster) -> None:
     nodes = cluster.lab.nodes
     owner = cluster.lab.named(str(cluster.coordinator(nodes[0])))
-    friend, *strangers = [node for node in nodes if node is not owner]
-    cluster.command("group", "WEB", f"/moveto:{strangers[0].name}", "/wait:60", on=owner)
-    cluster.lab.split(*strangers)
-    here = {node.name: "Up" for node in (owner, friend)} | {node.name: "Down" for node in strangers}
+    peer, *isolated = [node for node in nodes if node is not owner]
+    cluster.command("group", "WEB", f"/moveto:{isolated[0].name}", "/wait:60", on=owner)
+    cluster.lab.split(*isolated)
+    here = {node.name: "Up" for node in (owner, peer)} | {node.name: "Down" for node in isolated}
     cluster.wait_nodes(here, on=owner)
-    heir = cluster.owner(on=friend)
-    assert heir in (owner, friend)
-    for node in strangers:
-        assert [] == cluster.traces(node)
-        assert not cluster.takes_part(node)
-    cluster.command("group", "SIGNED", "/create", on=friend)
+    successor = cluster.owner(on=peer)
+    assert successor in (owner, peer)
+    for node in isolated:
+        assert [] == cluster.group_footprint(node)
+        assert not cluster.is_active_member(node)
+    cluster.command("group", "SIGNED", "/create", on=peer)
 
-    cluster.lab.join_again(*strangers)
+    cluster.lab.unsplit(*isolated)
     cluster.wait_all_up()
-    assert "SIGNED" in {group["name"] for group in cluster.ask("group", on=strangers[1])}
-    cluster.wait_group(heir.name, on=strangers[0])
+    assert "SIGNED" in {group["name"] for group in cluster.query("group", on=isolated[1])}
+    cluster.wait_group(successor.name, on=isolated[0])

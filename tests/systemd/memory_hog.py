@@ -12,7 +12,7 @@ STEP = 8 << 20
 TAKEN_MAX = 320 << 20
 
 
-def end(number, frame):
+def on_sigterm(number, frame):
     """Slowly."""
     time.sleep(1)
     with open(sys.argv[2], "a") as diary:
@@ -21,7 +21,7 @@ def end(number, frame):
 
 
 if len(sys.argv) > 2:
-    signal.signal(signal.SIGTERM, end)
+    signal.signal(signal.SIGTERM, on_sigterm)
 taken = []
 while True:
     time.sleep(0.05)

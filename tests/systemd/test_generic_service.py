@@ -15,7 +15,7 @@ from clussvc.model.monitor_messages import ResourceLogged, ResourceSpec, TakeOff
 from clussvc.model.states import ResourceState
 from cluster_cli.lab.lab import eventually
 from tests.adapters.resources.conftest import Driver, spec
-from tests.systemd.machine import GREEDY, MEMORY, Machine
+from tests.systemd.machine import MEMORY, MEMORY_HOG, Machine
 
 MONITOR = (sys.executable, "-m", "clussvc.service.monitor_main")
 
@@ -31,7 +31,7 @@ UNITS = {
 @pytest.fixture
 def driver(machine: Machine, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Driver]:
     """A resource monitor on the machine."""
-    made = Driver(machine.folder / f"run-{time.monotonic_ns()}", command=(*machine.entrance(), *MONITOR)).start()
+    made = Driver(machine.folder / f"run-{time.monotonic_ns()}", command=(*machine.enter_command(), *MONITOR)).start()
     yield made
     made.finish()
 
@@ -134,7 +134,7 @@ def test_a_unit_that_runs_already_is_taken_over_if_somebody_says_so(machine: Mac
 def test_a_dead_monitor_leaves_no_unit(machine: Machine) -> None:
     """However long the unit would take to stop by itself."""
     folder = machine.folder / "dead-monitor"
-    command = (*machine.entrance(), *MONITOR)
+    command = (*machine.enter_command(), *MONITOR)
     first = Driver(folder, command=command).start()
     assert ResourceState.ONLINE is first.online(service("stuck")).state
     machine.run("pkill", "--signal", "KILL", "--full", f"monitor_main.*{folder}")
@@ -178,12 +178,14 @@ def test_a_unit_without_memory_is_started_again_by_the_cluster_alone(machine: Ma
     if not MEMORY.is_dir():
         pytest.skip("memory can be limited from outside only by control groups of version 1")
     machine.install(
-        {"greedy.service": f"[Service]\nExecStart={sys.executable} {GREEDY} {machine.folder}/greed\nRestart=always\n"}
+        {
+            "greedy.service": f"[Service]\nExecStart={sys.executable} {MEMORY_HOG} {machine.folder}/greed\nRestart=always\n"
+        }
     )
     greedy = service("greedy")
     assert ResourceState.ONLINE is driver.online(greedy).state
     (pid,) = machine.processes("greedy")
-    with machine.little_memory(pid):
+    with machine.limit_memory(pid):
         (machine.folder / "greed").touch()
         assert "greedy.service is failed" in driver.wait_state(greedy, ResourceState.FAILED).detail
     assert [] == machine.processes("greedy")
