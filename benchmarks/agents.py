@@ -79,14 +79,14 @@ def run_sandboxed(agent: str) -> tuple[str, str]:
 def run_lifecycle(agent: str) -> tuple[str, str]:
     """Its life, inside."""
     given = {name: value for name, value in KNOWN["tried"][agent].items() if name != "needs"}
-    folder = Path(tempfile.mkdtemp(dir="/run/trial"))
-    folder.chmod(0o755)
+    directory = Path(tempfile.mkdtemp(dir="/run/trial"))
+    directory.chmod(0o755)
     for name, text in given.pop("files", {}).items():
-        (folder / name).write_text(expand_placeholders(text, folder))
+        (directory / name).write_text(expand_placeholders(text, directory))
     if before := given.pop("before", ""):
-        subprocess.run(["sh", "-c", expand_placeholders(before, folder)], cwd=folder, check=True)
+        subprocess.run(["sh", "-c", expand_placeholders(before, directory)], cwd=directory, check=True)
     resource_tester.POLLS_S = 1.5
-    values = {name: expand_placeholders(text, folder) for name, text in given.items()}
+    values = {name: expand_placeholders(text, directory) for name, text in given.items()}
     outcome = resource_tester.run_resource_test("OCF Agent", agent, values)
     # What comes after its processes were killed is more than Pacemaker asks of an agent.
     steps = [step for step in outcome.steps if step.name not in ("terminate at last", "end of the monitor")]
@@ -107,9 +107,9 @@ def starts_from_shell(agent: str, values: dict[str, str]) -> bool:
     return subprocess.run(args, env=environment, capture_output=True, check=False).returncode == 0
 
 
-def expand_placeholders(text: Any, folder: Path) -> str:
+def expand_placeholders(text: Any, directory: Path) -> str:
     """Settings hold braces of their own."""
-    return str(text).replace("{folder}", str(folder)).replace("{postgresql}", str(POSTGRESQL))
+    return str(text).replace("{folder}", str(directory)).replace("{postgresql}", str(POSTGRESQL))
 
 
 def main() -> None:

@@ -52,10 +52,10 @@ POLL_S: Final = 0.02
 class Bulk:
     """One cluster with many resources."""
 
-    def __init__(self, cluster: Cluster, folder: Path, *, groups: int, resources: int) -> None:
+    def __init__(self, cluster: Cluster, directory: Path, *, groups: int, resources: int) -> None:
         self.cluster = cluster
-        self.folder = folder
-        self.folder.mkdir()
+        self.directory = directory
+        self.directory.mkdir()
         self.groups = [f"G{number:04}" for number in range(groups)]
         self.resources = [(f"R{number:04}", self.groups[number % groups]) for number in range(resources)]
         self.result: dict[str, Any] = {}
@@ -68,7 +68,7 @@ class Bulk:
         changes: list[tuple[Any, ...]] = [
             ("Group", "create", name, nodes[number % len(nodes)]) for number, name in enumerate(self.groups)
         ]
-        private = [_assigned("ScriptFilepath", str(script)), _assigned("StateFolder", str(self.folder))]
+        private = [_assigned("ScriptFilepath", str(script)), _assigned("StateFolder", str(self.directory))]
         changes += [
             ("Resource", "create", name, "Generic Script", group, {"private": private})
             for name, group in self.resources
@@ -106,7 +106,7 @@ class Bulk:
             start_s, begun_wall_s, before = time.monotonic(), time.time(), self._cpu()
             victim.crash()
             for file in self._files(victim):
-                (self.folder / victim.name / file).unlink()
+                (self.directory / victim.name / file).unlink()
             self._timed("crash", lambda: None, lambda: self._all_online(client), since=(start_s, before))
             down, *_, last = _times(client, cursor)
             self.result["crash"]["detected_s"] = round(down - begun_wall_s, 3)
@@ -151,8 +151,8 @@ class Bulk:
         return connect(socket_path=str(self.cluster.lab[1].socket))
 
     def _files(self, node: Node) -> list[str]:
-        folder = self.folder / node.name
-        return os.listdir(folder) if folder.exists() else []
+        directory = self.directory / node.name
+        return os.listdir(directory) if directory.exists() else []
 
     def _all_online(self, client: ClusterClient, *, without: Node | None = None) -> Iterator[str]:
         """Names the marks that are reached, one after the other."""
@@ -226,10 +226,10 @@ def _times(client: ClusterClient, cursor: int) -> list[float]:
 def measure(arguments: argparse.Namespace) -> dict[str, Any]:
     """All steps on a new cluster."""
     temporary = tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True)
-    with temporary as folder, Lab(folder=Path(folder), nodes=arguments.nodes) as lab:
+    with temporary as directory, Lab(directory=Path(directory), nodes=arguments.nodes) as lab:
         cluster = Cluster(lab)
         cluster.form(arguments.profile)
-        bulk = Bulk(cluster, Path(folder) / "state", groups=arguments.groups, resources=arguments.resources)
+        bulk = Bulk(cluster, Path(directory) / "state", groups=arguments.groups, resources=arguments.resources)
         try:
             if "idle" in arguments.steps:
                 bulk.idle("empty")

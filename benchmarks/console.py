@@ -42,7 +42,11 @@ def idle(node: Node) -> tuple[float, float]:
 
 
 def on_real_nodes() -> None:
-    with tempfile.TemporaryDirectory(prefix="lab-") as name, Lab(folder=Path(name)) as lab, browser_of(lab) as browser:
+    with (
+        tempfile.TemporaryDirectory(prefix="lab-") as name,
+        Lab(directory=Path(name)) as lab,
+        browser_of(lab) as browser,
+    ):
         (cluster := Cluster(lab)).form("lan")
         off, page, delays_ms = idle(lab[3]), browser.new_page(), []
         cluster.command("/priv", "MetricsPort=9345")
@@ -73,8 +77,8 @@ def measure_large_cluster(page) -> None:
         act()
         page.get_by_role("link", name=group, exact=True).wait_for()
         print(f"64 nodes, 1,000 groups: {what} after {time.monotonic() - start_s:.2f} s")
-        if folder := os.environ.get("CLUSSVC_PICTURES"):
-            page.screenshot(path=f"{folder}/large {group}.png")
+        if directory := os.environ.get("CLUSSVC_PICTURES"):
+            page.screenshot(path=f"{directory}/large {group}.png")
 
 
 def large() -> FakeAccess:
@@ -86,10 +90,10 @@ def large() -> FakeAccess:
     return access
 
 
-def long_history(folder: Path, access: FakeAccess) -> SqliteConfigStore:
+def long_history(directory: Path, access: FakeAccess) -> SqliteConfigStore:
     """In turn each resource fails and comes back."""
     store, record = (
-        SqliteConfigStore(folder / "db"),
+        SqliteConfigStore(directory / "db"),
         Record(name="", message="x" * 80, kind="resource", object="", node="NODE1"),
     )
     records = (

@@ -117,8 +117,8 @@ class Bench:
                 self.events.append(MonitorReported(monitor=action.monitor, report=report))
             elif isinstance(command, BringOnline):
                 for state in (ResourceState.ONLINE_PENDING, ResourceState.ONLINE):
-                    said = ResourceReported(resource=command.resource, epoch=command.epoch, state=state)
-                    self.events.append(MonitorReported(monitor=action.monitor, report=said))
+                    report = ResourceReported(resource=command.resource, epoch=command.epoch, state=state)
+                    self.events.append(MonitorReported(monitor=action.monitor, report=report))
 
     def tick(self, count: int = 1) -> None:
         """Time passes."""

@@ -80,7 +80,7 @@ def spread(taken_ms: list[float]) -> dict[str, float]:
     return {name: round(value, 3) for name, value in most.items()}
 
 
-def _node_config(folder: Path) -> NodeConfig:
+def _node_config(directory: Path) -> NodeConfig:
     return NodeConfig(
         cluster="BENCH",
         cluster_id="b" * 32,
@@ -89,8 +89,8 @@ def _node_config(folder: Path) -> NodeConfig:
         addresses=("127.0.0.1",),
         port=3343,
         admin_port=0,
-        data=folder,
-        socket=folder / "admin.sock",
+        data=directory,
+        socket=directory / "admin.sock",
     )
 
 

@@ -53,7 +53,7 @@ def main() -> int:
     arguments = parser.parse_args()
     cores = os.cpu_count() or 1
     temporary = tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True)
-    with temporary as folder, Lab(folder=Path(folder)) as lab:
+    with temporary as directory, Lab(directory=Path(directory)) as lab:
         contender = Clussvc(lab, arguments.profile)
         contender.begin()
         eventually(contender.ready, "the cluster is ready", timeout_s=120)

@@ -30,12 +30,12 @@ for each in /*.ko; do /busybox insmod $each; done
 """
 
 
-def linux(folder: Path) -> str:
+def linux(directory: Path) -> str:
     """Options of QEMU that boot it."""
     kernel = max(REPOSITORY.glob(".venv/kernels/*"), default=None)
     if kernel is None:
         raise SystemExit("there is no kernel for the guest: run script/test-kernels once")
-    (root := folder / "root").joinpath("dev").mkdir(parents=True)
+    (root := directory / "root").joinpath("dev").mkdir(parents=True)
     wanted = ("virtio_pci", "virtio_net", "button", "evdev")
     listed = subprocess.check_output(["modprobe", "-aD", "-d", kernel, "-S", kernel.name, *wanted], text=True)
     for number, path in enumerate(dict.fromkeys(re.findall(r"insmod (\S+)", listed))):
@@ -44,7 +44,7 @@ def linux(folder: Path) -> str:
     (root / "init").write_text(INIT)
     (root / "init").chmod(0o755)
     subprocess.run("find . | cpio --quiet -o -H newc >../start", shell=True, cwd=root, check=True)
-    return f"-kernel {kernel}/boot/vmlinuz-{kernel.name} -initrd {folder}/start"
+    return f"-kernel {kernel}/boot/vmlinuz-{kernel.name} -initrd {directory}/start"
 
 
 def bring_up(cluster: Cluster) -> None:
@@ -54,9 +54,9 @@ def bring_up(cluster: Cluster) -> None:
         bridge = (f"link add br0 address 02:78:00:00:00:0{node.number} up type bridge", "link set eth0 master br0")
         lab.node_ip(node, *bridge, "address flush dev eth0", f"address add {node.address}/{PREFIX} dev br0")
     cluster.form("lan")
-    (disk := lab.folder / "disk").write_bytes(bytes(1 << 20))
+    (disk := lab.directory / "disk").write_bytes(bytes(1 << 20))
     cluster.command("group", "VM", "/create", "/template:virtual-machine", f"disks={disk}", "memory=256", "bridges=br0")
-    values = ("Accelerator=tcg", f"Options={linux(lab.folder)}", f"Probe={ADDRESS}:80", "ShutdownTimeout=10")
+    values = ("Accelerator=tcg", f"Options={linux(lab.directory)}", f"Probe={ADDRESS}:80", "ShutdownTimeout=10")
     cluster.command("res", "VM Machine", "/priv", *values)
     cluster.command("group", "VM", "/online:NODE1", "/wait:120")
 
@@ -83,7 +83,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description="Measure live migrations.")
     parser.add_argument("--rounds", type=int, default=10)
     rounds = parser.parse_args().rounds
-    with tempfile.TemporaryDirectory(prefix="lab-") as name, Lab(folder=Path(name)) as lab:
+    with tempfile.TemporaryDirectory(prefix="lab-") as name, Lab(directory=Path(name)) as lab:
         bring_up(cluster := Cluster(lab))
         found = [move(cluster, number) for number in range(rounds)]
         gaps, pauses = zip(*found, strict=True)

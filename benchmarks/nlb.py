@@ -151,17 +151,17 @@ def measure(arguments: argparse.Namespace) -> list[dict[str, Any]]:
     rounds = []
     rng = random.Random(arguments.seed)
     with (
-        tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as folder,
-        Lab(folder=Path(folder), nodes=4) as lab,
+        tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as directory,
+        Lab(directory=Path(directory), nodes=4) as lab,
     ):
         farm = open_farm(lab, arguments.profile, ("NODE1", "NODE2", "NODE3", "NODE4"), affinity="Single")
         farm.wait_converged("NODE1", "NODE2", "NODE3", "NODE4")
         for number in range(arguments.rounds):
             for fault in arguments.faults:
-                completed = one_round(farm, fault, rng)
+                row = one_round(farm, fault, rng)
                 repair(farm, fault)
                 eventually(lambda: None not in farm.answers(100), "everybody is answered")
-                rounds.append({"round": number + 1, **completed})
+                rounds.append({"round": number + 1, **row})
                 print(json.dumps(rounds[-1]), flush=True)
     return rounds
 

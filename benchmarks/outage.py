@@ -115,8 +115,8 @@ def measure(arguments: argparse.Namespace) -> list[dict[str, Any]]:
     """All rounds, the faults taking turns."""
     rounds = []
     rng = random.Random(arguments.seed)
-    folder = tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True)
-    with folder, Lab(folder=Path(folder.name)) as lab:
+    directory = tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True)
+    with directory, Lab(directory=Path(directory.name)) as lab:
         cluster = Cluster(lab)
         cluster.form(arguments.profile)
         cluster.create_web_group(failback=True)
@@ -124,12 +124,12 @@ def measure(arguments: argparse.Namespace) -> list[dict[str, Any]]:
             for fault in arguments.faults:
                 # A client for each round keeps the file that is read again and again short.
                 probe = lab.probe(rate_hz=RATE_HZ)
-                completed = one_round(cluster, probe, fault, rng)
+                row = one_round(cluster, probe, fault, rng)
                 probe.stop()
-                rounds.append({"round": number + 1, **completed})
+                rounds.append({"round": number + 1, **row})
                 print(
-                    f"round {number + 1} {fault:<8} {completed['outage_s']:7.3f} s  {completed['from']} -> {completed['to']}"
-                    f"   on return {completed['gap_on_return_s']:.3f} s",
+                    f"round {number + 1} {fault:<8} {row['outage_s']:7.3f} s  {row['from']} -> {row['to']}"
+                    f"   on return {row['gap_on_return_s']:.3f} s",
                     flush=True,
                 )
         cluster.check_worker()

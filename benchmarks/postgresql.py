@@ -154,16 +154,16 @@ CONTENDERS: Final[dict[str, Callable[[Lab, str], Any]]] = {
 
 
 @contextlib.contextmanager
-def shared_disk(folder: Path) -> Iterator[str]:
+def shared_disk(directory: Path) -> Iterator[str]:
     """The device with a new database on it."""
-    image = folder / "disk.img"
+    image = directory / "disk.img"
     with image.open("wb") as file:
         file.truncate(DISK_BYTES)
     subprocess.run(["mkfs.ext4", "-q", "-F", image], check=True)
     args = ["losetup", "--find", "--show", "--direct-io=on", str(image)]
     device = subprocess.run(args, check=True, capture_output=True, text=True).stdout.strip()
     try:
-        with Lab(folder=folder / "making", nodes=1) as lab:
+        with Lab(directory=directory / "making", nodes=1) as lab:
             make_database(lab[1], device)
         yield device
     finally:
@@ -222,10 +222,10 @@ def one_round(lab: Lab, contender: Any, first: int, chance: random.Random) -> di
 
 
 def measure(
-    tag: str, disk: str, folder: Path, rounds: int, start: int, chance: random.Random
+    tag: str, disk: str, directory: Path, rounds: int, start: int, chance: random.Random
 ) -> Iterator[dict[str, Any]]:
     """All rounds of one contender."""
-    with Lab(folder=folder) as lab:
+    with Lab(directory=directory) as lab:
         contender = CONTENDERS[tag](lab, disk)
         contender.begin()
         eventually(contender.ready, f"{contender.name} is ready", timeout_s=SETTLE_TIMEOUT_S)
@@ -271,18 +271,18 @@ def main() -> int:
         parser.error(f"unknown contender {', '.join(unknown)}; there are {', '.join(CONTENDERS)}")
     rng, found = random.Random(arguments.seed), []
     with tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as name:
-        folder = Path(name)
-        with shared_disk(folder) as disk:
+        directory = Path(name)
+        with shared_disk(directory) as disk:
             for place, tag in enumerate(arguments.contenders):
                 if tag.startswith("pacemaker") and not shutil.which("pacemakerd"):
                     print(f"{tag} is skipped: install pacemaker corosync resource-agents pacemaker-cli-utils kmod")
                     continue
                 start = 1 + place * arguments.rounds
-                for completed in measure(tag, disk, folder / tag, arguments.rounds, start, rng):
-                    found.append(completed)
+                for row in measure(tag, disk, directory / tag, arguments.rounds, start, rng):
+                    found.append(row)
                     print(
-                        f"{completed['contender']:<40} {completed['outage_s']:7.3f} s  {completed['from']} -> {completed['to']}"
-                        f"  {completed['lost']} of {completed['acknowledged']} lost, load {completed['load']}",
+                        f"{row['contender']:<40} {row['outage_s']:7.3f} s  {row['from']} -> {row['to']}"
+                        f"  {row['lost']} of {row['acknowledged']} lost, load {row['load']}",
                         flush=True,
                     )
     path = arguments.add or RESULTS / f"postgresql-{time.strftime('%Y%m%dT%H%M%S')}.json"

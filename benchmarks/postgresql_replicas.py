@@ -44,7 +44,10 @@ RATE_HZ = 200
 @contextmanager
 def running(contender: str, *, small_disks: bool = False) -> Iterator[Database]:
     """A peer, or ours with that timing profile."""
-    with tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as name, Lab(folder=Path(name)) as lab:
+    with (
+        tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as name,
+        Lab(directory=Path(name)) as lab,
+    ):
         if contender in PEERS:
             database = Patroni(lab, PEERS[contender])
         else:
@@ -81,13 +84,13 @@ def cost(profile: str, pairs: int) -> None:
         client.stop()
         monitors = [one for node in lab.nodes for one in node.processes() if one.pid in node.monitors()]
         args = (f"{PROGRAMS}/pgbench", "-nNl", "-c4", f"-T{2 * pairs + 5}", f"host={database.address} user=postgres")
-        with subprocess.Popen(lab.enter_client(*args), cwd=lab.folder, stdout=subprocess.DEVNULL) as busy:
+        with subprocess.Popen(lab.enter_client(*args), cwd=lab.directory, stdout=subprocess.DEVNULL) as busy:
             first_s = int(time.time()) + 4
             for turn in range(2 * pairs + 1):
                 time.sleep(max(first_s + turn - time.time(), 0))
                 signal_all(monitors, signal.SIGSTOP if turn % 2 else signal.SIGCONT)
         assert not busy.returncode
-        lines = next(lab.folder.glob("pgbench_log.*")).read_text().splitlines()
+        lines = next(lab.directory.glob("pgbench_log.*")).read_text().splitlines()
         assert "commits no longer wait" not in lab[1].log.read_text(), "a copy fell out of step"
     completed = Counter(int(line.split()[4]) - first_s for line in lines)
     ours, alone = ([completed[2 * pair + odd] for pair in range(pairs)] for odd in (0, 1))

@@ -58,7 +58,7 @@ def measure(disk: str, rounds: int, chance: random.Random) -> dict[str, Any]:
     """Everything for one kind of disk."""
     with (
         tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as name,
-        Lab(folder=Path(name), nodes=2) as lab,
+        Lab(directory=Path(name), nodes=2) as lab,
     ):
         storage = None
         if disk != "file":
@@ -72,12 +72,12 @@ def measure(disk: str, rounds: int, chance: random.Random) -> dict[str, Any]:
 
 def _measure(lab: Lab, disk: str, storage: IscsiTarget | None, rounds: int, rng: random.Random) -> dict[str, Any]:
     cluster = Cluster(lab)
-    place = storage.url if storage else str(lab.folder / "quorum.disk")
+    place = storage.url if storage else str(lab.directory / "quorum.disk")
     cluster.form("lan", quorum=place)
     owner = lab.named(str(cluster.coordinator(lab[1])))
     other = next(node for node in lab.nodes if node is not owner)
     found: dict[str, Any] = {
-        "log": measure_disk_log(owner, storage.add_disk() if storage else str(lab.folder / "scratch.disk")),
+        "log": measure_disk_log(owner, storage.add_disk() if storage else str(lab.directory / "scratch.disk")),
         "updates_on_owner": measure_updates("clussvc", owner, str(owner.socket), 1, 10.0),
         "updates_on_other": measure_updates("clussvc", other, str(other.socket), 1, 10.0),
     }
@@ -92,10 +92,10 @@ def _measure(lab: Lab, disk: str, storage: IscsiTarget | None, rounds: int, rng:
                 cluster.reset()
                 _give_disk(cluster, owns)
                 probe = lab.probe(rate_hz=SETTLED_ANSWERS)
-                completed = one_round(cluster, probe, fault, rng)
+                row = one_round(cluster, probe, fault, rng)
                 probe.stop()
-                found["rounds"].append({"round": number + 1, "owns": owns, **completed})
-                print(f"{disk} round {number + 1} {fault} owns={owns}: {completed['outage_s']:.3f} s", flush=True)
+                found["rounds"].append({"round": number + 1, "owns": owns, **row})
+                print(f"{disk} round {number + 1} {fault} owns={owns}: {row['outage_s']:.3f} s", flush=True)
     return found
 
 

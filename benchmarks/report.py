@@ -159,7 +159,8 @@ def updates(found: dict[str, Any]) -> str:
     header = ["contender", "clients", "updates per second", "median ms", "p99 ms", "max ms"]
     versions = ", ".join(f"{name} {version}" for name, version in found["versions"].items())
     return (
-        f"![Updates](performance/updates.svg)\n\n{markdown_table(header, rows)}\n\nWriting and syncing 512 bytes alone takes"
+        f"![Updates](performance/updates.svg)\n\n{markdown_table(header, rows)}\n\n"
+        "Writing and syncing 512 bytes alone takes"
         f" {found['sync_ms']} ms on this disk. Versions: {versions}."
     )
 

@@ -40,15 +40,15 @@ def main() -> None:
     parser = argparse.ArgumentParser(description="Measure many scripts on one node.")
     parser.add_argument("--resources", type=int, default=500)
     count = parser.parse_args().resources
-    with tempfile.TemporaryDirectory(prefix="lab-") as name, Lab(folder=Path(name), nodes=1) as lab:
+    with tempfile.TemporaryDirectory(prefix="lab-") as name, Lab(directory=Path(name), nodes=1) as lab:
         (cluster := Cluster(lab)).create("lan", "local")
-        (script := lab.folder / "script.py").write_text(SCRIPT)
-        many = bulk.Bulk(cluster, lab.folder / "state", groups=count // 5, resources=count)
-        (many.folder / lab[1].name).mkdir()
+        (script := lab.directory / "script.py").write_text(SCRIPT)
+        many = bulk.Bulk(cluster, lab.directory / "state", groups=count // 5, resources=count)
+        (many.directory / lab[1].name).mkdir()
         many.create(script)
         many.online()
         many.idle("idle")
-        noticed, delays_ms = many.folder / "noticed", []
+        noticed, delays_ms = many.directory / "noticed", []
         for process in [each for each in lab[1].processes() if each.argv[0].endswith("sleep")][:20]:
             noticed.write_text("")
             killed_s = time.monotonic()

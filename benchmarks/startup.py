@@ -56,7 +56,7 @@ def time_command(node: Node, words: tuple[str, ...], times: int) -> dict[str, An
 def measure(make: type[Clussvc] | type[Pacemaker], commands: list[tuple[str, ...]], times: int) -> list[dict[str, Any]]:
     """All questions to one cluster."""
     temporary = tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True)
-    with temporary as folder, Lab(folder=Path(folder)) as lab:
+    with temporary as directory, Lab(directory=Path(directory)) as lab:
         contender: Contender = Clussvc(lab, "lan") if make is Clussvc else Pacemaker(lab, None, "10s")
         contender.begin()
         eventually(contender.ready, f"{contender.name} is ready", timeout_s=READY_TIMEOUT_S)

@@ -102,12 +102,12 @@ def etcd_cluster(lab: Lab) -> Iterator[tuple[Node, str]]:
     for node in lab.nodes:
         peer, client = f"http://{node.address}:{PEER_PORT}", f"http://{node.address}:{CLIENT_PORT}"
         args = (
-            *("etcd", "--name", node.name, "--data-dir", str(node.folder / "etcd"), "--log-level", "error"),
+            *("etcd", "--name", node.name, "--data-dir", str(node.directory / "etcd"), "--log-level", "error"),
             *("--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer),
             *("--listen-client-urls", client, "--advertise-client-urls", client),
             *("--initial-cluster", members, "--initial-cluster-state", "new"),
         )
-        with (node.folder / "etcd.out").open("ab") as log:
+        with (node.directory / "etcd.out").open("ab") as log:
             processes.append(
                 subprocess.Popen(
                     node.enter(*args), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment(), cwd="/"
@@ -172,10 +172,10 @@ def measure(kind: str, node: Node, where: str, clients: int, seconds: float) -> 
     }
 
 
-def sync_ms(folder: Path, times: int = 200) -> float:
+def sync_ms(directory: Path, times: int = 200) -> float:
     """The median time of writing and syncing half a kibibyte, alone on the disk."""
     taken = []
-    with (folder / "sync").open("wb", buffering=0) as file:
+    with (directory / "sync").open("wb", buffering=0) as file:
         for _ in range(times):
             start_s = time.perf_counter()
             file.write(bytes(512))
@@ -210,8 +210,8 @@ def main() -> int:
     synced_ms = 0.0
     for kind, make in contenders.items():
         temporary = tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True)
-        with temporary as folder, Lab(folder=Path(folder)) as lab, make(lab) as (node, where):
-            synced_ms = round(sync_ms(Path(folder)), 3)
+        with temporary as directory, Lab(directory=Path(directory)) as lab, make(lab) as (node, where):
+            synced_ms = round(sync_ms(Path(directory)), 3)
             for clients in arguments.clients:
                 one = measure(kind, node, where, clients, arguments.seconds)
                 found.append(one)

@@ -181,7 +181,7 @@ def measure(tag: str, faults: list[str], rounds: int, seed: int) -> list[dict[st
     nodes = 2 if tag in TWO_NODES else 3
     with (
         tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as name,
-        Lab(folder=Path(name), nodes=nodes) as lab,
+        Lab(directory=Path(name), nodes=nodes) as lab,
         contextlib.ExitStack() as ends,
     ):
         contender = make(lab)
@@ -191,11 +191,11 @@ def measure(tag: str, faults: list[str], rounds: int, seed: int) -> list[dict[st
             for fault in faults:
                 if fault not in contender.faults:
                     continue
-                completed = Round(lab, contender, fault, rng).run()
-                found.append({"contender": contender.name, "tag": tag, "round": number, **completed})
+                row = Round(lab, contender, fault, rng).run()
+                found.append({"contender": contender.name, "tag": tag, "round": number, **row})
                 print(
-                    f"{contender.name:<40} {fault:<7} {completed['outage_s']:8.3f} s  {completed['from']} -> {completed['to']}"
-                    f"   on return {completed['gap_on_return_s']:.3f} s",
+                    f"{contender.name:<40} {fault:<7} {row['outage_s']:8.3f} s  {row['from']} -> {row['to']}"
+                    f"   on return {row['gap_on_return_s']:.3f} s",
                     flush=True,
                 )
         for one in found:

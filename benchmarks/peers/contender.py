@@ -64,15 +64,15 @@ def address_owner(lab: Lab) -> Node | None:
     return having[0] if len(having) == 1 else None
 
 
-def mount_private_directories(node: Node, folders: tuple[str, ...]) -> None:
+def mount_private_directories(node: Node, directories: tuple[str, ...]) -> None:
     """Give a machine folders of its own where programs insist on theirs; what a disk would keep stays on the disk."""
     node.run("mount", "-t", "tmpfs", "-o", "mode=1777", "tmpfs", "/dev/shm")
-    for folder in folders:
-        if not Path(folder).is_dir():
+    for directory in directories:
+        if not Path(directory).is_dir():
             continue
-        mine = node.folder / "disk" / folder.strip("/").replace("/", "-")
+        mine = node.directory / "disk" / directory.strip("/").replace("/", "-")
         mine.mkdir(parents=True, exist_ok=True)
-        node.run("mount", "--bind", str(mine), folder)
+        node.run("mount", "--bind", str(mine), directory)
 
 
 def processes_named(node: Node, *names: str) -> list[int]:

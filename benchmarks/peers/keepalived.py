@@ -63,7 +63,7 @@ class Keepalived:
 
     def begin(self) -> None:
         """Write the configurations and start everything."""
-        check = self._lab.folder / "answers"
+        check = self._lab.directory / "answers"
         check.write_text(CHECK)
         check.chmod(0o755)
         for node in self._lab.nodes:
@@ -81,10 +81,10 @@ class Keepalived:
 
     @staticmethod
     def _configuration(node: Node) -> Path:
-        return node.folder / "keepalived.conf"
+        return node.directory / "keepalived.conf"
 
     def _spawn(self, node: Node, *words: str) -> None:
-        with (node.folder / "daemons.out").open("ab") as log:
+        with (node.directory / "daemons.out").open("ab") as log:
             self._processes.append(
                 subprocess.Popen(
                     node.enter(*words), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment(), cwd="/"

@@ -129,7 +129,7 @@ class Pacemaker:
 
     def begin(self) -> None:
         """Configure and start; the resources come when all nodes are online."""
-        agents = self._lab.folder / "agents" / "lab"
+        agents = self._lab.directory / "agents" / "lab"
         agents.mkdir(parents=True)
         agent = agents / "web"
         agent.write_text(AGENT.format(server=" ".join(f"'{word}'" for word in server_command("WEB"))))
@@ -149,7 +149,7 @@ class Pacemaker:
         machine = self._lab.add_machine("qnetd")
         self._lab.plug("qn", machine, address=QNETD_ADDRESS, mac="02:77:00:00:00:c9")
         args = ("nsenter", "-t", str(machine.pid), "-n", "--", "unshare", "--mount", "sh", "-c", QNETD)
-        with (self._lab.folder / "qnetd.out").open("ab") as log:
+        with (self._lab.directory / "qnetd.out").open("ab") as log:
             self._qnetd = subprocess.Popen(
                 args, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment(), cwd="/"
             )
@@ -168,16 +168,17 @@ class Pacemaker:
     def restart(self, node: Node) -> None:
         """Folders of its own, the agent in its place, Corosync, Pacemaker."""
         mount_private_directories(node, DIRECTORIES)
-        for folder in ("/run/lock", "/run/crm", "/run/resource-agents", "/var/log/pacemaker", "/var/log/corosync"):
-            node.run("mkdir", "-p", folder)
-        for folder in ("blackbox", "cib", "cores", "pengine"):
-            node.run("mkdir", "-p", f"/var/lib/pacemaker/{folder}")
+        for directory in ("/run/lock", "/run/crm", "/run/resource-agents", "/var/log/pacemaker", "/var/log/corosync"):
+            node.run("mkdir", "-p", directory)
+        for directory in ("blackbox", "cib", "cores", "pengine"):
+            node.run("mkdir", "-p", f"/var/lib/pacemaker/{directory}")
         node.run("chown", "-R", "hacluster:haclient", "/var/lib/pacemaker", "/var/log/pacemaker", "/run/crm")
         node.run("mkdir", "-p", "/run/ocf", "/run/ocf-work")
         node.run("mount", "-t", "overlay", "overlay", "-o",
-                 f"lowerdir={self._lab.folder}/agents:/usr/lib/ocf/resource.d", "/usr/lib/ocf/resource.d")  # fmt: skip
-        (node.folder / "corosync.conf").write_text(self._corosync())
-        node.run("cp", str(node.folder / "corosync.conf"), "/etc/corosync/corosync.conf")
+                 f"lowerdir={self._lab.directory}/agents:/usr/lib/ocf/resource.d",
+                 "/usr/lib/ocf/resource.d")  # fmt: skip
+        (node.directory / "corosync.conf").write_text(self._corosync())
+        node.run("cp", str(node.directory / "corosync.conf"), "/etc/corosync/corosync.conf")
         self._spawn(node, "corosync", "-f")
         eventually(
             lambda: node.run("corosync-cmapctl", "-g", "runtime.votequorum.this_node_id").returncode == 0,
@@ -209,7 +210,7 @@ class Pacemaker:
         return COROSYNC.format(timings=timings, nodes=nodes, device=DEVICE if self._qdevice else "")
 
     def _spawn(self, node: Node, *words: str) -> None:
-        with (node.folder / "daemons.out").open("ab") as log:
+        with (node.directory / "daemons.out").open("ab") as log:
             self._processes.append(
                 subprocess.Popen(
                     node.enter(*words), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment(), cwd="/"

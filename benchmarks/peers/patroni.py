@@ -28,7 +28,7 @@ class Patroni(Database):
 
     def create(self, *values: str) -> None:
         for node in self.lab.nodes:
-            (node.folder / "sql/patroni.yml").write_text(json.dumps(self._config_for(node)))
+            (node.directory / "sql/patroni.yml").write_text(json.dumps(self._config_for(node)))
             node.run("chown", "-R", "postgres", MOUNT_POINT)
             self.start(node)
         self.settle()
@@ -71,24 +71,24 @@ class Patroni(Database):
         with node.log.open("ab") as log:
             self._started.append(subprocess.Popen(args, stdout=log, stderr=log, env=environment(HOME=MOUNT_POINT)))
 
-    def _replicas(self, leader: Node) -> list[str]:
+    def _replicas(self, primary: Node) -> list[str]:
         """Those that follow, the synchronous one first."""
         query = "select application_name, sync_state from pg_stat_replication where state = 'streaming' order by 2 desc"
-        return self.query(leader, query).split()
+        return self.query(primary, query).split()
 
     def settle(self) -> None:
         def whole() -> bool:
-            leader = self.primary
-            if len(self._replicas(leader)) < len(self.lab.nodes) - 1:
+            primary = self.primary
+            if len(self._replicas(primary)) < len(self.lab.nodes) - 1:
                 return False
-            members = json.loads(leader.run("patronictl", "-c", SETTINGS, "list", "-f", "json").stdout or "[]")
+            members = json.loads(primary.run("patronictl", "-c", SETTINGS, "list", "-f", "json").stdout or "[]")
             waited_for = any(each["Role"] == "Sync Standby" for each in members)
             states = [each["State"] in ("running", "streaming") for each in members]
             return sum(states) == len(self.lab.nodes) and waited_for == bool(self._settings.get("synchronous_mode"))
 
         eventually(whole, "all copies of Patroni follow", timeout_s=SETTLE_TIMEOUT_S)
 
-    def move(self, leader: Node) -> None:
-        successor = self._replicas(leader)[0].partition("|")[0]
-        completed = leader.run("patronictl", "-c", SETTINGS, "switchover", "--candidate", successor, "--force")
+    def move(self, primary: Node) -> None:
+        successor = self._replicas(primary)[0].partition("|")[0]
+        completed = primary.run("patronictl", "-c", SETTINGS, "switchover", "--candidate", successor, "--force")
         assert "Successfully" in completed.stdout, completed.stdout + completed.stderr

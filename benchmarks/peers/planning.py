@@ -87,10 +87,10 @@ def cib(*, lost: int | None = None, placed: bool = False) -> str:
     )
 
 
-def simulate(content: str, folder: Path) -> tuple[list[float], int]:
+def simulate(content: str, directory: Path) -> tuple[list[float], int]:
     """The times of crm_simulate, in milliseconds, and how many actions it planned. Without ``--simulate`` it plans and
     does no more."""
-    file, graph = folder / "cib.xml", folder / "graph"
+    file, graph = directory / "cib.xml", directory / "graph"
     file.write_text(content)
     taken_ms = []
     for _ in range(REPEATS):
@@ -144,13 +144,13 @@ def main() -> int:
     if shutil.which("crm_simulate") is None:
         print("crm_simulate: skipped, since it is not installed (Debian: pacemaker-cli-utils)")
     else:
-        with tempfile.TemporaryDirectory() as folder:
+        with tempfile.TemporaryDirectory() as directory:
             for situation, content in (
                 ("first placement", cib()),
                 ("at rest", cib(placed=True)),
                 ("one node lost", cib(placed=True, lost=NODES)),
             ):
-                note("crm_simulate", situation, simulate(content, Path(folder)))
+                note("crm_simulate", situation, simulate(content, Path(directory)))
     path = arguments.output or RESULTS / f"planning-{time.strftime('%Y%m%dT%H%M%S')}.json"
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(json.dumps({"machine": machine(), "resources": RESOURCES, "nodes": NODES, "plans": found}) + "\n")

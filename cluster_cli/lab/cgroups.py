@@ -8,9 +8,9 @@ from pathlib import Path
 from clussvc.linux.process.cgroups import ControlGroup
 
 
-def remove_groups(folder: Path) -> None:
+def remove_groups(directory: Path) -> None:
     """Remove the control groups of all monitors whose folders are in this one; nothing may run there any more."""
-    for record_file in folder.rglob("groups"):
+    for record_file in directory.rglob("groups"):
         with contextlib.suppress(OSError):
             lines = record_file.read_text(errors="replace").splitlines()
             # A user of the lab may have made a file of the same name.

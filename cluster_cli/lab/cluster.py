@@ -35,9 +35,9 @@ STEP_TIMEOUT_S: Final = 60.0
 class CommandFailed(AssertionError):
     """A command did not succeed; the message has all that it printed."""
 
-    def __init__(self, node: Node, words: Sequence[str], completed: subprocess.CompletedProcess[str]) -> None:
+    def __init__(self, node: Node, words: Sequence[str], result: subprocess.CompletedProcess[str]) -> None:
         super().__init__(
-            f"on {node.name}: cluster {' '.join(words)}: exit code {completed.returncode}\n{completed.stdout}{completed.stderr}"
+            f"on {node.name}: cluster {' '.join(words)}: exit code {result.returncode}\n{result.stdout}{result.stderr}"
         )
 
 
@@ -54,7 +54,7 @@ class Cluster:
 
     def __init__(self, lab: Lab) -> None:
         self.lab = lab
-        self.worker_file = lab.folder / "worker.txt"
+        self.worker_file = lab.directory / "worker.txt"
         self.used_tokens: list[str] = []
         self._worker_lines_skipped = 0
 
@@ -62,15 +62,15 @@ class Cluster:
         """What a command prints on a node (NODE1 unless said otherwise). Raises CommandFailed unless it succeeds."""
         node = on or self.lab[1]
         # An older release has a program of its own.
-        completed = run_cli(node.socket, words) if node.release is None else node.cluster(*words)
-        if completed.returncode:
-            raise CommandFailed(node, words, completed)
-        return completed.stdout
+        result = run_cli(node.socket, words) if node.release is None else node.cluster(*words)
+        if result.returncode:
+            raise CommandFailed(node, words, result)
+        return result.stdout
 
     def query(self, *words: str, on: Node) -> Any:
         """The answer of a command as data; None when the node does not answer."""
-        completed = run_cli(on.socket, words, as_data=True)
-        return None if completed.returncode else json.loads(completed.stdout)
+        result = run_cli(on.socket, words, as_data=True)
+        return None if result.returncode else json.loads(result.stdout)
 
     def node_states(self, on: Node) -> dict[str, str]:
         """``cluster node``: each node's state, as that node sees it; empty when it does not answer."""

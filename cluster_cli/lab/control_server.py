@@ -35,13 +35,13 @@ class ControlServer:
         self.down = False
         self.enabled: set[str] = set()
         """The nodes whose service starts at boot."""
-        (lab.folder / "home").mkdir()
-        (lab.folder / "home" / "clussvc").symlink_to(REPOSITORY)
-        (lab.folder / "lab").write_text(f'#!/bin/sh\nexec {private_dirs.lab_command(lab.folder)} "$@"\n')
-        (lab.folder / "lab").chmod(0o755)
+        (lab.directory / "home").mkdir()
+        (lab.directory / "home" / "clussvc").symlink_to(REPOSITORY)
+        (lab.directory / "lab").write_text(f'#!/bin/sh\nexec {private_dirs.lab_command(lab.directory)} "$@"\n')
+        (lab.directory / "lab").chmod(0o755)
         self.listener = socket.socket(socket.AF_UNIX)
-        self.listener.bind(str(lab.folder / SOCKET))
-        Path(lab.folder / SOCKET).chmod(0o600)
+        self.listener.bind(str(lab.directory / SOCKET))
+        Path(lab.directory / SOCKET).chmod(0o600)
         self.listener.listen()
 
     def serve_one(self) -> None:

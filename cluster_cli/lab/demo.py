@@ -196,12 +196,12 @@ def keep(narrator: Narrator, lab: Lab) -> None:
     """Leave the cluster up until Ctrl-C. The machines are controlled as by ``script/lab``, or through a pipe."""
     server = ControlServer(lab)
     server.enabled = {node.name for node in lab.nodes}
-    control = lab.folder / "machines"
+    control = lab.directory / "machines"
     os.mkfifo(control)
     program = Path(sys.executable).with_name("cluster")
     narrator.title("The cluster stays up until Ctrl-C. In another terminal:")
     narrator.show(
-        f"alias lab={shlex.quote(str(lab.folder / 'lab'))}\n"
+        f"alias lab={shlex.quote(str(lab.directory / 'lab'))}\n"
         f"lab on {lab[2].name}        # a shell on that machine\n"
         f"lab crash {lab[1].name}; lab on client curl http://{VIP}/whoami; lab boot {lab[1].name}\n"
         "lab --help\n\n"
@@ -213,12 +213,13 @@ def keep(narrator: Narrator, lab: Lab) -> None:
         f"cluster simulate node {lab[2].name} down\n"
         f"cluster explain {GROUP}\n"
         "cluster events /follow\n\n"
-        f"(that is {lab[2].name}'s socket; the others: {lab.folder}/n1/admin.sock, {lab.folder}/n3/admin.sock)\n\n"
+        f"(that is {lab[2].name}'s socket; the others:"
+        f" {lab.directory}/n1/admin.sock, {lab.directory}/n3/admin.sock)\n\n"
         f"Machines, from any terminal ({', '.join(MACHINE_COMMANDS)}; ask = what the client is answered):\n"
         f"  echo crash NODE1 > {control}\n"
         f"  echo boot NODE1 > {control}\n"
         f"  echo ask > {control}\n"
-        f"Logs: {lab.folder}/n1/data/service.log and so on."
+        f"Logs: {lab.directory}/n1/data/service.log and so on."
     )
     # Open for both directions, the pipe never ends.
     with open(os.open(control, os.O_RDWR | os.O_NONBLOCK), "rb", buffering=0) as pipe:
@@ -267,11 +268,11 @@ def fetch_page(lab: Lab) -> str:
 @contextlib.contextmanager
 def temporary_directory() -> Iterator[Path]:
     """A new folder for everything that the machines write, gone afterwards."""
-    folder = Path(tempfile.mkdtemp(prefix="lab-"))
+    directory = Path(tempfile.mkdtemp(prefix="lab-"))
     try:
-        yield folder
+        yield directory
     finally:
-        shutil.rmtree(folder, ignore_errors=True)
+        shutil.rmtree(directory, ignore_errors=True)
 
 
 def parse(words: list[str] | None = None) -> argparse.Namespace:
@@ -288,16 +289,16 @@ def parse(words: list[str] | None = None) -> argparse.Namespace:
     return arguments
 
 
-def _lab(narrator: Narrator, folder: Path, *, keep: bool) -> Lab:
+def _lab(narrator: Narrator, directory: Path, *, keep: bool) -> Lab:
     """Machines that are kept get their own /etc and /var, where the system allows the overlays."""
     if keep:
         try:
-            return Lab(folder=folder / "own", own_files=True)
+            return Lab(directory=directory / "own", own_files=True)
         except LabError as problem:
             narrator.say(
                 f"The machines share this computer's /etc and /var; run as root to change that. {problem}", "yellow"
             )
-    return Lab(folder=folder)
+    return Lab(directory=directory)
 
 
 def _exit_on_signal(number: int, _: FrameType | None) -> None:
@@ -310,9 +311,9 @@ def main() -> int:
     signal.signal(signal.SIGTERM, _exit_on_signal)
     signal.signal(signal.SIGHUP, _exit_on_signal)
     narrator = Narrator()
-    with temporary_directory() as folder:
+    with temporary_directory() as directory:
         try:
-            with _lab(narrator, folder, keep=arguments.keep) as lab:
+            with _lab(narrator, directory, keep=arguments.keep) as lab:
                 try:
                     run_demo(narrator, lab, arguments)
                     if arguments.keep:

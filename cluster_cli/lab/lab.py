@@ -172,12 +172,12 @@ class Node:
         """Its address on each network."""
         self.configured_addresses = self.network_addresses[::-1] if lab.ipv6 else self.network_addresses
         """Its addresses as its node file has them; those of IPv6 come first."""
-        self.folder = lab.folder / f"n{number}"
-        self.folder.mkdir(parents=True, exist_ok=True)
-        self.config = self.folder / "node.toml"
-        self.data = self.folder / "data"
-        self.socket = self.folder / "admin.sock"
-        self.log = self.folder / "service.out"
+        self.directory = lab.directory / f"n{number}"
+        self.directory.mkdir(parents=True, exist_ok=True)
+        self.config = self.directory / "node.toml"
+        self.data = self.directory / "data"
+        self.socket = self.directory / "admin.sock"
+        self.log = self.directory / "service.out"
         self.release: Path | None = None
         """Where the programs of this machine come from, if not from this repository as it is."""
         self.holder: Holder | None = None
@@ -213,21 +213,21 @@ class Node:
     def boot(self) -> None:
         """Switch the machine on; nothing but its PID 1 runs then."""
         assert not self.up, f"{self.name} runs already"
-        remove_groups(self.folder)  # No real machine has them after a start.
+        remove_groups(self.directory)  # No real machine has them after a start.
         self.holder = Holder(
             (
                 *("--net", "--pid", "--fork", "--mount", "--uts", "--ipc"),
                 *("--kill-child=SIGKILL", "--mount-proc", "--propagation=private"),
             ),
             (sys.executable, "-IS", str(NODE_INIT), self.name),
-            self.folder / "init.out",
+            self.directory / "init.out",
         )
         for network, (port, address) in enumerate(zip(self.ports, self.network_addresses, strict=True)):
             mac = f"02:77:00:00:{network:02x}:{self.number:02x}"
             self._lab.plug(port, self.holder, address=address, mac=mac, network=network)
         if (
             self._lab.own_files
-            and (completed := self.run("sh", "-c", private_dirs.boot_script(self.folder))).returncode
+            and (completed := self.run("sh", "-c", private_dirs.boot_script(self.directory))).returncode
         ):
             raise LabError(f"{self.name} cannot get its own /etc and /var as overlays: {completed.stderr.strip()}")
 
@@ -435,7 +435,7 @@ class Probe:
     """The client machine's program that asks for ``/whoami`` without end."""
 
     def __init__(self, lab: Lab, address: str, port: int, rate_hz: int, limit_ms: int) -> None:
-        self.path = lab.folder / f"probe-{time.monotonic_ns()}.jsonl"
+        self.path = lab.directory / f"probe-{time.monotonic_ns()}.jsonl"
         program = Path(__file__).with_name("probe.py")
         self._process = subprocess.Popen(
             lab.enter_client(
@@ -476,13 +476,13 @@ class Lab:
     """Machines NODE1, NODE2, ... and a client, joined by a switch. Use it in a ``with`` statement."""
 
     def __init__(
-        self, *, folder: Path, nodes: int = 3, networks: int = 1, ipv6: bool = False, own_files: bool = False
+        self, *, directory: Path, nodes: int = 3, networks: int = 1, ipv6: bool = False, own_files: bool = False
     ) -> None:
         """``ipv6``: the second of two networks is one of IPv6. ``own_files``: each node has its own /etc and /var."""
         if missing := missing_programs():
             raise LabError(f"not found: {', '.join(missing)}; install them with 'apt-get install iproute2 util-linux'")
-        self.folder = folder.resolve()
-        self.folder.mkdir(parents=True, exist_ok=True)
+        self.directory = directory.resolve()
+        self.directory.mkdir(parents=True, exist_ok=True)
         self.networks = networks
         self.ipv6 = ipv6
         self.own_files = own_files
@@ -510,10 +510,10 @@ class Lab:
             raise
 
     def _prepare_files(self) -> None:
-        if private := private_dirs.hidden_by_overlay(self.folder):
+        if private := private_dirs.hidden_by_overlay(self.directory):
             raise LabError(f"the lab's directory cannot be in {private}, which each machine has for itself; use /tmp")
         for node in self.nodes:
-            private_dirs.prepare(node.folder, node.name, {each.name: each.address for each in self.nodes})
+            private_dirs.prepare(node.directory, node.name, {each.name: each.address for each in self.nodes})
 
     def __enter__(self) -> Lab:
         return self
@@ -624,11 +624,11 @@ class Lab:
             if time.monotonic() > deadline_s:
                 raise LabError(f"left over: {left}")
             time.sleep(0.02)
-        remove_groups(self.folder)
+        remove_groups(self.directory)
 
     def add_machine(self, name: str) -> Holder:
         """A network for one more machine, until the lab is closed."""
-        holder = Holder(("--net",), ("cat",), self.folder / f"{name}.out")
+        holder = Holder(("--net",), ("cat",), self.directory / f"{name}.out")
         self._holders.append(holder)
         self._seen |= holder.namespaces
         return holder

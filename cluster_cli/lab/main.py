@@ -75,19 +75,19 @@ def _parser() -> argparse.ArgumentParser:
 def main(arguments: Sequence[str] | None = None) -> int:
     """Exit codes: 0 done, 1 failed, 2 bad arguments; ``on`` ends as its command does."""
     options = _parser().parse_args(arguments)
-    folder = options.dir.resolve()
+    directory = options.dir.resolve()
     try:
         match options.action:
             case "up":
-                return _up(folder, options)
+                return _up(directory, options)
             case "serve":
-                return _serve(folder, options)
+                return _serve(directory, options)
             case "down":
-                return _down(folder)
+                return _down(directory)
             case "on":
-                _enter(folder, options.machine, options.words)
+                _enter(directory, options.machine, options.words)
         machine = [options.machine] if "machine" in options else []
-        answer, _ = _request(folder, options.action, *machine, *options.words)
+        answer, _ = _request(directory, options.action, *machine, *options.words)
     except LabError as problem:
         print(f"lab: {problem}", file=sys.stderr)
         return 1
@@ -96,38 +96,40 @@ def main(arguments: Sequence[str] | None = None) -> int:
     return int(answer.get("status", 0))
 
 
-def _up(folder: Path, options: argparse.Namespace) -> int:
+def _up(directory: Path, options: argparse.Namespace) -> int:
     if os.geteuid():
         raise LabError("the lab needs root, because the machines run servers under several accounts; use sudo")
-    if folder.exists() and any(folder.iterdir()):
-        raise LabError(f"{folder} is not empty; end the lab there with 'down', or choose another directory with --dir")
-    folder.mkdir(parents=True, exist_ok=True)
+    if directory.exists() and any(directory.iterdir()):
+        raise LabError(
+            f"{directory} is not empty; end the lab there with 'down', or choose another directory with --dir"
+        )
+    directory.mkdir(parents=True, exist_ok=True)
     words = [f"--nodes={options.nodes}", f"--networks={options.networks}"]
     words += [f"--cluster={options.cluster}"] if options.cluster else []
-    with (folder / MARKER).open("wb") as output:
+    with (directory / MARKER).open("wb") as output:
         server = subprocess.Popen(
-            [sys.executable, "-m", "cluster_cli.lab.main", "--dir", str(folder), "serve", *words],
+            [sys.executable, "-m", "cluster_cli.lab.main", "--dir", str(directory), "serve", *words],
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=output,
             cwd="/",
             start_new_session=True,
         )
-    while not _is_running(folder):
+    while not _is_running(directory):
         if server.poll() is not None:
-            reason = (folder / MARKER).read_text().strip().removeprefix("lab: ")
-            shutil.rmtree(folder)
+            reason = (directory / MARKER).read_text().strip().removeprefix("lab: ")
+            shutil.rmtree(directory)
             raise LabError(reason)
         time.sleep(POLL_S)
-    print(_request(folder, "status")[0]["text"])
-    print(f"All machines share {private_dirs.SHARED}. The output of each service is in {folder}/nN/service.out.")
+    print(_request(directory, "status")[0]["text"])
+    print(f"All machines share {private_dirs.SHARED}. The output of each service is in {directory}/nN/service.out.")
     return 0
 
 
-def _serve(folder: Path, options: argparse.Namespace) -> int:
+def _serve(directory: Path, options: argparse.Namespace) -> int:
     from cluster_cli.lab.cluster import Cluster
 
-    with Lab(folder=folder, nodes=options.nodes, networks=options.networks, own_files=True) as lab:
+    with Lab(directory=directory, nodes=options.nodes, networks=options.networks, own_files=True) as lab:
         if options.cluster:
             Cluster(lab).form(options.cluster)
         control = ControlServer(lab)
@@ -139,38 +141,38 @@ def _serve(folder: Path, options: argparse.Namespace) -> int:
     return 0
 
 
-def _down(folder: Path) -> int:
-    if not (folder / MARKER).exists() and not _is_running(folder):
-        raise LabError(f"there is no lab in {folder}")
-    if _is_running(folder):
-        _request(folder, "down")
+def _down(directory: Path) -> int:
+    if not (directory / MARKER).exists() and not _is_running(directory):
+        raise LabError(f"there is no lab in {directory}")
+    if _is_running(directory):
+        _request(directory, "down")
     deadline_s = time.monotonic() + DOWN_TIMEOUT_S
-    while _is_running(folder):
+    while _is_running(directory):
         if time.monotonic() > deadline_s:
-            raise LabError(f"the lab did not end within {DOWN_TIMEOUT_S:g} s; see {folder / MARKER}")
+            raise LabError(f"the lab did not end within {DOWN_TIMEOUT_S:g} s; see {directory / MARKER}")
         time.sleep(POLL_S)
-    if (folder / MARKER).exists():
-        shutil.rmtree(folder)
+    if (directory / MARKER).exists():
+        shutil.rmtree(directory)
     return 0
 
 
-def _is_running(folder: Path) -> bool:
+def _is_running(directory: Path) -> bool:
     with socket.socket(socket.AF_UNIX) as probe:
         probe.setblocking(False)
         try:
-            probe.connect(str(folder / SOCKET))
+            probe.connect(str(directory / SOCKET))
         except OSError as error:
             return isinstance(error, BlockingIOError)
         return True
 
 
-def _request(folder: Path, *words: str) -> tuple[dict[str, Any], int]:
+def _request(directory: Path, *words: str) -> tuple[dict[str, Any], int]:
     """The server's answer and its process id."""
     with socket.socket(socket.AF_UNIX) as server:
         try:
-            server.connect(str(folder / SOCKET))
+            server.connect(str(directory / SOCKET))
         except OSError as error:
-            raise LabError(f"no lab is reachable in {folder} ({error.strerror}); create one with 'up'") from error
+            raise LabError(f"no lab is reachable in {directory} ({error.strerror}); create one with 'up'") from error
         pid, _, _ = struct.unpack("3i", server.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i")))
         server.sendall(json.dumps(words).encode() + b"\n")
         with server.makefile() as lines:
@@ -180,9 +182,9 @@ def _request(folder: Path, *words: str) -> tuple[dict[str, Any], int]:
     return answer, pid
 
 
-def _enter(folder: Path, machine: str, command: Sequence[str]) -> NoReturn:
+def _enter(directory: Path, machine: str, command: Sequence[str]) -> NoReturn:
     """Become a shell on the machine. One word is a shell command line; several are a program and its arguments."""
-    answer, server = _request(folder, "on", machine)
+    answer, server = _request(directory, "on", machine)
     words = list(answer["words"])
     if os.readlink(f"/proc/{server}/ns/pid") != os.readlink("/proc/self/ns/pid"):
         # The demo runs in namespaces of its own, in which the process ids of the answer are valid.
@@ -190,7 +192,7 @@ def _enter(folder: Path, machine: str, command: Sequence[str]) -> NoReturn:
         words = ["nsenter", "-t", str(server), *user, "--mount", "--pid", "--net", "--", *words]
     environment = {name: value for name, value in os.environ.items() if not name.startswith("CLUSSVC_")}
     path = ("/usr/local/bin", os.environ.get("PATH", ""), "/usr/sbin", "/sbin", str(Path(sys.executable).parent))
-    environment |= {"PATH": ":".join(path), "HOME": str(folder / "home"), "PS1": f"{machine.upper()}# "}
+    environment |= {"PATH": ":".join(path), "HOME": str(directory / "home"), "PS1": f"{machine.upper()}# "}
     program = ["bash", "--norc"] if not command else command if command[1:] else ["bash", "-c", *command]
     os.execvpe(words[0], [*words, "sh", "-c", 'cd && exec "$@"', "sh", *program], environment)
 

@@ -40,44 +40,44 @@ def hidden_by_overlay(path: Path) -> str:
     return next((f"/{name}" for name in PRIVATE if path.is_relative_to(f"/{name}")), "")
 
 
-def lab_command(lab_folder: Path) -> str:
+def lab_command(lab_directory: Path) -> str:
     """The shell command that controls the lab in this directory."""
-    return shlex.join([sys.executable, "-m", "cluster_cli.lab.main", "--dir", str(lab_folder)])
+    return shlex.join([sys.executable, "-m", "cluster_cli.lab.main", "--dir", str(lab_directory)])
 
 
-def prepare(folder: Path, name: str, hosts: Mapping[str, str]) -> None:
+def prepare(directory: Path, name: str, hosts: Mapping[str, str]) -> None:
     """Create the initial files of a machine. ``hosts`` maps the names of all machines to their addresses."""
-    files = folder / "disk" / "files"
+    files = directory / "disk" / "files"
     for each in (*PRIVATE, *_WRITABLE):
         (files / each).mkdir(parents=True, exist_ok=True)
     for link, target in _LINKS.items():
-        (folder / link).symlink_to(target)
+        (directory / link).symlink_to(target)
     lines = (f"{address} {host}\n" for host, address in {"localhost": "127.0.0.1", **hosts}.items())
     (files / "etc/hosts").write_text("".join(lines))
     (files / "etc/hostname").write_text(f"{name}\n")
     programs = files / "usr/local/bin"
     for program in ("clussvc", "cluster", "nlb"):
         (programs / program).symlink_to(Path(sys.executable).with_name(program))
-    (programs / "systemctl").write_text(_SYSTEMCTL.format(lab=lab_command(folder.parent), node=name))
+    (programs / "systemctl").write_text(_SYSTEMCTL.format(lab=lab_command(directory.parent), node=name))
     (programs / "systemctl").chmod(0o755)
 
 
-def boot_script(folder: Path) -> str:
+def boot_script(directory: Path) -> str:
     """Shell commands that mount the private directories; run them on the machine at each boot."""
-    shutil.rmtree(folder / "run", ignore_errors=True)
-    for directory in (folder / "run", folder.parent / "shared"):
-        directory.mkdir(exist_ok=True)
-    return " && ".join(map(shlex.join, _mounts(folder)))
+    shutil.rmtree(directory / "run", ignore_errors=True)
+    for path in (directory / "run", directory.parent / "shared"):
+        path.mkdir(exist_ok=True)
+    return " && ".join(map(shlex.join, _mounts(directory)))
 
 
-def _mounts(folder: Path) -> Iterator[list[str]]:
+def _mounts(directory: Path) -> Iterator[list[str]]:
     for name in PRIVATE:
-        upper, work = (folder / "disk" / kind / name for kind in ("files", "work"))
+        upper, work = (directory / "disk" / kind / name for kind in ("files", "work"))
         work.mkdir(parents=True, exist_ok=True)
         options = f"lowerdir=/{name},upperdir={upper},workdir={work}"
         if os.path.isdir(f"/{name}"):
             yield ["mount", "-n", "-t", "overlay", "overlay", "-o", options, f"/{name}"]
     yield ["mkdir", "-p", "/run/lock", "/run/clussvc"]
     yield ["install", "-d", "-m", "1777", "/run/postgresql"]
-    yield ["mount", "-n", "--bind", str(folder / "run"), "/run/clussvc"]
-    yield ["mount", "-n", "--bind", str(folder.parent / "shared"), SHARED]
+    yield ["mount", "-n", "--bind", str(directory / "run"), "/run/clussvc"]
+    yield ["mount", "-n", "--bind", str(directory.parent / "shared"), SHARED]

@@ -51,15 +51,15 @@ def run_sandboxed(module: str, arguments: Sequence[str]) -> int:
         print(_explain_failure(preflight.stderr.strip()), file=sys.stderr)
         return 1
     # Data go to a folder outside, so that commands from another terminal reach the sockets in it.
-    with tempfile.TemporaryDirectory(prefix="clussvc-demo.", ignore_cleanup_errors=True) as folder:
-        return _run([*unshare, "bash", "-c", INSIDE, sys.executable, module, *arguments], folder)
+    with tempfile.TemporaryDirectory(prefix="clussvc-demo.", ignore_cleanup_errors=True) as directory:
+        return _run([*unshare, "bash", "-c", INSIDE, sys.executable, module, *arguments], directory)
 
 
-def _run(command: list[str], folder: str) -> int:
+def _run(command: list[str], directory: str) -> int:
     # In a process group of its own, with signals passed on by hand: unshare(1) itself blocks them while it waits.
     # Should this process be killed outright, its child is killed too, and with it everything inside.
     child = subprocess.Popen(
-        ["setpriv", "--pdeathsig", "KILL", *command], env={**os.environ, "TMPDIR": folder}, process_group=0
+        ["setpriv", "--pdeathsig", "KILL", *command], env={**os.environ, "TMPDIR": directory}, process_group=0
     )
 
     def forward_signal(number: int, _: FrameType | None) -> None:

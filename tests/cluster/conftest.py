@@ -38,16 +38,16 @@ def short_directory() -> tempfile.TemporaryDirectory[str]:
 
 
 @pytest.fixture(scope="module")
-def folder() -> Iterator[Path]:
+def directory() -> Iterator[Path]:
     """For a lab of the module's own."""
     with short_directory() as name:
         yield Path(name)
 
 
 @contextmanager
-def three_nodes(folder: Path) -> Iterator[Cluster]:
+def three_nodes(directory: Path) -> Iterator[Cluster]:
     """With the group of the web server on NODE1."""
-    with Lab(folder=folder) as lab:
+    with Lab(directory=directory) as lab:
         cluster = Cluster(lab)
         cluster.form("loopback")
         cluster.create_web_group(failback=True)

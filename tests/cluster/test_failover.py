@@ -37,7 +37,7 @@ def test_tokens_form_a_cluster_of_three(cluster: Cluster) -> None:
 
 def test_a_token_works_once(cluster: Cluster) -> None:
     """Another machine that comes with a used token is refused, and nothing of it is written."""
-    other = cluster.lab[3].folder / "other"
+    other = cluster.lab[3].directory / "other"
     completed = cluster.lab[3].run(
         *(sys.executable, "-m", "clussvc.service.main", "join", cluster.used_tokens[0], "--node", "NODE9"),
         *("--address", cluster.lab[3].address, "--config", str(other / "node.toml"), "--data", str(other / "data")),

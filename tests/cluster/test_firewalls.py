@@ -88,8 +88,8 @@ class Pair:
         """How many new connections a wall has let in."""
         shown = node.run("nft", "list", "chain", "inet", "wall", "forward").stdout
         line = next(line for line in shown.splitlines() if "ct state new" in line)
-        args = line.split()
-        return int(args[args.index("packets") + 1])
+        fields = line.split()
+        return int(fields[fields.index("packets") + 1])
 
     def answers(self, count: int = 100) -> Counter[str | None]:
         """How many of so many clients had an answer of the server."""
@@ -105,9 +105,9 @@ class Pair:
 
 
 @pytest.fixture(scope="module")
-def pair(folder: Path) -> Iterator[Pair]:
+def pair(directory: Path) -> Iterator[Pair]:
     """The pair, both sides online."""
-    with Lab(folder=folder, nodes=2, networks=2) as lab:
+    with Lab(directory=directory, nodes=2, networks=2) as lab:
         made = Pair(lab)
         try:
             made.set_up()

@@ -20,9 +20,9 @@ SIX, FOUR = 1, 0
 
 
 @pytest.fixture(scope="module")
-def formed(folder: Path) -> Iterator[Cluster]:
+def formed(directory: Path) -> Iterator[Cluster]:
     """Three nodes that were joined through IPv6, the first of their addresses."""
-    with Lab(folder=folder, networks=2, ipv6=True) as lab:
+    with Lab(directory=directory, networks=2, ipv6=True) as lab:
         cluster = Cluster(lab)
         for node in lab.nodes[1:]:
             # Whoever could only be reached by IPv4 would not get in.
@@ -130,9 +130,9 @@ def test_ping_targets(cluster: Cluster) -> None:
 def test_remote_administration(cluster: Cluster) -> None:
     """An address of IPv6 stands in brackets."""
     first, second, _ = cluster.lab.nodes
-    folder = cluster.lab.folder / "olga"
-    cluster.command("admincert", "olga", f"/folder:{folder}", "/role:read-only")
+    directory = cluster.lab.directory / "olga"
+    cluster.command("admincert", "olga", f"/folder:{directory}", "/role:read-only")
     args = (sys.executable, "-m", "cluster_cli.main", f"[{first.network_addresses[SIX]}]:3344", "node")
-    completed = second.run("env", f"CLUSSVC_CERTS={folder}", *args)
+    completed = second.run("env", f"CLUSSVC_CERTS={directory}", *args)
     assert completed.returncode == 0, completed.stderr
     assert "NODE3" in completed.stdout

@@ -25,12 +25,12 @@ def lab_in(*command):
 
 
 @pytest.fixture
-def lab(folder):
-    lab = lab_in(sys.executable, "-m", "cluster_cli.lab.main", "--dir", str(folder / "lab"))
+def lab(directory):
+    lab = lab_in(sys.executable, "-m", "cluster_cli.lab.main", "--dir", str(directory / "lab"))
     lab("up --nodes 2")
     yield lab
     lab("down")
-    assert not (folder / "lab").exists()
+    assert not (directory / "lab").exists()
 
 
 def test_the_quickstart_works_as_written(lab):

@@ -15,9 +15,9 @@ PUBLIC, HEART = "Public", "Heart"
 
 
 @pytest.fixture(scope="module")
-def formed(folder: Path) -> Iterator[Cluster]:
+def formed(directory: Path) -> Iterator[Cluster]:
     """Three nodes on two networks; the group of the web server, whose address is on the first, on NODE1."""
-    with Lab(folder=folder, networks=2) as lab:
+    with Lab(directory=directory, networks=2) as lab:
         cluster = Cluster(lab)
         cluster.form("loopback")
         cluster.create_web_group(failback=False)

@@ -27,8 +27,8 @@ def test_two_of_three_nodes_and_a_spare(cluster: Cluster, tmp_path: Path) -> Non
     """Two run; one machine loses power, the spare takes its instance, the other one is not disturbed, and the machine
     that returns is the spare. Then one instance is moved by hand, and the other is taken offline."""
     first, second, third = cluster.lab.nodes
-    told = tmp_path / "told"
-    line = f"sh -c 'echo $CLUSSVC_NODE $CLUSSVC_INSTANCE >> {told}; exec sleep {SECONDS}'"
+    started = tmp_path / "told"
+    line = f"sh -c 'echo $CLUSSVC_NODE $CLUSSVC_INSTANCE >> {started}; exec sleep {SECONDS}'"
     for args in (
         ("group", FARM, "/create"),
         ("group", FARM, f"/setowners:{first.name},{second.name}"),
@@ -43,14 +43,14 @@ def test_two_of_three_nodes_and_a_spare(cluster: Cluster, tmp_path: Path) -> Non
     undisturbed = application(cluster, second)
     assert None not in (application(cluster, first), undisturbed)
     assert application(cluster, third) is None
-    assert {f"{first.name} 1", f"{second.name} 2"} == set(told.read_text().splitlines())
+    assert {f"{first.name} 1", f"{second.name} 2"} == set(started.read_text().splitlines())
 
     first.crash()
     taken = {"FARM#1": (third.name, "Online"), "FARM#2": (second.name, "Online")}
     eventually(lambda: farm(cluster, on=second) == taken, "the spare has the instance")
     assert application(cluster, third) is not None
     assert undisturbed == application(cluster, second)
-    assert f"{third.name} 1" == told.read_text().splitlines()[-1]
+    assert f"{third.name} 1" == started.read_text().splitlines()[-1]
     because = cluster.command("explain", "FARM#1", on=second)
     assert f"{first.name} went down" in because and f"{second.name} already has FARM#2" in because
 

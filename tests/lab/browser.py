@@ -15,7 +15,7 @@ def browser_of(lab: Lab) -> Iterator[Any]:
     """A context of Playwright, which comes with the tools for development."""
     from playwright.sync_api import sync_playwright
 
-    program = lab.folder / "chromium"
+    program = lab.directory / "chromium"
     program.write_text(f'#!/bin/sh\nexec {shlex.join(lab.enter_client("chromium"))} "$@"\n')
     program.chmod(0o755)
     with sync_playwright() as driver:

@@ -37,7 +37,7 @@ class CommitClient:
     def __init__(self, lab: Lab, address: str, *, rate_hz: int = 100, first: int = 1, on: Node | None = None) -> None:
         """``first``: the first number; a later client of the same database begins above the earlier ones. Of several
         addresses, with commas between them, it tries one after the other. ``on``: it runs on that machine instead."""
-        self.path = lab.folder / f"commits-{time.monotonic_ns()}"
+        self.path = lab.directory / f"commits-{time.monotonic_ns()}"
         args = (sys.executable, "-m", "tests.lab.commit_client", address, str(self.path), str(rate_hz), str(first))
         self._process = subprocess.Popen(
             (on.enter if on else lab.enter_client)(*args), stdin=subprocess.PIPE, cwd=REPOSITORY, env=environment()
@@ -84,7 +84,7 @@ class PgbenchLoad:
         conninfo = f"host={address} user=postgres connect_timeout=2 tcp_user_timeout=1500 keepalives_idle=1"
         once = f"{PROGRAMS}/pgbench -n -c 4 -T 3600 {f'-R {rate_hz}' if rate_hz else ''}"
         busy = f"while kill -0 $PPID; do {once} '{conninfo} target_session_attrs=read-write' 2>&1; sleep 0.1; done"
-        self._output = lab.folder / "pgbench.out"
+        self._output = lab.directory / "pgbench.out"
         with self._output.open("wb") as output:
             self._process = subprocess.Popen(
                 lab.enter_client("sh", "-c", busy), stdout=output, env=environment(), cwd="/", start_new_session=True

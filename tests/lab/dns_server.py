@@ -17,8 +17,9 @@ START_TIMEOUT_S: Final = 20.0
 
 _CONFIGURATION: Final = """
 options {{
-    directory "{folder}"; pid-file "{folder}/named.pid"; session-keyfile "{folder}/session.key"; lock-file none;
-    managed-keys-directory "{folder}";
+    directory "{directory}"; pid-file "{directory}/named.pid"; session-keyfile "{directory}/session.key";
+    lock-file none;
+    managed-keys-directory "{directory}";
     listen-on port {port} {{ {address}; }}; listen-on-v6 {{ none; }};
     recursion no; notify no; dnssec-validation no; empty-zones-enable no;
 }};
@@ -41,19 +42,19 @@ _RECORDS: Final = """$TTL 60
 class NameServer:
     """Use it in a ``with`` statement; it may be stopped and started again, and keeps what it was told."""
 
-    def __init__(self, folder: Path, address: str = "127.0.0.1", port: int = 0, enter: Sequence[str] = ()) -> None:
+    def __init__(self, directory: Path, address: str = "127.0.0.1", port: int = 0, enter: Sequence[str] = ()) -> None:
         """``enter``: the words that run a program where the server is to be."""
-        self.folder = folder
+        self.directory = directory
         self.address = address
         self.port = port or _free_port(address)
         self._enter = enter
         self._process: subprocess.Popen[bytes] | None = None
-        folder.mkdir(parents=True, exist_ok=True)
-        text = _CONFIGURATION.format(folder=folder, address=address, port=self.port, secret=SECRET)
-        (folder / "named.conf").write_text(text + "".join(_ZONE.format(zone=zone) for zone in ZONES))
+        directory.mkdir(parents=True, exist_ok=True)
+        text = _CONFIGURATION.format(directory=directory, address=address, port=self.port, secret=SECRET)
+        (directory / "named.conf").write_text(text + "".join(_ZONE.format(zone=zone) for zone in ZONES))
         for zone in ZONES:
             more = "ns A 10.77.0.53\ntaken A 10.77.0.99\nhand A 10.77.0.200\n" if zone == "corp.test" else ""
-            (folder / f"{zone}.db").write_text(_RECORDS + more)
+            (directory / f"{zone}.db").write_text(_RECORDS + more)
 
     @staticmethod
     def missing() -> bool:
@@ -69,16 +70,18 @@ class NameServer:
 
     def start(self) -> None:
         """Start it, and wait until it answers."""
-        with (self.folder / "named.out").open("ab") as log:
+        with (self.directory / "named.out").open("ab") as log:
             self._process = subprocess.Popen(
-                [*self._enter, "named", "-f", "-n", "1", "-c", str(self.folder / "named.conf")], stdout=log, stderr=log
+                [*self._enter, "named", "-f", "-n", "1", "-c", str(self.directory / "named.conf")],
+                stdout=log,
+                stderr=log,
             )
         deadline_s = time.monotonic() + START_TIMEOUT_S
         while not self.query("corp.test", "SOA"):
             ended = self._process.poll() is not None
             if ended or time.monotonic() > deadline_s:
                 self.stop()
-                raise AssertionError(f"the name server does not answer: {(self.folder / 'named.out').read_text()}")
+                raise AssertionError(f"the name server does not answer: {(self.directory / 'named.out').read_text()}")
             time.sleep(0.05)
 
     def stop(self) -> None:

@@ -31,8 +31,8 @@ class IscsiTarget:
         that ask for it (which the quorum log does)."""
         self._lab = lab
         self._flags = ("--bsoflags", "sync") if synchronous else ()
-        self._file = lab.folder / "lun"
-        self._socket = lab.folder / "tgt"
+        self._file = lab.directory / "lun"
+        self._socket = lab.directory / "tgt"
         with self._file.open("wb") as lun:
             lun.truncate(size_bytes)
         self._holder = lab.add_machine("storage")
@@ -63,7 +63,7 @@ class IscsiTarget:
 
     def add_disk(self) -> str:
         """One more disk, as large; where nodes find it."""
-        lun = self._lab.folder / "lun2"
+        lun = self._lab.directory / "lun2"
         lun.write_bytes(bytes(self._file.stat().st_size))
         args = self._unit(2, lun)
         assert not self._admin("--lld", "iscsi", *args), args
@@ -79,7 +79,7 @@ class IscsiTarget:
         """The node reaches the disk no more; everything else it does."""
         assert node.run("ip", "route", "add", "blackhole", ADDRESS).returncode == 0
 
-    def give_to(self, node: Node) -> None:
+    def restore_access(self, node: Node) -> None:
         """Undo ``keep_from``."""
         node.run("ip", "route", "del", "blackhole", ADDRESS)
 

@@ -57,10 +57,10 @@ class Database:
         for node in lab.nodes:
             if small_disks:
                 subprocess.run(
-                    ["mkfs.ext4", "-qF", node.folder / "sql", SMALL_DISK_SIZE], check=True, capture_output=True
+                    ["mkfs.ext4", "-qF", node.directory / "sql", SMALL_DISK_SIZE], check=True, capture_output=True
                 )
             else:
-                (node.folder / "sql").mkdir()
+                (node.directory / "sql").mkdir()
             self.mount(node)
 
     def create(self, *values: str) -> None:
@@ -95,7 +95,7 @@ class Database:
     def mount(self, node: Node) -> None:
         """Mount the data disk of a machine."""
         completed = node.run(
-            "mount", "-o", f"{'loop' if self._small else 'bind'},X-mount.mkdir", f"{node.folder}/sql", MOUNT_POINT
+            "mount", "-o", f"{'loop' if self._small else 'bind'},X-mount.mkdir", f"{node.directory}/sql", MOUNT_POINT
         )
         assert not completed.returncode, completed.stderr
 
@@ -146,9 +146,9 @@ class Database:
             self.command("group", group, "/clearfailures")
         self.wait_in_sync(*self.lab.nodes)
 
-    def move(self, leader: Node) -> None:
+    def move(self, primary: Node) -> None:
         """Have the next one lead."""
-        self.command("group", GROUP, f"/moveto:{self._after(leader).name}", "/wait:60")
+        self.command("group", GROUP, f"/moveto:{self._after(primary).name}", "/wait:60")
 
     def _after(self, node: Node) -> Node:
         return self.lab.nodes[node.number % len(self.lab.nodes)]
@@ -165,17 +165,17 @@ class Database:
 
         A leader that is cut off keeps a client of its own: what it acknowledged beside its heir would be lost.
         """
-        leader = self.primary
-        clients = [self.client(), *([self.client(on=leader)] if fault in ("cable", "silence", "service") else [])]
+        primary = self.primary
+        clients = [self.client(), *([self.client(on=primary)] if fault in ("cable", "silence", "service") else [])]
         try:
             for each in clients:
                 each.wait_for(10, since_s=0)
             time.sleep(after_s)
             since_s = time.monotonic()
-            self._inject(fault, leader)
+            self._inject(fault, primary)
             clients[0].wait_for(30, since_s=time.monotonic(), timeout_s=SETTLE_TIMEOUT_S)
             outage_s = clients[0].outage_s(since_s=since_s)
-            self._repair(fault, leader)
+            self._repair(fault, primary)
             self.settle()
         except AssertionError as error:
             for node in (each for each in self.lab.nodes if each.up):
@@ -188,30 +188,30 @@ class Database:
         lost = sum(len(each.lost(successor, MOUNT_POINT)) for each in clients)
         return FaultResult(outage_s=outage_s, acknowledged=sum(len(each.acknowledged()) for each in clients), lost=lost)
 
-    def _inject(self, fault: str, leader: Node) -> None:
+    def _inject(self, fault: str, primary: Node) -> None:
         match fault:
             case "server":
-                ours = (one for one in leader.processes() if one.argv[0].endswith("/postgres") and "-D" in one.argv)
+                ours = (one for one in primary.processes() if one.argv[0].endswith("/postgres") and "-D" in one.argv)
                 os.kill(next(ours).pid, signal.SIGKILL)
             case "move":
-                self.move(leader)
+                self.move(primary)
             case "lag":
-                slow = self._after(leader)
+                slow = self._after(primary)
                 signal_all([one for one in slow.processes() if "walreceiver" in one.argv[0]], signal.SIGSTOP)
                 self.wait_in_sync(*(node for node in self.lab.nodes if node is not slow))
-                leader.crash()
+                primary.crash()
             case "full":
-                leader.run("fallocate", "--length", SMALL_DISK_SIZE, f"{MOUNT_POINT}/ballast")
-                eventually(lambda: self.primary is not leader, "another one leads", timeout_s=SETTLE_TIMEOUT_S)
+                primary.run("fallocate", "--length", SMALL_DISK_SIZE, f"{MOUNT_POINT}/ballast")
+                eventually(lambda: self.primary is not primary, "another one leads", timeout_s=SETTLE_TIMEOUT_S)
             case "blackout":
                 for node in self.lab.nodes:
                     node.crash()
                 for node in self.lab.nodes:
                     self.boot(node)
             case "cable" | "silence":
-                (leader.cut if fault == "cable" else leader.mute)()
+                (primary.cut if fault == "cable" else primary.mute)()
             case _:
-                {"crash": leader.crash, "service": leader.kill_service}[fault]()
+                {"crash": primary.crash, "service": primary.kill_service}[fault]()
 
     def _repair(self, fault: str, former: Node) -> None:
         if not former.up:

@@ -26,8 +26,8 @@ PROGRAM: Final = bytes.fromhex(
 class Guest:
     """Its disk, and what it has said."""
 
-    def __init__(self, folder: Path) -> None:
-        self.disk, self._serial_log = folder / "guest.img", folder / "guest.said"
+    def __init__(self, directory: Path) -> None:
+        self.disk, self._serial_log = directory / "guest.img", directory / "guest.said"
         self.disk.write_bytes((PROGRAM.ljust(510, b"\0") + b"\x55\xaa").ljust(1 << 20, b"\0"))
         self._serial_log.touch()
         self.options = f"-chardev file,id=said,path={self._serial_log},append=on -serial chardev:said"

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster.conftest import folder, mark_machines
+from tests.cluster.conftest import directory, mark_machines
 
-__all__ = ["folder"]
+__all__ = ["directory"]
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

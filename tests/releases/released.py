@@ -40,11 +40,11 @@ def released(commit: str) -> Path:
     )
     if known.returncode:
         pytest.skip(f"this clone lacks the commit {commit}; 'git fetch --unshallow' brings it")
-    folder = BUILT / commit
+    directory = BUILT / commit
     BUILT.mkdir(parents=True, exist_ok=True)
     with (BUILT / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not folder.exists():
+        if not directory.exists():
             half = BUILT / f"{commit}.half"
             shutil.rmtree(half, ignore_errors=True)
             half.mkdir()
@@ -53,5 +53,5 @@ def released(commit: str) -> Path:
             built = [sys.executable, "-c", _BUILD, "-q", "build_ext", "--inplace"]
             subprocess.run(built, cwd=half, check=True, capture_output=True)
             subprocess.run([sys.executable, "-m", "compileall", "-q", "clussvc", "cluster_cli"], cwd=half, check=True)
-            half.rename(folder)
-    return folder
+            half.rename(directory)
+    return directory

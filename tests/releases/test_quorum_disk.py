@@ -10,12 +10,12 @@ from tests.releases.released import RELEASES, released
 from tests.releases.test_rolling_upgrade import configurations_match, replace_release
 
 
-def test_each_release_follows_the_other(folder: Path) -> None:
-    with Lab(folder=folder, nodes=2) as lab:
+def test_each_release_follows_the_other(directory: Path) -> None:
+    with Lab(directory=directory, nodes=2) as lab:
         old, new = lab.nodes
         old.release = new.release = released(RELEASES[-1].commit)
         cluster = Cluster(lab)
-        cluster.form("loopback", quorum=str(lab.folder / "quorum.disk"))
+        cluster.form("loopback", quorum=str(lab.directory / "quorum.disk"))
         replace_release(cluster, new, None)
         cluster.wait_all_up()
         cluster.command("group", "OLD-OWNER", "/create", on=new)

@@ -31,9 +31,9 @@ def old(release: Release) -> Path:
 
 
 @pytest.fixture(scope="module")
-def cluster(folder: Path, old: Path) -> Iterator[Cluster]:
+def cluster(directory: Path, old: Path) -> Iterator[Cluster]:
     """Three nodes of the older release, formed by its own commands."""
-    with Lab(folder=folder / old.name) as lab:
+    with Lab(directory=directory / old.name) as lab:
         for node in lab.nodes:
             node.release = old
         made = Cluster(lab)

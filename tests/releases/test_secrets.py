@@ -24,10 +24,10 @@ terminate = looks_alive = is_alive = offline
 """
 
 
-def test_former_and_printed_secrets(folder, tmp_path):
-    script, received = folder / "talkative.py", folder / "hook.json"
+def test_former_and_printed_secrets(directory, tmp_path):
+    script, received = directory / "talkative.py", directory / "hook.json"
     script.write_text(TALKATIVE)
-    with Lab(folder=folder / "lab", nodes=1) as lab:
+    with Lab(directory=directory / "lab", nodes=1) as lab:
         cluster, node = Cluster(lab), lab[1]
 
         def fail_once():

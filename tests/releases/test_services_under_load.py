@@ -41,7 +41,7 @@ for number in itertools.count():
 
 
 def make_file_server(cluster):
-    first, disk = cluster.lab[1], cluster.lab.folder / "files.img"
+    first, disk = cluster.lab[1], cluster.lab.directory / "files.img"
     subprocess.run(["mkfs.ext4", "-qF", str(disk), "64M"], check=True, capture_output=True)
     values = f"address={FILES}/24", f"disk={disk}", f"mount={POINT}"
     cluster.command("group", "FILES", "/create", "/node:NODE1", "/template:file-server", *values)
@@ -53,7 +53,7 @@ def make_file_server(cluster):
 
 
 def start_writer(lab, stack):
-    acknowledged = lab.folder / "files-acknowledged"
+    acknowledged = lab.directory / "files-acknowledged"
     args = lab.enter_client(sys.executable, "-c", WRITER, "smbclient", f"//{FILES}/data", "-U", f"{USER}%secret")
     with acknowledged.open("wb") as output:
         writer = subprocess.Popen(args, stdout=output, env=environment(), start_new_session=True)
@@ -62,8 +62,8 @@ def start_writer(lab, stack):
     return lambda: acknowledged.read_text().split("\n")[:-1]
 
 
-def test_upgrade_node_by_node_and_then_to_the_newest_level(folder):
-    with Lab(folder=folder) as lab:
+def test_upgrade_node_by_node_and_then_to_the_newest_level(directory):
+    with Lab(directory=directory) as lab:
         for node in lab.nodes:
             node.release = released(RELEASES[1].commit)
         database = Database(lab)

@@ -12,23 +12,23 @@ from tests.releases.released import RELEASES, released
 
 
 @pytest.fixture(scope="module", params=RELEASES, ids=lambda each: each.version)
-def old(folder, request):
+def old(directory, request):
     """The older release, but that it makes a snapshot after ten entries and not after thousands."""
-    copy = folder / request.param.commit
+    copy = directory / request.param.commit
     for package in ("clussvc", "cluster_cli"):
         shutil.copytree(released(request.param.commit) / package, copy / package)
-    values = copy / "clussvc/consensus/raft/values.py"
+    values = copy / "clussvc/global_update/raft/values.py"
     values.write_text(values.read_text().replace("compaction_entries: int = 5_000", "compaction_entries: int = 10"))
     return copy
 
 
 @pytest.mark.parametrize("kind", ["snapshot", "disk"])
-def test_a_lone_node_finds_everything_in_its_log(folder, old, kind):
+def test_a_lone_node_finds_everything_in_its_log(directory, old, kind):
     """Nobody else could tell it, and its database is taken away each time."""
-    with Lab(folder=old / kind, nodes=1) as lab:
+    with Lab(directory=old / kind, nodes=1) as lab:
         cluster, node = Cluster(lab), lab[1]
         node.release = old
-        cluster.create("loopback", "majority" if kind == "snapshot" else str(lab.folder / "quorum.disk"))
+        cluster.create("loopback", "majority" if kind == "snapshot" else str(lab.directory / "quorum.disk"))
         node.release = None
         made = {f"G{number}" for number in range(12)}
         for name in made:

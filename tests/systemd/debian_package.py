@@ -20,13 +20,13 @@ export CLUSSVC_SSH='ssh -F /dev/null -i /run/key -o UserKnownHostsFile=/run/know
 def test_its_whole_life(machine):
     def sh(line):
         completed = machine.run(
-            "env", "-i", "PATH=/usr/sbin:/usr/bin", "HOME=/run", "sh", "-ec", f"cd {machine.folder}; {line}"
+            "env", "-i", "PATH=/usr/sbin:/usr/bin", "HOME=/run", "sh", "-ec", f"cd {machine.directory}; {line}"
         )
         assert not completed.returncode, completed.stdout + completed.stderr
         return completed.stdout
 
     for version in ("1-1", "1-2"):
-        subprocess.run([REPOSITORY / "script" / "build-deb", machine.folder, version], check=True)
+        subprocess.run([REPOSITORY / "script" / "build-deb", machine.directory, version], check=True)
     sh("dpkg -i clussvc_1-1_*; getent group clussvc; nlb help; ! systemctl is-active clussvc")
     assert "administer a failover cluster" in sh("dpkg -x clussvc_1-1_* x; zcat x/usr/share/man/man1/cluster.1.gz")
     assert " Up" in sh(f"{SSH} cluster ONE /create /nodes:root@192.0.2.1; cluster ONE group G /create")

@@ -78,7 +78,7 @@ class FakeControlGroup:
 class FakeSystemd:
     """All units of a machine. ``folder`` is where drop-ins are written."""
 
-    folder: Path
+    directory: Path
     units: dict[str, FakeUnit] = field(default_factory=dict)
     masked: set[str] = field(default_factory=set)
     failing_calls: int = 0
@@ -204,7 +204,7 @@ class FakeSystemd:
         unit.active, unit.sub, unit.result = "failed", "failed", result
 
     def _files(self, unit: FakeUnit) -> tuple[str, ...]:
-        return tuple(str(path) for path in sorted((self.folder / f"{unit.name}.d").glob("*.conf")))
+        return tuple(str(path) for path in sorted((self.directory / f"{unit.name}.d").glob("*.conf")))
 
     def _remains_by_drop_in(self, unit: FakeUnit) -> bool:
         return any("RemainAfterExit=yes" in Path(path).read_text() for path in unit.drop_ins if Path(path).exists())

@@ -15,11 +15,11 @@ from types import TracebackType
 
 from cluster_cli.lab.lab import REPOSITORY, eventually
 
-SUPERVISOR = Path(__file__).with_name("keeper.py")
+SUPERVISOR = Path(__file__).with_name("supervisor.py")
 PROGRAMS = ("systemd-nspawn", "unshare", "nsenter", "ip", "mount")
 MEMORY = Path("/sys/fs/cgroup/memory")
 MEMORY_LIMIT_BYTES = 64 << 20
-MEMORY_HOG = Path(__file__).with_name("greedy.py")
+MEMORY_HOG = Path(__file__).with_name("memory_hog.py")
 UNITS = "/run/systemd/system"
 BOOT_TIMEOUT_S = 60.0
 COMMAND_TIMEOUT_S = 60.0
@@ -56,22 +56,22 @@ def _removed(group: Path) -> bool:
 class Machine:
     """Boots when entered; nothing of it is left afterwards."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, directory: Path) -> None:
         """``folder`` is seen on the machine under the same path."""
         root = cgroup_root()
         assert root is not None
-        self.folder = folder
+        self.directory = directory
         self.name = f"clussvc-test-{os.getpid()}-{time.monotonic_ns()}"
         self.cgroup = root / self.name
-        self._log = folder / "machine.log"
+        self._log = directory / "machine.log"
         self._supervisor: subprocess.Popen[bytes] | None = None
         self.pid = 0
         """Of systemd, as it is seen from outside."""
 
     def __enter__(self) -> Machine:
-        folders = [str(self.folder), str(REPOSITORY)]
+        directories = [str(self.directory), str(REPOSITORY)]
         self._supervisor = subprocess.Popen(
-            [sys.executable, str(SUPERVISOR), self.name, str(self.cgroup), str(self._log), *folders],
+            [sys.executable, str(SUPERVISOR), self.name, str(self.cgroup), str(self._log), *directories],
             stdin=subprocess.PIPE,
             start_new_session=True,
         )
@@ -130,9 +130,11 @@ class Machine:
 
     def processes(self, unit: str) -> list[int]:
         """The processes of a service, by their numbers outside."""
-        folder = self.cgroup / "payload" / "system.slice" / f"{unit}.service"
+        directory = self.cgroup / "payload" / "system.slice" / f"{unit}.service"
         return [
-            int(pid) for group, _, _ in os.walk(folder) for pid in read_if_exists(Path(group, "cgroup.procs")).split()
+            int(pid)
+            for group, _, _ in os.walk(directory)
+            for pid in read_if_exists(Path(group, "cgroup.procs")).split()
         ]
 
     @contextlib.contextmanager

@@ -48,11 +48,11 @@ exec systemd-nspawn --quiet --directory=$base/root --register=no --keep-unit --b
 
 def main() -> int:
     """Start it, wait for the end of either, clean up."""
-    name, cgroup, log, *folders = sys.argv[1:]
+    name, cgroup, log, *directories = sys.argv[1:]
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     home = Path(cgroup)
     home.mkdir()
-    binds = [f"--bind={folder}" for folder in folders]
+    binds = [f"--bind={directory}" for directory in directories]
     try:
         with open(log, "wb") as output:
             machine = subprocess.Popen(
@@ -77,9 +77,9 @@ def remove(home: Path) -> None:
     while home.exists() and time.monotonic() < deadline_s:
         with contextlib.suppress(OSError):
             (home / "cgroup.kill").write_text("1")
-        for folder in sorted(home.rglob("*/"), reverse=True):
+        for directory in sorted(home.rglob("*/"), reverse=True):
             with contextlib.suppress(OSError):
-                folder.rmdir()
+                directory.rmdir()
         with contextlib.suppress(OSError):
             home.rmdir()
         time.sleep(0.02)

@@ -31,7 +31,9 @@ UNITS = {
 @pytest.fixture
 def driver(machine: Machine, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Driver]:
     """A resource monitor on the machine."""
-    made = Driver(machine.folder / f"run-{time.monotonic_ns()}", command=(*machine.enter_command(), *MONITOR)).start()
+    made = Driver(
+        machine.directory / f"run-{time.monotonic_ns()}", command=(*machine.enter_command(), *MONITOR)
+    ).start()
     yield made
     made.finish()
 
@@ -133,12 +135,12 @@ def test_a_unit_that_runs_already_is_taken_over_if_somebody_says_so(machine: Mac
 
 def test_a_dead_monitor_leaves_no_unit(machine: Machine) -> None:
     """However long the unit would take to stop by itself."""
-    folder = machine.folder / "dead-monitor"
+    directory = machine.directory / "dead-monitor"
     command = (*machine.enter_command(), *MONITOR)
-    first = Driver(folder, command=command).start()
+    first = Driver(directory, command=command).start()
     assert ResourceState.ONLINE is first.online(service("stuck")).state
-    machine.run("pkill", "--signal", "KILL", "--full", f"monitor_main.*{folder}")
-    second = Driver(folder, command=command).start()
+    machine.run("pkill", "--signal", "KILL", "--full", f"monitor_main.*{directory}")
+    second = Driver(directory, command=command).start()
     assert 0 == main_pid(machine, "stuck")
     second.finish()
 
@@ -179,13 +181,14 @@ def test_a_unit_without_memory_is_started_again_by_the_cluster_alone(machine: Ma
         pytest.skip("memory can be limited from outside only by control groups of version 1")
     machine.install(
         {
-            "greedy.service": f"[Service]\nExecStart={sys.executable} {MEMORY_HOG} {machine.folder}/greed\nRestart=always\n"
+            "greedy.service": f"[Service]\nExecStart={sys.executable} {MEMORY_HOG} {machine.directory}/greed\n"
+            "Restart=always\n"
         }
     )
     greedy = service("greedy")
     assert ResourceState.ONLINE is driver.online(greedy).state
     (pid,) = machine.processes("greedy")
     with machine.limit_memory(pid):
-        (machine.folder / "greed").touch()
+        (machine.directory / "greed").touch()
         assert "greedy.service is failed" in driver.wait_state(greedy, ResourceState.FAILED).detail
     assert [] == machine.processes("greedy")

@@ -34,7 +34,7 @@ def test_the_unit_file_is_understood(installed: Machine) -> None:
 
 def test_a_passing_refusal_is_not_final(installed: Machine) -> None:
     """A full disk ends each start at once. systemd would give up after five; the sixth may be the one that succeeds."""
-    starts, room = installed.folder / "starts", installed.folder / "room"
+    starts, room = installed.directory / "starts", installed.directory / "room"
     program = f"sh -c 'echo >>{starts}; test -e {room} && exec sleep 1000'"
     installed.write(f"{UNIT}.d/refusal.conf", f"[Service]\nRestartSec=10ms\nExecStart=\nExecStart={program}\n")
     installed.run("systemctl", "daemon-reload", check=True)
@@ -52,18 +52,18 @@ def test_a_passing_refusal_is_not_final(installed: Machine) -> None:
 @pytest.fixture
 def node(installed: Machine) -> Machine:
     """A cluster of one, with a group: a unit, and an application that depends on it and needs a while to stop."""
-    folder = installed.folder
-    log = folder / "data" / "service.log"
+    directory = installed.directory
+    log = directory / "data" / "service.log"
     installed.install(
-        {"db.service": f"[Service]\nExecStart=sleep 1000\nExecStopPost=sh -c 'echo the unit >>{folder}/diary'\n"}
+        {"db.service": f"[Service]\nExecStart=sleep 1000\nExecStopPost=sh -c 'echo the unit >>{directory}/diary'\n"}
     )
     installed.run(
         str(PROGRAMS / "clussvc"), "create", "--cluster=ONE", "--node=NODE1", "--address=127.0.0.1", "--quorum=local",
-        f"--data={folder}/data", check=True,
+        f"--data={directory}/data", check=True,
     )  # fmt: skip
     installed.run("systemctl", "start", "clussvc", check=True)
     eventually(lambda: log.exists() and "node.admitted" in log.read_text(), "the node is a member", timeout_s=60)
-    application = f"{sys.executable} {MEMORY_HOG} {folder}/greed {folder}/diary"
+    application = f"{sys.executable} {MEMORY_HOG} {directory}/greed {directory}/diary"
     for args in (
         ("group", "G", "/create"),
         ("res", "DB", "/create", "/group:G", "/type:Generic Service", "/priv", "ServiceName=db"),
@@ -90,9 +90,9 @@ def test_memory_and_shutdown(node: Machine) -> None:
     (pid,) = applications(node)
     if MEMORY.is_dir():
         with node.limit_memory(pid):
-            (node.folder / "greed").touch()
+            (node.directory / "greed").touch()
             eventually(lambda: pid not in applications(node), "the kernel ends the application")
-            (node.folder / "greed").unlink()
+            (node.directory / "greed").unlink()
         eventually(lambda: applications(node), "the application is started again")
     assert before == [node.show(unit, "MainPID") for unit in ("clussvc", "db")]
     told = ("journalctl", "--identifier=ClusSvc", "EVENT_ID=1201", "EVENT_OBJECT=G")
@@ -101,5 +101,5 @@ def test_memory_and_shutdown(node: Machine) -> None:
 
     node.run("systemctl", "poweroff")
     eventually(node.ended, "the machine is off", timeout_s=60)
-    assert ["the application", "the unit"] == (node.folder / "diary").read_text().splitlines()
-    assert "service.stopped" in (node.folder / "data" / "service.log").read_text()
+    assert ["the application", "the unit"] == (node.directory / "diary").read_text().splitlines()
+    assert "service.stopped" in (node.directory / "data" / "service.log").read_text()

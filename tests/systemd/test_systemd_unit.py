@@ -21,11 +21,11 @@ LIMIT_MS = 5_000
 @pytest.fixture
 def systemd(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeSystemd:
     """The units of the conversations."""
-    made = FakeSystemd(folder=tmp_path / "units")
-    made.folder.mkdir()
+    made = FakeSystemd(directory=tmp_path / "units")
+    made.directory.mkdir()
     made.install(UNITS)
     made.masked.add(MASKED)
-    monkeypatch.setattr(systemctl, "SYSTEMD_DIRECTORY", made.folder)
+    monkeypatch.setattr(systemctl, "SYSTEMD_DIRECTORY", made.directory)
     monkeypatch.setattr(unit_processes, "find_group", made.find_group)
     monkeypatch.setattr(systemd_unit, "CACHE_MS", 0)
     return made
@@ -123,7 +123,7 @@ def test_ending_at_once_needs_no_systemd(systemd: FakeSystemd, unit: Callable[[s
         ending = made if ended_by == "itself" else SystemdUnit("whole", systemd.run, print, made.groups)
         ending.kill(LIMIT_MS)
         assert not ending.runs() and "failed" == systemd.units["part.service"].active
-        assert [] == list(systemd.folder.iterdir())
+        assert [] == list(systemd.directory.iterdir())
         systemd.failing_calls = 0
 
 
@@ -160,7 +160,7 @@ def test_the_cluster_alone_restarts(systemd: FakeSystemd, unit: Callable[[str], 
     """While it has the unit; afterwards all is as it was. systemd reads its units anew only where it must."""
     made = unit("runs")
     made.start(LIMIT_MS)
-    (path,) = systemd.folder.rglob("*.conf")
+    (path,) = systemd.directory.rglob("*.conf")
     assert "runs.service.d" == path.parent.name
     text = path.read_text()
     assert {"Restart=no", "StartLimitIntervalSec=0", "Before=clussvc.service"} <= set(text.splitlines())
@@ -169,7 +169,7 @@ def test_the_cluster_alone_restarts(systemd: FakeSystemd, unit: Callable[[str], 
     assert 1 == systemd.reloads
 
     made.stop(LIMIT_MS)
-    assert [] == list(systemd.folder.iterdir()) and () == systemd.units["runs.service"].drop_ins
+    assert [] == list(systemd.directory.iterdir()) and () == systemd.units["runs.service"].drop_ins
 
 
 def test_death_is_told_with_its_reason(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
@@ -224,7 +224,7 @@ def test_a_unit_lives_and_dies_with_its_parts(systemd: FakeSystemd, unit: Callab
     """As postgresql.service of Debian, which does nothing itself."""
     made = unit("whole")
     made.start(LIMIT_MS)
-    assert 2 == len(list(systemd.folder.rglob("*.conf")))
+    assert 2 == len(list(systemd.directory.rglob("*.conf")))
     systemd.die("part.service")
     assert "part.service is failed" in refusal(lambda: made.check()).message
     systemd.systemctl("start", "part")

@@ -37,7 +37,7 @@ def replay(systemctl: Systemctl, name: str) -> None:
 @pytest.mark.parametrize("name", TRANSCRIPTS)
 def test_the_stand_in_answers_as_written(name: str, tmp_path: Path) -> None:
     """Every conversation, without a machine."""
-    systemd = FakeSystemd(folder=tmp_path / "units")
+    systemd = FakeSystemd(directory=tmp_path / "units")
     systemd.install(UNITS)
     systemd.masked.add(MASKED)
 

@@ -83,7 +83,7 @@ def torture(arguments: argparse.Namespace, folder: Path, console: Console) -> bo
         # What somebody interrupted has shown nothing, and is not kept unless that was asked for.
         worth_keeping = arguments.keep_histories is not None
         try:
-            with Lab(folder=folder, nodes=plan.nodes) as lab:
+            with Lab(directory=folder, nodes=plan.nodes) as lab:
                 try:
                     result = Run(plan, lab, disks, say).whole()
                 except Exception:

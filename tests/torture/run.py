@@ -68,8 +68,8 @@ class Run:
         self._keeper = Keeper(lab, disks, random.Random(self._chance.random()))
         self._data = [f"DATA{number}" for number in range(1, GROUPS + 1)]
         self._witnesses = [f"WITNESS{number}" for number in range(1, WITNESSES_PER_NODE * plan.nodes + 1)]
-        self.witness_file = lab.folder / "witness.txt"
-        self.history_file = lab.folder / "history.jsonl"
+        self.witness_file = lab.directory / "witness.txt"
+        self.history_file = lab.directory / "history.jsonl"
         self._findings: list[str] = []
         self._stop = threading.Event()
         self._askers: list[Asker] = []

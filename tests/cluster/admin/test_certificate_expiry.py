@@ -13,9 +13,9 @@ from tests.adapters.admin.conftest import write_certificate_directory
 def test_who_gets_keys_from_another_machine(cluster, tmp_path, monkeypatch):
     node = cluster.lab[3]
 
-    def remotely(folder, *args):
+    def remotely(directory, *args):
         program = (sys.executable, "-m", "cluster_cli.main", f"{node.address}:3344")
-        completed = node.run("env", f"CLUSSVC_CERTS={folder}", *program, *args)
+        completed = node.run("env", f"CLUSSVC_CERTS={directory}", *program, *args)
         return completed.stdout + completed.stderr
 
     authority = read_authority(node.data / "keys", cluster.query("/status", on=node)["id"])

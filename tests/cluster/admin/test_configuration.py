@@ -10,7 +10,7 @@ NOTHING_CHANGED = 3
 def test_groups_come_back_from_a_file(cluster: Cluster) -> None:
     """The group of the web server is deleted with all that is in it; after /apply it runs as before."""
     first, second, _ = cluster.lab.nodes
-    file = cluster.lab.folder / "all.yaml"
+    file = cluster.lab.directory / "all.yaml"
     cluster.command(f"/export:{file}", on=first)
     before = cluster.command("/export", on=first)
     assert second.cluster(f"/apply:{file}", "/yes").returncode == NOTHING_CHANGED

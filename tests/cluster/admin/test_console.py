@@ -31,7 +31,7 @@ def page(cluster, context):
     """On NODE3. Nothing on it breaks, or offends its content policy."""
     page, errors = context.new_page(), []
     page.on("pageerror", lambda error: errors.append(error.stack))
-    page.on("console", lambda said: "Content Security" in said.text and errors.append(said.text))
+    page.on("console", lambda message: "Content Security" in message.text and errors.append(message.text))
     page.goto(cluster.command("/console", on=cluster.lab[3]).strip())
     yield page
     page.close()
@@ -39,8 +39,8 @@ def page(cluster, context):
 
 
 def screenshot(page, name):
-    if folder := os.environ.get("CLUSSVC_PICTURES"):
-        page.screenshot(path=f"{folder}/{name}.png")
+    if directory := os.environ.get("CLUSSVC_PICTURES"):
+        page.screenshot(path=f"{directory}/{name}.png")
 
 
 def press(page, name, role="button"):
@@ -130,12 +130,12 @@ def test_a_new_service_that_two_people_edit(cluster, page):
         expect_text(page, f"NODE1 {state}")
         expect(page.locator("dialog")).to_have_count(0)
         screenshot(page, step)
-    for step, said in (
+    for step, message in (
         ("Maintenance mode for 1 hour", "is in maintenance mode until"),
         ("End maintenance mode", "is no longer in maintenance mode"),
     ):
         press(page, step)
-        expect_text(page, said, "dialog")
+        expect_text(page, message, "dialog")
         press(page, "Apply")
         expect(page.locator("dialog")).to_have_count(0)
 

@@ -121,7 +121,7 @@ def test_a_template_says_what_is_missing_where(cluster):
 
 
 def test_stress_under_a_trace_and_a_hook(cluster):
-    reported = cluster.lab.folder / "told"
+    reported = cluster.lab.directory / "told"
     reported.touch()
     cluster.command("log", "/trace:resources,log,commands")
     cluster.command("/priv", f"NotifyProgram=sh -c '(cat; echo) >>{reported}'", "NotifyEvents=group.moved")

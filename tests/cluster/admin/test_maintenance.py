@@ -36,7 +36,7 @@ def test_ten_drains_leave_everything_where_it_was(cluster):
         assert not (patient and cluster.query("group", f"/node:{first.name}", on=first))
         cluster.command("node", first.name, "/resume", "/wait:60")
         cluster._wait(lambda: cluster.command("group"), before[0], "the groups are", 60)
-    clients.end()
+    clients.stop()
     assert cluster.command("/export") == before[1]
     for name in names:
         cluster.command("group", name, "/off", "/wait:60")

@@ -24,9 +24,9 @@ def program(node: Node, *words: str) -> str:
     return completed.stdout
 
 
-def start(node: Node, said: Path) -> None:
+def start(node: Node, log: Path) -> None:
     """``clussvc run``, with no option at all."""
-    with said.open("ab") as log:
+    with log.open("ab") as log:
         node._services.append(
             subprocess.Popen(
                 node.enter(sys.executable, "-m", "clussvc.service.main", "run"),
@@ -48,18 +48,18 @@ def up(node: Node, *names: str) -> bool:
     )
 
 
-def test_creating_and_joining_with_the_cluster_command(folder: Path) -> None:
+def test_creating_and_joining_with_the_cluster_command(directory: Path) -> None:
     """Create, start, make a token, join, start: two nodes that are up, and a second creation that is refused.
 
     Where there is no shared disk a new cluster has a local quorum, which nobody can join before it is changed.
     """
-    with Lab(folder=folder, nodes=2) as lab:
+    with Lab(directory=directory, nodes=2) as lab:
         for node in lab.nodes:
             completed = node.run("sh", "-c", "mount -t tmpfs tmpfs /etc && mount -t tmpfs tmpfs /var/lib")
             assert completed.returncode == 0, completed.stderr
         one, two = lab.nodes
         program(one, "QUICK", "/create", f"/ipaddr:{one.address}", "/node:NODE1")
-        start(one, folder / "one")
+        start(one, directory / "one")
         eventually(lambda: up(one, "NODE1"), "NODE1 is up", timeout_s=60)
         token = re.search(r"clj1-\S+", program(one, "/addnodes:NODE2"))
         assert token is not None
@@ -70,11 +70,11 @@ def test_creating_and_joining_with_the_cluster_command(folder: Path) -> None:
         assert "Local Quorum" in program(one, "/quorum")
         assert "Majority Node Set" in program(one, "/quorum:majority")
         program(two, f"/join:{token.group()}", "/node:NODE2", f"/ipaddr:{two.address}")
-        start(two, folder / "two")
+        start(two, directory / "two")
         try:
             eventually(lambda: up(one, "NODE1", "NODE2") and up(two, "NODE1", "NODE2"), "both are up", timeout_s=60)
         finally:
-            print((folder / "one").read_text(), (folder / "two").read_text())
+            print((directory / "one").read_text(), (directory / "two").read_text())
         again = one.run(sys.executable, "-m", "cluster_cli.main", "OTHER", "/create", f"/ipaddr:{one.address}")
 
         assert again.returncode != 0

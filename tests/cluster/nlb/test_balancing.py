@@ -29,9 +29,9 @@ CLIENTS: Final = 900
 
 
 @pytest.fixture(scope="module")
-def formed(folder: Path) -> Iterator[Farm]:
+def formed(directory: Path) -> Iterator[Farm]:
     """Three hosts of four nodes."""
-    with Lab(folder=folder, nodes=4) as lab:
+    with Lab(directory=directory, nodes=4) as lab:
         yield open_farm(lab, "loopback", HOSTS)
 
 

@@ -37,8 +37,8 @@ print(json.dumps(list(answers.values())))
 
 
 @pytest.fixture(scope="module")
-def formed(folder: Path) -> Iterator[Farm]:
-    with Lab(folder=folder, nodes=3) as lab:
+def formed(directory: Path) -> Iterator[Farm]:
+    with Lab(directory=directory, nodes=3) as lab:
         farm = open_farm(lab, "loopback", HOSTS)
         farm.nlb("rule", FARM, "add", "All 80 UDP Multiple None")
         yield farm

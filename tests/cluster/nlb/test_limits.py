@@ -46,9 +46,9 @@ def first_host(site: int) -> str:
 
 
 @pytest.fixture(scope="module")
-def formed(folder: Path) -> Iterator[tuple[Farm, Holder]]:
+def formed(directory: Path) -> Iterator[tuple[Farm, Holder]]:
     """Three hosts with two adapters, and a further client on the second network."""
-    with Lab(folder=folder, nodes=3, networks=2) as lab:
+    with Lab(directory=directory, nodes=3, networks=2) as lab:
         farm = open_farm(lab, "loopback", HOSTS)
         client = lab.add_machine("side")
         lab.plug("ps", client, address=SIDE_CLIENT, mac="02:77:00:00:01:ff", network=1)

@@ -87,10 +87,10 @@ def evict_and_rejoin(cluster: Cluster, node: Node) -> None:
     cluster.wait_all_up()
 
 
-def names_rejoin_steps(said: str, node: Node) -> bool:
+def names_rejoin_steps(output: str, node: Node) -> bool:
     """Whether each step of the way out is named."""
     steps = ("evict the node from the cluster", "/evict", "cluster node /forcecleanup", "add it again")
-    return str(node.data) in said and all(step in said for step in steps)
+    return str(node.data) in output and all(step in output for step in steps)
 
 
 def test_a_damaged_journal(cluster: Cluster) -> None:
@@ -137,9 +137,9 @@ def test_an_evicted_node_cleans_itself_up(cluster: Cluster) -> None:
 def make_snapshot(node: Node) -> None:
     """Write the snapshot that the node would have written by itself after some thousand changes, from its journal."""
     file = read_node_config(node.config)
-    folder = node.data / "log"
+    directory = node.data / "log"
     identity = JournalIdentity(cluster_id=file.cluster_id, node_id=file.node_id, members=(file.node_id,), joining=True)
-    journal = Journal(folder / JOURNAL_NAME, identity, DiskStorage(), create=False)
+    journal = Journal(directory / JOURNAL_NAME, identity, DiskStorage(), create=False)
     entries = journal[:]
     members = set(journal.identity.members)
     for change in journal.changes:
@@ -160,7 +160,7 @@ def make_snapshot(node: Node) -> None:
         applied=applied,
         image=state.snapshot(),
     )
-    (folder / SNAPSHOT_NAME).write_bytes(encode_snapshot(snapshot))
+    (directory / SNAPSHOT_NAME).write_bytes(encode_snapshot(snapshot))
 
 
 def test_a_damaged_snapshot(cluster: Cluster) -> None:

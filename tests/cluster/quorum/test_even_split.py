@@ -12,11 +12,11 @@ from cluster_cli.lab.lab import Lab
 
 
 @pytest.fixture(scope="module")
-def formed(folder: Path) -> Iterator[Cluster]:
+def formed(directory: Path) -> Iterator[Cluster]:
     """Four nodes with the group of the web server; the disk is a file, which everybody reaches all the time."""
-    with Lab(folder=folder, nodes=4) as lab:
+    with Lab(directory=directory, nodes=4) as lab:
         cluster = Cluster(lab)
-        cluster.form("loopback", quorum=str(folder / "quorum.disk"))
+        cluster.form("loopback", quorum=str(directory / "quorum.disk"))
         cluster.create_web_group(failback=False)
         yield cluster
 

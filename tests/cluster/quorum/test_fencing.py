@@ -53,8 +53,8 @@ class PowerStrip:
     """Switches machines of the lab off when an agent asks."""
 
     def __init__(self, cluster: Cluster) -> None:
-        self.folder = Path(tempfile.mkdtemp(prefix="strip-", dir=cluster.lab.folder))
-        self.agent = self.folder / "fence_strip"
+        self.directory = Path(tempfile.mkdtemp(prefix="strip-", dir=cluster.lab.directory))
+        self.agent = self.directory / "fence_strip"
         self.agent.write_text(AGENT)
         self.agent.chmod(self.agent.stat().st_mode | stat.S_IXUSR)
         self.switched: list[str] = []
@@ -66,18 +66,18 @@ class PowerStrip:
     def _work(self) -> None:
         while not self._over.wait(0.02):
             for node in self._nodes:
-                ask = self.folder / f"{node.name}.ask"
+                ask = self.directory / f"{node.name}.ask"
                 if not ask.exists():
                     continue
                 ask.unlink()
                 if node.up:
                     node.crash()
                     self.switched.append(node.name)
-                (self.folder / f"{node.name}.state").write_text("off\n")
+                (self.directory / f"{node.name}.state").write_text("off\n")
 
     def breaks(self) -> None:
         """No agent gets an answer from now on."""
-        (self.folder / "broken").touch()
+        (self.directory / "broken").touch()
 
     def close(self) -> None:
         """Pull its own plug."""
@@ -92,7 +92,7 @@ def strip(cluster: Cluster) -> Iterator[PowerStrip]:
     for node in cluster.lab.nodes:
         cluster.command(
             *("fence", f"STRIP {node.name}", "/create", f"/node:{node.name}", f"/agent:{made.agent}"),
-            *("/prop", "Timeout=15000", "/priv", f"plug={made.folder}", f"ip={node.name}"),
+            *("/prop", "Timeout=15000", "/priv", f"plug={made.directory}", f"ip={node.name}"),
         )
     cluster.command("/prop", "FencingRequired=1")
     yield made
@@ -161,7 +161,7 @@ def test_when_no_device_works_it_is_said_and_a_word_ends_the_wait(cluster: Clust
     assert cluster.group(on=second) == GroupState(node=first.name, state="Online"), f"{GROUP} moved"
     cluster.command("node", first.name, "/confirmdown", on=third)
     cluster.wait_group(second.name, on=second)
-    (strip.folder / "broken").unlink()
+    (strip.directory / "broken").unlink()
 
 
 def test_a_node_that_cannot_open_its_watchdog_says_so(cluster: Cluster) -> None:
@@ -198,11 +198,11 @@ def terminate(resource):
 def test_a_node_says_why_it_has_reset_itself(cluster: Cluster) -> None:
     """It is cut off, and a resource does not end."""
     third, strip = cluster.lab[3], PowerStrip(cluster)
-    written, script = third.config.read_text(), strip.folder / "stuck.py"
+    written, script = third.config.read_text(), strip.directory / "stuck.py"
     try:
         script.write_text(STUCK)
         third.config.write_text(
-            written.replace("self_fence = []", f'self_fence = ["/usr/bin/touch {strip.folder}/NODE3.ask"]')
+            written.replace("self_fence = []", f'self_fence = ["/usr/bin/touch {strip.directory}/NODE3.ask"]')
         )
         third.stop_service()
         third.wait_service_exit()

@@ -13,9 +13,9 @@ from tests.cluster.conftest import three_nodes
 
 
 @pytest.fixture(scope="module")
-def formed(folder: Path) -> Iterator[Cluster]:
+def formed(directory: Path) -> Iterator[Cluster]:
     """A cluster whose log may be lost."""
-    with three_nodes(folder) as made:
+    with three_nodes(directory) as made:
         yield made
 
 
@@ -86,11 +86,11 @@ def test_two_listed_nodes_go_on_with_the_newest_log_of_both(cluster: Cluster) ->
     )
 
 
-def test_one_node_goes_on_when_the_quorum_disk_is_lost(folder: Path) -> None:
+def test_one_node_goes_on_when_the_quorum_disk_is_lost(directory: Path) -> None:
     """With what it has stored, as a majority node set of its own; the other node follows when it is back."""
-    with Lab(folder=folder / "disk", nodes=2) as lab:
+    with Lab(directory=directory / "disk", nodes=2) as lab:
         cluster = Cluster(lab)
-        disk = lab.folder / "quorum.disk"
+        disk = lab.directory / "quorum.disk"
         cluster.form("loopback", quorum=str(disk))
         cluster.create_web_group(failback=False)
         first, second = lab.nodes
@@ -119,9 +119,9 @@ def test_one_node_goes_on_when_the_quorum_disk_is_lost(folder: Path) -> None:
         cluster.check_worker()
 
 
-def test_the_damaged_log_of_a_cluster_of_one_node_is_made_anew(folder: Path) -> None:
+def test_the_damaged_log_of_a_cluster_of_one_node_is_made_anew(directory: Path) -> None:
     """From the copy of the configuration; without the switch the node says what is damaged and does not start."""
-    with Lab(folder=folder / "one", nodes=1) as lab:
+    with Lab(directory=directory / "one", nodes=1) as lab:
         cluster = Cluster(lab)
         (node,) = lab.nodes
         cluster.create("loopback", quorum="local")

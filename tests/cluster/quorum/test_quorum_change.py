@@ -16,9 +16,9 @@ from tests.lab.iscsi_target import IscsiTarget, iscsi_available
 
 
 @pytest.fixture(scope="module")
-def formed(folder: Path) -> Iterator[Cluster]:
+def formed(directory: Path) -> Iterator[Cluster]:
     """A cluster whose quorum nobody has changed yet."""
-    with three_nodes(folder) as made:
+    with three_nodes(directory) as made:
         yield made
 
 
@@ -55,7 +55,7 @@ def change(cluster: Cluster, *words: str, on: Node) -> None:
 
 def left(lab: Lab, name: str) -> bool:
     """Whether the cluster has left this disk."""
-    block = decode_superblock((lab.folder / name).read_bytes()[:SECTOR_BYTES])
+    block = decode_superblock((lab.directory / name).read_bytes()[:SECTOR_BYTES])
     return block is not None and block.left
 
 
@@ -72,11 +72,11 @@ def test_the_quorum_changes_while_a_client_is_served(cluster: Cluster, storage: 
     first, second, third = lab.nodes
     worker = cluster.process(first, WORKER)
     assert worker is not None
-    trouble = membership_losses(cluster)
+    losses = membership_losses(cluster)
     # A client that waits for a busy machine is served; one that is refused, or not heard, is not.
     probe = lab.probe(limit_ms=5_000)
-    other_disk = storage.url if storage else str(lab.folder / "b.disk")
-    file = str(lab.folder / "a.disk")
+    other_disk = storage.url if storage else str(lab.directory / "b.disk")
+    file = str(lab.directory / "a.disk")
     changes = (
         ("/quorum:disk", f"/path:{file}"),
         ("/quorum:majority",),
@@ -90,7 +90,7 @@ def test_the_quorum_changes_while_a_client_is_served(cluster: Cluster, storage: 
     quorum = cluster.query("/quorum", on=second)
     assert (quorum["type"], quorum["device"]) == ("Physical Disk", file)
     attempts = probe.stop()
-    assert membership_losses(cluster) == trouble
+    assert membership_losses(cluster) == losses
     assert cluster.process(first, WORKER) == worker
     assert all(attempt.answer for attempt in attempts), [each for each in attempts if not each.answer][:5]
 
@@ -120,7 +120,7 @@ def test_a_node_finds_the_quorum_alone_in_the_log_that_was_left(cluster: Cluster
     generation = cluster.query("/quorum", on=first)["generation"]
     third.crash()
     cluster.wait_nodes({"NODE1": "Up", "NODE2": "Up", "NODE3": "Down"}, on=first)
-    disk = lab.folder / "c.disk"
+    disk = lab.directory / "c.disk"
     change(cluster, "/quorum:disk", f"/path:{disk}", on=first)
     wait_generation(cluster, generation + 1, first, second)
     cluster.command("group", "LAST", "/create", on=second)

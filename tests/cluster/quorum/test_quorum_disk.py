@@ -38,8 +38,8 @@ def disk(request: pytest.FixtureRequest) -> str:
 
 
 @pytest.fixture(scope="module")
-def lab(disk: str, folder: Path) -> Iterator[Lab]:
-    with Lab(folder=folder / disk, nodes=2) as made:
+def lab(disk: str, directory: Path) -> Iterator[Lab]:
+    with Lab(directory=directory / disk, nodes=2) as made:
         yield made
 
 
@@ -58,7 +58,7 @@ def storage(disk: str, lab: Lab) -> Iterator[IscsiTarget | None]:
 def formed(lab: Lab, storage: IscsiTarget | None) -> Cluster:
     """Two nodes with the group of the web server on NODE1."""
     cluster = Cluster(lab)
-    cluster.form("loopback", quorum=storage.url if storage else str(lab.folder / "quorum.disk"))
+    cluster.form("loopback", quorum=storage.url if storage else str(lab.directory / "quorum.disk"))
     cluster.create_web_group(failback=False)
     return cluster
 
@@ -182,7 +182,7 @@ def test_an_owner_without_the_disk_hands_everything_over(cluster: Cluster, stora
         # Without the disk a node is a member like any other, as long as it hears the owner.
         cluster.command("group", "SEEN", "/create", on=owner)
     finally:
-        storage.give_to(owner)
+        storage.restore_access(owner)
 
 
 def test_a_disk_that_stands_still_stops_everybody_and_loses_nothing(
@@ -218,12 +218,12 @@ def test_a_disk_that_is_lost_by_all_and_comes_back(cluster: Cluster, storage: Is
         "both have let go of the group",
     )
     eventually(lambda: "quorum disk" in owner.tail() and "does not respond" in owner.tail(), "its log says why")
-    storage.give_to(other)
+    storage.restore_access(other)
     eventually(lambda: cluster.coordinator(other) == other.name, "who reaches the disk owns it")
     # The one without the disk is a member again as well, and may have been quicker to take its group back.
     assert cluster.owner(on=other)
     assert "FOUND" in {group["name"] for group in cluster.query("group", on=other)}
-    storage.give_to(owner)
+    storage.restore_access(owner)
     cluster.wait_all_up()
 
 
@@ -325,7 +325,7 @@ def test_a_damaged_log_stops_everybody_until_it_is_given_up(cluster: Cluster) ->
     # What is given up below is the log; the node goes on with the copy that it has stored, a moment behind the log.
     eventually(lambda: "G7" in stored_groups(first), "the node has stored the newest group")
     first.crash()
-    file = cluster.lab.folder / "quorum.disk"
+    file = cluster.lab.directory / "quorum.disk"
     _zero_log_sector(file)
 
     first.boot()

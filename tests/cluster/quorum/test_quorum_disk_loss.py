@@ -18,9 +18,9 @@ from cluster_cli.lab.lab import Lab, Node, eventually
 
 
 @pytest.fixture(scope="module")
-def formed(folder: Path) -> Iterator[Cluster]:
+def formed(directory: Path) -> Iterator[Cluster]:
     """Two nodes with a majority quorum, and a group on NODE1."""
-    with Lab(folder=folder, nodes=2) as lab:
+    with Lab(directory=directory, nodes=2) as lab:
         cluster = Cluster(lab)
         cluster.form("loopback")
         cluster.create_web_group(failback=False)
@@ -29,7 +29,7 @@ def formed(folder: Path) -> Iterator[Cluster]:
 
 @pytest.fixture(scope="module")
 def disk(formed: Cluster) -> Path:
-    path = formed.lab.folder / "shared" / "quorum.disk"
+    path = formed.lab.directory / "shared" / "quorum.disk"
     path.parent.mkdir()
     create_file(str(path), DISK_BYTES_MIN)
     return path
@@ -105,7 +105,7 @@ def test_one_of_two_owners_stops_when_they_meet_and_rejoins_with_the_other_histo
     formed.command("group", "WEB", "/offline", "/wait:60", on=owner)
     rival.stop_service()
     rival.wait_service_exit()
-    copy = shutil.copy(disk, formed.lab.folder / "copy.disk")
+    copy = shutil.copy(disk, formed.lab.directory / "copy.disk")
     shell(rival, f"mount --bind {copy} {disk}")
     formed.lab.split(rival)
     rival.start_service()

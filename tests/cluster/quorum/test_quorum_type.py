@@ -17,19 +17,19 @@ TYPE_PROCESS = "clussvc.service.quorum_type_main"
 
 
 @pytest.fixture(scope="module")
-def file(folder: Path) -> Path:
+def file(directory: Path) -> Path:
     """What only its winner can read."""
-    return folder / "payroll.quorum"
+    return directory / "payroll.quorum"
 
 
 @pytest.fixture(scope="module")
-def formed(folder: Path, file: Path) -> Iterator[Cluster]:
+def formed(directory: Path, file: Path) -> Iterator[Cluster]:
     """Two nodes with the group of the web server; the type's package is installed on both."""
-    install_locked_file(folder / "site")
-    install_marker_file(folder / "site")
+    install_locked_file(directory / "site")
+    install_marker_file(directory / "site")
     patch = pytest.MonkeyPatch()
-    patch.setenv("PYTHONPATH", str(folder / "site"))
-    with Lab(folder=folder, nodes=2) as lab:
+    patch.setenv("PYTHONPATH", str(directory / "site"))
+    with Lab(directory=directory, nodes=2) as lab:
         cluster = Cluster(lab)
         cluster.form("loopback", quorum=f"locked-file://{file}?SizeMB=64")
         cluster.create_web_group(failback=False)
@@ -147,10 +147,10 @@ def test_it_is_changed_on_the_running_cluster_and_back(cluster: Cluster, file: P
     cluster.wait_all_up()
 
 
-def test_a_type_of_a_package_runs_like_any_other(cluster: Cluster, folder: Path) -> None:
+def test_a_type_of_a_package_runs_like_any_other(cluster: Cluster, directory: Path) -> None:
     """From the command line to the running resource, and to the other node."""
     owner, other = owner_of(cluster)
-    mark = folder / "mark"
+    mark = directory / "mark"
     cluster.command("restype", "Marker File", "/create", on=owner)
     cluster.command("group", "MARKS", "/create", on=owner)
     cluster.command(*("res", "MARK", "/create", "/group:MARKS", "/type:marker file", "/priv", f"Path={mark}"), on=other)

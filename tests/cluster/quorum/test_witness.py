@@ -15,14 +15,14 @@ from cluster_cli.lab.lab import Lab, Node, eventually
 
 
 @pytest.fixture(scope="module")
-def lab(folder: Path) -> Iterator[Lab]:
-    with Lab(folder=folder, nodes=2) as made:
+def lab(directory: Path) -> Iterator[Lab]:
+    with Lab(directory=directory, nodes=2) as made:
         yield made
 
 
 @pytest.fixture(scope="module")
 def share(lab: Lab) -> Path:
-    made = lab.folder / "share"
+    made = lab.directory / "share"
     made.mkdir()
     return made
 
@@ -44,12 +44,12 @@ def formed(lab: Lab, share: Path) -> Cluster:
 def wait_open(cluster: Cluster) -> None:
     """The witness may decide, and each node sees the share."""
 
-    def told(node: Node) -> bool:
+    def is_open(node: Node) -> bool:
         quorum = cluster.query("/quorum", on=node)
         return bool(quorum["witness_open"] and quorum["witness_trouble"] == "" and len(quorum["voters"]) == 2)
 
     for node in cluster.lab.nodes:
-        eventually(lambda node=node: told(node), f"{node.name} sees an open witness")  # type: ignore[misc]
+        eventually(lambda node=node: is_open(node), f"{node.name} sees an open witness")  # type: ignore[misc]
 
 
 def test_the_one_that_is_left_goes_on(cluster: Cluster) -> None:

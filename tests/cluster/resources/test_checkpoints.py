@@ -10,9 +10,9 @@ def test_files_follow_a_resource(cluster: Cluster) -> None:
     """In a move with what was written last, in a crash with what was written before."""
     lab = cluster.lab
     first, second, _ = lab.nodes
-    folder = lab.folder / "etc"
-    folder.mkdir(exist_ok=True)
-    conf, key = folder / "app.conf", folder / "app.key"
+    directory = lab.directory / "etc"
+    directory.mkdir(exist_ok=True)
+    conf, key = directory / "app.conf", directory / "app.key"
 
     def has(node: Node, text: str) -> bool:
         return node.run("cat", str(conf), str(key)).stdout == text
@@ -22,16 +22,16 @@ def test_files_follow_a_resource(cluster: Cluster) -> None:
 
     # All machines here share the disk below; each gets this folder for itself.
     for node in lab.nodes:
-        assert node.run("mount", "-t", "tmpfs", "tmpfs", str(folder)).returncode == 0
+        assert node.run("mount", "-t", "tmpfs", "tmpfs", str(directory)).returncode == 0
     write(first, "one")
     cluster.command("res", "Conf", "/create", f"/group:{GROUP}", "/type:Generic Application")
     cluster.command("res", "Conf", "/priv", "CommandLine=sleep 1000")
     cluster.command("res", "Conf", "/online", "/wait:60")
     cluster.command("res", "Conf", f"/addcheckpoints:{conf}")
-    assert first.run("ln", "-s", str(conf), f"{folder}/link").returncode == 0
+    assert first.run("ln", "-s", str(conf), f"{directory}/link").returncode == 0
     assert (
         "is a link"
-        in (refused := second.cluster("res", "Conf", f"/addcheckpoints:{folder}/link")).stdout + refused.stderr
+        in (refused := second.cluster("res", "Conf", f"/addcheckpoints:{directory}/link")).stdout + refused.stderr
     )
     cluster.command("res", "Conf", f"/addcheckpoints:{key}")
     eventually(lambda: all(each["bytes"] for each in cluster.query("res", "Conf", "/checkpoints", on=first)), "saved")
@@ -63,7 +63,7 @@ def test_files_follow_a_resource(cluster: Cluster) -> None:
     cluster.command("res", "Conf", "/delete")
     for node in lab.nodes:
         if node.up:
-            node.run("umount", str(folder))
+            node.run("umount", str(directory))
 
 
 def test_an_oversized_checkpoint_is_reported_and_blocks_nothing(cluster: Cluster) -> None:
@@ -105,7 +105,7 @@ def test_an_oversized_checkpoint_is_reported_and_blocks_nothing(cluster: Cluster
 
 def test_a_path_that_is_added_during_the_start_is_saved(cluster: Cluster) -> None:
     first = cluster.lab.nodes[0]
-    script = cluster.lab.folder / "slow.py"
+    script = cluster.lab.directory / "slow.py"
     script.write_text(
         "import os\nrunning = []\n"
         "def online(resource):\n    resource.wait_until(lambda: os.path.exists('/run/slow.conf'), limit_ms=60_000)\n"

@@ -30,7 +30,7 @@ def test_a_name_leads_to_the_group_before_and_after_a_failover(cluster: Cluster)
     """By both versions of IP. The program behind it has the name for that of its machine, on every node."""
     lab = cluster.lab
     first, second, _ = lab.nodes
-    program = lab.folder / "named_server.py"
+    program = lab.directory / "named_server.py"
     program.write_text(SERVER)
     lab.client_ip("address replace fd77:77::100/64 dev eth0 nodad")
 
@@ -45,7 +45,7 @@ def test_a_name_leads_to_the_group_before_and_after_a_failover(cluster: Cluster)
         for kind in ("A", "AAAA"):
             eventually(lambda kind=kind: asked(kind) == f"FS1 on {node}", f"{node} answers at the {kind} of the name")
 
-    with NameServer(lab.folder / "named", CLIENT_ADDRESS, 53, lab.enter_client()) as dns:
+    with NameServer(lab.directory / "named", CLIENT_ADDRESS, 53, lab.enter_client()) as dns:
         cluster.command("group", "NAMED", "/create")
         create = ("/create", "/group:NAMED")
         cluster.command(

@@ -15,13 +15,13 @@ SETTINGS = """
 default_realm = LAB.TEST
 dns_canonicalize_hostname = false
 dns_lookup_kdc = false
-default_ccache_name = {folder}/tickets
+default_ccache_name = {directory}/tickets
 default_rcache_name = none:
 [realms]
 LAB.TEST = {{
 kdc = {kdc}
-database_name = {folder}/principals
-key_stash_file = {folder}/stash
+database_name = {directory}/principals
+key_stash_file = {directory}/stash
 }}
 """
 
@@ -33,7 +33,7 @@ pytestmark = pytest.mark.skipif(
 def test_the_identity_follows_the_name(cluster, tmp_path):
     first, second, third = cluster.lab.nodes
     settings = tmp_path / "krb5.conf"
-    settings.write_text(SETTINGS.format(folder=tmp_path, kdc=third.address))
+    settings.write_text(SETTINGS.format(directory=tmp_path, kdc=third.address))
     env = {**os.environ, "KRB5_CONFIG": str(settings), "KRB5_KDC_PROFILE": str(settings)}
 
     def sh(line, enter=cluster.lab.enter_client):

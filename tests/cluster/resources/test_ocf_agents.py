@@ -38,7 +38,7 @@ def has_address(node: Node) -> bool:
 
 def test_a_group_of_agents_moves_and_fails_over(cluster: Cluster) -> None:
     first, second, third = cluster.lab.nodes
-    file = cluster.lab.folder / "cib.xml"
+    file = cluster.lab.directory / "cib.xml"
     file.write_text(CIB.format(address=ADDRESS, link=LINK, state=STATE))
     cluster.command("import", str(file), "/yes")
     try:

@@ -28,7 +28,7 @@ DISK_BYTES = 512 << 20
 @pytest.fixture
 def owner(cluster: Cluster) -> Iterator[Node]:
     """NODE1, which runs a new database; the group is gone afterwards."""
-    disk, first = cluster.lab.folder / "sql.img", cluster.lab[1]
+    disk, first = cluster.lab.directory / "sql.img", cluster.lab[1]
     with disk.open("wb") as file:
         file.truncate(DISK_BYTES)
     subprocess.run(["mkfs.ext4", "-q", "-F", disk], check=True)

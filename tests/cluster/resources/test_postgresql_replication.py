@@ -33,9 +33,9 @@ def create_manually(node, table):
 
 
 @pytest.fixture(scope="module")
-def grown(folder):
+def grown(directory):
     """It begins as a database that an administrator has on one machine; two more machines join."""
-    with Lab(folder=folder) as lab:
+    with Lab(directory=directory) as lab:
         database = Database(lab, small_disks=True)
         create_manually(lab[1], "old")
         create_manually(lab[3], "strange")
@@ -316,7 +316,8 @@ def test_a_point_in_time_recovery_survives_a_move(database):
     database.query(primary, "delete from rows")
     groups(database, "/offline", "SQL", "SQL Copies")
     restore = f"""
-        mv {DATA}/pg_wal {MOUNT_POINT}/archive; find {DATA} -mindepth 1 -delete; mv {MOUNT_POINT}/backup/* {DATA}; cd {DATA}
+        mv {DATA}/pg_wal {MOUNT_POINT}/archive; find {DATA} -mindepth 1 -delete; mv {MOUNT_POINT}/backup/* {DATA}
+        cd {DATA}
         echo "restore_command = 'cp {MOUNT_POINT}/archive/%f %p'" >> postgresql.auto.conf
         echo "recovery_target_name = 'good'" >> postgresql.auto.conf; touch recovery.signal
     """

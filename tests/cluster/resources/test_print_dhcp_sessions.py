@@ -19,7 +19,7 @@ FURTHER = {
 @needs(cupsd="cups", kea_dhcp4="kea-dhcp4-server", busybox="busybox-static", curl="curl")
 def test_they_follow_their_group(cluster):
     first, second, _ = cluster.lab.nodes
-    disk = cluster.lab.folder / "office.img"
+    disk = cluster.lab.directory / "office.img"
     subprocess.run(["mkfs.ext4", "-qF", disk, "64M"], check=True, capture_output=True)
     made = (f"address={ADDRESS}/24", f"disk={disk}", "mount=/run/OFFICE")
     cluster.command("group", "OFFICE", "/create", "/template:print-server", *made)

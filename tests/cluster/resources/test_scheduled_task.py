@@ -9,7 +9,7 @@ from tests.waiting import wait_until
 
 def test_a_task_follows_its_group(cluster):
     first, second, _ = cluster.lab.nodes
-    runs = cluster.lab.folder / "task-runs"
+    runs = cluster.lab.directory / "task-runs"
     runs.touch()
     values = (f"CommandLine=sh -c 'echo $CLUSSVC_NODE >>{runs}'", "Schedule=every 1s")
     cluster.command("group", "TASKS", "/create")

@@ -11,7 +11,7 @@ from cluster_cli.lab.lab import VIP, eventually
 def test_a_script_knows_where_it_stands(cluster: Cluster) -> None:
     """It takes a change over while it runs, and goes with its group to the next node."""
     first, second, _ = cluster.lab.nodes
-    diary, script = cluster.lab.folder / "diary.txt", cluster.lab.folder / "diary.py"
+    diary, script = cluster.lab.directory / "diary.txt", cluster.lab.directory / "diary.py"
     script.write_text(
         textwrap.dedent(
             f"""

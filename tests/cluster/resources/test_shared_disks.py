@@ -38,10 +38,10 @@ class Data:
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
-        folder = cluster.lab.folder
-        self.disk, self.point, self.told = folder / "shared.img", folder / "shared", folder / "told"
-        self.told.write_text("")
-        program = folder / "growing.py"
+        directory = cluster.lab.directory
+        self.disk, self.point, self.acks = directory / "shared.img", directory / "shared", directory / "told"
+        self.acks.write_text("")
+        program = directory / "growing.py"
         program.write_text(GROWING)
         with self.disk.open("wb") as file:
             file.truncate(64 << 20)
@@ -51,7 +51,7 @@ class Data:
             ("res", "DISK", "/create", "/group:DATA", "/type:Physical Disk"),
             ("res", "DISK", "/priv", f"Disk={self.disk}", f"MountPoint={self.point}"),
             ("res", "GROWING", "/create", "/group:DATA", "/type:Generic Application"),
-            ("res", "GROWING", "/priv", f"CommandLine={sys.executable} {program} {self.point}/file {self.told}"),
+            ("res", "GROWING", "/priv", f"CommandLine={sys.executable} {program} {self.point}/file {self.acks}"),
             ("res", "GROWING", "/adddep:DISK"),
             ("group", "DATA", f"/online:{cluster.lab[1].name}", "/wait:60"),
         ):
@@ -59,7 +59,7 @@ class Data:
 
     def acknowledged(self) -> int:
         """The last number that the program has told."""
-        lines = self.told.read_text().splitlines()
+        lines = self.acks.read_text().splitlines()
         return int(lines[-1]) if lines else 0
 
     def wait_for_more(self) -> None:

@@ -53,12 +53,12 @@ class Reader:
     """That client, and what it has seen: each attempt with its begin, its end and whether the file was read."""
 
     def __init__(self, cluster: Cluster) -> None:
-        self._path = cluster.lab.folder / f"reader-{time.monotonic_ns()}"
+        self._path = cluster.lab.directory / f"reader-{time.monotonic_ns()}"
         args = ["smbclient", f"//{ADDRESS}/data", "-U", f"{USER}%secret", "-c", "get file /dev/null"]
-        with self._path.open("wb") as told:
+        with self._path.open("wb") as output:
             self._process = subprocess.Popen(
                 cluster.lab.enter_client(sys.executable, "-c", READING, ADDRESS, *args),
-                stdout=told,
+                stdout=output,
                 env=environment(),
             )
 
@@ -104,7 +104,7 @@ class Mounted(threading.Thread):
 @pytest.fixture
 def point(cluster: Cluster) -> Iterator[Path]:
     """The mount point of a file server that was made by its template, online on NODE1, with a file and a user."""
-    disk = cluster.lab.folder / "files.img"
+    disk = cluster.lab.directory / "files.img"
     # Users have to get there, and the folder of the laboratory is closed to them.
     point = Path(tempfile.mkdtemp(prefix="clussvc-files-"))
     point.chmod(0o755)
@@ -173,7 +173,7 @@ def test_a_file_server_on_two_machines(cluster: Cluster, point: Path) -> None:
 def test_an_nfs_client_follows_the_group(cluster: Cluster, point: Path) -> None:
     """Wherever the group is, it reads what it has written before."""
     second, written = cluster.lab[2], []
-    source = cluster.lab.folder / "for-nfs"
+    source = cluster.lab.directory / "for-nfs"
     source.write_text("kept")
 
     def client(*args: str) -> str:

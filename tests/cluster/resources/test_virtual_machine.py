@@ -7,7 +7,7 @@ from tests.lab.vm_guest import Guest
 
 @needs_qemu
 def test_it_is_moved_while_it_runs(cluster):
-    lab, guest = cluster.lab, Guest(cluster.lab.folder)
+    lab, guest = cluster.lab, Guest(cluster.lab.directory)
     first, second, third = lab.nodes
     for node in lab.nodes:
         lab.node_ip(node, "link add guests up type bridge")

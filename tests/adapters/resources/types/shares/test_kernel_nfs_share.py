@@ -43,11 +43,11 @@ def must(node, line):
 def machines(tmp_path):
     """Provide two nodes with a monitor each, and a disk."""
     subprocess.run(["mkfs.ext4", "-q", "-F", tmp_path / "disk", "32M"], check=True)
-    with Lab(folder=tmp_path, nodes=2) as lab, ExitStack() as stack:
+    with Lab(directory=tmp_path, nodes=2) as lab, ExitStack() as stack:
         drivers = {}
         for node in lab.nodes:
             must(node, "mount -t tmpfs own /var/lib/nfs; touch /var/lib/nfs/etab; mount -t tmpfs own /srv")
-            drivers[node] = Driver(node.folder / "run", command=tuple(node.enter(*COMMAND))).start()
+            drivers[node] = Driver(node.directory / "run", command=tuple(node.enter(*COMMAND))).start()
             stack.callback(drivers[node].stop)
         yield lab, drivers
 
@@ -75,7 +75,7 @@ def test_a_client_keeps_its_open_file_and_its_lock(machines, share, path):
     lab, drivers = machines
 
     def come(node):
-        must(node, f"mount -o loop,X-mount.mkdir {lab.folder}/disk /srv/fs; mkdir -pm 777 /srv/fs/data")
+        must(node, f"mount -o loop,X-mount.mkdir {lab.directory}/disk /srv/fs; mkdir -pm 777 /srv/fs/data")
         lab.node_ip(node, f"address add {VIP}/{PREFIX} dev eth0")
         lab.client_ip("neigh flush all")
         report = drivers[node].online(share)
