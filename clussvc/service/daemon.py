@@ -169,17 +169,8 @@ class ClusterService(Runtime):
         self._keys = KeyManager(file, self._use_keys)
         self._issuer = Issuer(self._backend, read_authority(file.keys, file.cluster_id), self._clock)
         self._monitors = MonitorSupervisor(self._make_monitor, self._handle_monitor_report, stop_ms=MONITOR_STOP_MS)
-        self._watched: tuple[object, ...] = ()
-        self._member_changes: dict[NodeId, tuple[str, Outcome]] = {}
-        """The outcome of the latest Raft membership change, for each node."""
-        self._has_lease_to_lose = False
         self._will = WillWriter(file.run, lambda incarnation: self._native.compose_will(incarnation))
-        self._shortcomings: tuple[str, ...] = ()
-        self.config_path: Path | None = None
-        """Path of the node configuration file, for detecting changes since the start; None disables that."""
-        self.evicted_because = ""
-        """Set, with its source, once this node learns that it was evicted. Its node state is useless from then on."""
-        self._peer_addresses: dict[NodeId, tuple[tuple[str, int], ...]] = {}
+        self._init_state()
         self._timing = timing
         self._open_tie_breakers()
         self._open_network(boot, handover.heartbeats if handover else 0)
@@ -191,6 +182,18 @@ class ClusterService(Runtime):
         self._register_actions()
 
     # --- Construction -------------------------------------------------------------------------------------------------
+
+    def _init_state(self) -> None:
+        self._watched: tuple[object, ...] = ()
+        self._member_changes: dict[NodeId, tuple[str, Outcome]] = {}
+        """The outcome of the latest Raft membership change, for each node."""
+        self._has_lease_to_lose = False
+        self._shortcomings: tuple[str, ...] = ()
+        self.config_path: Path | None = None
+        """Path of the node configuration file, for detecting changes since the start; None disables that."""
+        self.evicted_because = ""
+        """Set, with its source, once this node learns that it was evicted. Its node state is useless from then on."""
+        self._peer_addresses: dict[NodeId, tuple[tuple[str, int], ...]] = {}
 
     def _boot_of(self, stored: tuple[int, Config] | None, handover: Handover | None) -> int:
         if handover is None:
@@ -310,15 +313,7 @@ class ClusterService(Runtime):
         heartbeat_key = read_key(file.keys / "heartbeat.key")
         server_tls, client_tls = load_tls_contexts(file.keys)
         authority = self._issuer.authority
-        self._certificates = CertificateManager(
-            file.keys,
-            authority,
-            query_peers=self._authorities_of_others,
-            may_renew_authority=self._may_renew_authority,
-            use=lambda _: self._use_keys(self._keys.read()),
-            lock=self._keys.lock,
-            warn=self._warn_of_certificate,
-        )
+        self._open_certificates()
         self._join_handler = JoinHandler(access=self._backend, keys=self._keys.locked, clock=self._clock)
 
         async def on_join(request: bytes) -> bytes:
@@ -363,6 +358,17 @@ class ClusterService(Runtime):
             config=lambda: self._core.config,
             is_member=lambda: self._view.phase is NodePhase.MEMBER,
             reached=self._reached_peers,
+        )
+
+    def _open_certificates(self) -> None:
+        self._certificates = CertificateManager(
+            self._node_config.keys,
+            self._issuer.authority,
+            query_peers=self._authorities_of_others,
+            may_renew_authority=self._may_renew_authority,
+            use=lambda _: self._use_keys(self._keys.read()),
+            lock=self._keys.lock,
+            warn=self._warn_of_certificate,
         )
 
     def _open_keys(self) -> None:
