@@ -371,11 +371,11 @@ class ResourceType(ABC):
     def check_again(self) -> None:
         """Validate the private properties on this node before ``online``. Raises ClusterError(``bad-property``)."""
         values = {name: self.resource.properties[name] for name in self.resource.properties}
-        wrong = check_private(self.info, values)
-        if not wrong and has_parameters(self.check, VALUES):  # Otherwise it is an unrelated method of the type.
-            wrong = tuple(self.check(complete_private(self.info, values)) or ())
-        if wrong:
-            raise ClusterError("bad-property", "; ".join(wrong))
+        problems = check_private(self.info, values)
+        if not problems and has_parameters(self.check, VALUES):  # Otherwise it is an unrelated method of the type.
+            problems = tuple(self.check(complete_private(self.info, values)) or ())
+        if problems:
+            raise ClusterError("bad-property", "; ".join(problems))
 
     def open(self) -> None:  # noqa: B027 -- optional, unlike the others
         """Prepare the resource and check what can be checked. Must start nothing, since the group may run elsewhere."""

@@ -201,16 +201,16 @@ class Container(ServerType):
         """Choose a directory on the disk for each volume that podman would keep on this node, and report it."""
         more, self._local_volumes = [], {}
         for target, name in container_volumes.anonymous(json.loads(self._inspect("{{json .Mounts}}")) or ()).items():
-            place = container_volumes.volume_on_disk(self.resource, target, volumes)
-            if place is None:
+            volume = container_volumes.volume_on_disk(self.resource, target, volumes)
+            if volume is None:
                 self._local_volumes[target] = name
                 self.resource.raise_warning(f"volume {target}", _uncovered_volume_message(target))
                 continue
-            more.append(place)
-            if container_volumes.IMAGE_VOLUMES in place.source.parts:
+            more.append(volume)
+            if container_volumes.IMAGE_VOLUMES in volume.source.parts:
                 self.resource.raise_warning(
                     f"volume {target}",
-                    f"Volumes does not cover the volume {target} of the image, so its data is kept in {place.source}."
+                    f"Volumes does not cover the volume {target} of the image, so its data is kept in {volume.source}."
                     " To choose the directory, move the data while the resource is offline, and add it to Volumes",
                 )
         return more

@@ -157,7 +157,7 @@ def follow_growth(resource: Resource, record: Mapping[str, Any], before: int) ->
 
 
 def release_layers(
-    record: Mapping[str, Any], *, grace_s: float, sync_s: float | None, tell: Callable[[str], None]
+    record: Mapping[str, Any], *, grace_s: float, sync_s: float | None, warn: Callable[[str], None]
 ) -> None:
     """Unmount the disk and undo every layer. Raises ClusterError(``still-running``) if anything remains."""
     if device := record.get("device"):
@@ -169,7 +169,7 @@ def release_layers(
             file="" if record.get("crypt") else record.get("file", ""),
             attachment=record.get("attachment", ""),
         )
-        release(disk, grace_s=grace_s, sync_s=sync_s, warn=tell)
+        release(disk, grace_s=grace_s, sync_s=sync_s, warn=warn)
     if name := record.get("crypt"):
         volumes.lock(name)
     if names := volumes.split_name(record.get("volume", "")):

@@ -201,8 +201,8 @@ class PhysicalDisk(ResourceType):
         if mount := mounts.mount_at(point, device):
             self._record(mount_id=mount.number)
 
-    def _run(self, words: Sequence[str]) -> tuple[int, str]:
-        done = self.resource.run(words, environment={"LC_ALL": "C"})
+    def _run(self, argv: Sequence[str]) -> tuple[int, str]:
+        done = self.resource.run(argv, environment={"LC_ALL": "C"})
         return done.status, done.output
 
     # --- health checks ------------------------------------------------------------------------------------------------
@@ -256,7 +256,7 @@ class PhysicalDisk(ResourceType):
 
     def _release(self, grace_s: float, sync_s: float | None) -> None:
         if self._undo_record is not None:
-            layers.release_layers(self._undo_record, grace_s=grace_s, sync_s=sync_s, tell=self.resource.log_warning)
+            layers.release_layers(self._undo_record, grace_s=grace_s, sync_s=sync_s, warn=self.resource.log_warning)
             self._undo_record = None
             self.resource.forget()
 
@@ -268,4 +268,4 @@ class PhysicalDisk(ResourceType):
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
         """Release the disk that a dead monitor acquired."""
-        layers.release_layers(record, grace_s=0, sync_s=SYNC_S, tell=lambda text: None)
+        layers.release_layers(record, grace_s=0, sync_s=SYNC_S, warn=lambda text: None)

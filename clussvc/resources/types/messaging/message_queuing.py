@@ -201,7 +201,7 @@ def _environment(directory: Path, runtime: Path) -> dict[str, str]:
         "LOG_BASE": "log",
     }
     return {
-        **{f"RABBITMQ_{name}": str(directory / place) for name, place in paths.items()},
+        **{f"RABBITMQ_{name}": str(directory / path) for name, path in paths.items()},
         "RABBITMQ_CONFIG_FILE": str(runtime / "rabbitmq.conf"),
         "RABBITMQ_ADVANCED_CONFIG_FILE": str(runtime / "advanced.config"),
         "HOME": str(directory),

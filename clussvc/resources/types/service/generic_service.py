@@ -157,8 +157,8 @@ class GenericService(ResourceType):
     def _timeout_ms(self) -> int:
         return int(self.resource.pending_timeout_ms * TIMEOUT_SHARE)
 
-    def _run(self, words: Sequence[str], limit_ms: int) -> Finished:
-        return self.resource.run(words, limit_ms=limit_ms)
+    def _run(self, argv: Sequence[str], limit_ms: int) -> Finished:
+        return self.resource.run(argv, limit_ms=limit_ms)
 
 
 def _stop_escaped_daemon(script: InitScript) -> None:
@@ -169,13 +169,13 @@ def _stop_escaped_daemon(script: InitScript) -> None:
             raise ClusterError(STILL_RUNNING, f"{script.path} reports that the service is still running")
 
 
-def _run(words: Sequence[str], limit_ms: int) -> Finished:
+def _run(argv: Sequence[str], limit_ms: int) -> Finished:
     """Run a command without a resource, for ``clean``."""
     # Use a file, because a daemon that the script leaves behind would keep a pipe open forever.
     with tempfile.TemporaryFile() as output:
         try:
             done = subprocess.run(
-                words,
+                argv,
                 timeout=limit_ms / 1000,
                 check=False,
                 stdin=subprocess.DEVNULL,
@@ -184,7 +184,7 @@ def _run(words: Sequence[str], limit_ms: int) -> Finished:
             )
         except subprocess.TimeoutExpired as error:
             raise ClusterError(
-                "command-stuck", f"{words[0]} did not end within {limit_ms} ms", retryable=True
+                "command-stuck", f"{argv[0]} did not end within {limit_ms} ms", retryable=True
             ) from error
         output.seek(0)
         return config_check.Finished(

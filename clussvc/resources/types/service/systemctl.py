@@ -179,22 +179,22 @@ class Systemctl:
 
     def recent_journal(self, name: str) -> str:
         """Return the unit's most recent journal lines; empty if they are not available."""
-        words = ["env", "LC_ALL=C", "journalctl", "--no-pager", "--quiet", "--output=cat", "--since=-1min"]
+        argv = ["env", "LC_ALL=C", "journalctl", "--no-pager", "--quiet", "--output=cat", "--since=-1min"]
         with contextlib.suppress(ClusterError):
-            result = self._run([*words, f"--lines={JOURNAL_LINES}", f"--unit={name}"], JOURNAL_TIMEOUT_MS)
+            result = self._run([*argv, f"--lines={JOURNAL_LINES}", f"--unit={name}"], JOURNAL_TIMEOUT_MS)
             if result.status == 0:
                 return " / ".join(result.output.splitlines())[-TEXT_MAX:]
         return ""
 
-    def call(self, *words: str, limit_ms: int) -> tuple[int | None, str]:
+    def call(self, *argv: str, limit_ms: int) -> tuple[int | None, str]:
         """Run systemctl. Return its exit status, or None on timeout, and its output."""
         try:
-            result = self._run([*_PREFIX, *words], max(limit_ms, 1))
+            result = self._run([*_PREFIX, *argv], max(limit_ms, 1))
         except ClusterError as error:
             if error.code != "command-stuck":
                 raise
             return None, error.message
-        return result.status, result.output if words[0] == "show" else result.output[-TEXT_MAX:]
+        return result.status, result.output if argv[0] == "show" else result.output[-TEXT_MAX:]
 
 
 def _blocks(output: str) -> Iterator[dict[str, str]]:
@@ -207,11 +207,11 @@ def _blocks(output: str) -> Iterator[dict[str, str]]:
 
 
 def _read(values: dict[str, str]) -> UnitStatus:
-    def words(name: str) -> tuple[str, ...]:
+    def items(name: str) -> tuple[str, ...]:
         return tuple(values.get(name, "").split())
 
     unit_id = values["Id"]
-    started = {*words("Wants"), *words("Requires"), *words("BindsTo")}
+    started = {*items("Wants"), *items("Requires"), *items("BindsTo")}
     return UnitStatus(
         id=unit_id,
         load=values.get("LoadState", ""),
@@ -225,11 +225,11 @@ def _read(values: dict[str, str]) -> UnitStatus:
         control_group=values.get("ControlGroup", ""),
         conditions_met=values.get("ConditionResult") != "no",
         stop_commands=bool(values.get("ExecStop")),
-        drop_ins=words("DropInPaths"),
+        drop_ins=items("DropInPaths"),
         source=values.get("SourcePath", ""),
-        after=frozenset(words("After")),
-        parts=tuple(name for name in words("ConsistsOf") if name in started),
-        triggers=words("Triggers"),
-        triggered_by=words("TriggeredBy"),
+        after=frozenset(items("After")),
+        parts=tuple(name for name in items("ConsistsOf") if name in started),
+        triggers=items("Triggers"),
+        triggered_by=items("TriggeredBy"),
         enabled=values.get("UnitFileState", "") in ("enabled", "enabled-runtime"),
     )

@@ -135,18 +135,18 @@ class VirtualMachine(ServerType):
     @classmethod
     def check(cls, values: Values) -> Sequence[str]:
         """Check the syntax of the properties."""
-        wrong = [] if values["Accelerator"] in ("kvm", "tcg") else ["Accelerator must be kvm or tcg"]
+        problems = [] if values["Accelerator"] in ("kvm", "tcg") else ["Accelerator must be kvm or tcg"]
         for each in items(values, "Bridges"):
             if not re.fullmatch(r"[\w.-]{1,15}(=([0-9a-f]{2}[:-]){5}[0-9a-f]{2})?", each, re.IGNORECASE):
-                wrong.append(f"Bridges: {each!r} must be like br0 or br0=52:54:00:12:34:56")
+                problems.append(f"Bridges: {each!r} must be like br0 or br0=52:54:00:12:34:56")
         probe = re.fullmatch(r"(?:\S+:(\d{1,5}))?", str(values["Probe"]))
         if probe is None or not 0 < int(probe[1] or 1) < 65_536:
-            wrong.append("Probe must be like 192.0.2.7:22")
+            problems.append("Probe must be like 192.0.2.7:22")
         try:
             taken = {word.lstrip("-") for word in shlex.split(str(values["Options"]))} & {"daemonize", "incoming"}
         except ValueError as error:
-            return [*wrong, f"Options cannot be split into words: {error}"]
-        return wrong + [f"Options: leave -{each} to the cluster" for each in sorted(taken)]
+            return [*problems, f"Options cannot be split into words: {error}"]
+        return problems + [f"Options: leave -{each} to the cluster" for each in sorted(taken)]
 
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:

@@ -258,8 +258,8 @@ class ServerSettings:
         output = self._run([str(self._programs / "pg_controldata"), str(self._layout.data)])
         return {name: value.strip() for name, _, value in (line.partition(":") for line in output.splitlines())}
 
-    def _run(self, words: Sequence[str]) -> str:
-        done = self._resource.run(words, user=self._layout.user, environment={"LC_ALL": "C"})
+    def _run(self, argv: Sequence[str]) -> str:
+        done = self._resource.run(argv, user=self._layout.user, environment={"LC_ALL": "C"})
         if done.status:
             raise ClusterError("bad-property", f"the server would not start: {reasons_in(done.output)}")
         return done.output

@@ -178,9 +178,9 @@ class Upstream:
 
     def _query(self, *queries: str, limit_ms: int = CHECKPOINT_TIMEOUT_MS) -> str:
         """Run queries on the primary with psql, and return the last line of the output."""
-        words = [str(self._programs() / "psql"), "-XAtqw", "-d", f"{self.conninfo()} dbname=postgres"]
-        words += [word for query in queries for word in ("-c", query)]
-        done = self._resource.run(words, user=self._layout.user, limit_ms=limit_ms, environment=SESSION)
+        argv = [str(self._programs() / "psql"), "-XAtqw", "-d", f"{self.conninfo()} dbname=postgres"]
+        argv += [word for query in queries for word in ("-c", query)]
+        done = self._resource.run(argv, user=self._layout.user, limit_ms=limit_ms, environment=SESSION)
         if done.status:
             raise ClusterError("leader-refuses", f"the primary refuses this replica: {done.output}")
         return done.output.split("\n")[-1]
@@ -254,10 +254,10 @@ class Upstream:
         if not may_replace(self._layout):
             raise self.unusable_error("were not created by the cluster and cannot replicate from the primary")
 
-    def _run_without_timeout(self, program: str, *words: str) -> int | None:
+    def _run_without_timeout(self, program: str, *argv: str) -> int | None:
         """Run a PostgreSQL program without a timeout, and return its exit status."""
         process = self._resource.start_process(
-            [str(self._programs() / program), *words], user=self._layout.user, essential=False, environment=SESSION
+            [str(self._programs() / program), *argv], user=self._layout.user, essential=False, environment=SESSION
         )
         self._resource.wait_until(lambda: process.ended is not None, limit_ms=NO_LIMIT_MS, every_ms=50)
         return process.ended
@@ -273,7 +273,7 @@ class Upstream:
 
     def conninfo(self, timeline: int = 0) -> str:
         """Return the libpq connection string for the primary, with this replica's application_name."""
-        words = {
+        parameters = {
             "host": text_property(self._resource, "LeaderAddress"),
             "port": self._layout.port,
             "user": ROLE,
@@ -281,5 +281,5 @@ class Upstream:
             "application_name": application_name(self._resource.node_name, timeline),
             "connect_timeout": 2,
         }
-        escaped = {name: str(value).replace("\\", "\\\\").replace("'", "\\'") for name, value in words.items()}
+        escaped = {name: str(value).replace("\\", "\\\\").replace("'", "\\'") for name, value in parameters.items()}
         return " ".join(f"{name}='{value}'" for name, value in escaped.items())

@@ -207,9 +207,9 @@ def failure_reason(output: str) -> str:
     """Extract the reason for a failure from the output of a PostgreSQL program, with a remedy if one is known."""
     lines = output.strip().splitlines()
     severe = (found[1] or found[2] for line in reversed(lines) if (found := _SEVERE.search(line)))
-    said = next(severe, lines[-1].strip() if lines else "")
+    reason = next(severe, lines[-1].strip() if lines else "")
     remedy = next((text for sign, text in REMEDIES.items() if sign in output[-2_000:]), "")
-    return f"{said}: {remedy}" if remedy else said
+    return f"{reason}: {remedy}" if remedy else said
 
 
 def _may_hold_socket(directory: str) -> bool:

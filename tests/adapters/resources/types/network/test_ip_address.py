@@ -39,7 +39,7 @@ WHO_ANSWERS = f"""
 import ipaddress
 from clussvc.linux.net import arp, rtnetlink
 link = next(link for link in rtnetlink.links() if link.name == "eth0")
-with arp.Listener(link.name, link.hardware, ipaddress.IPv4Address("{VIP}")) as listener:
+with arp.ArpListener(link.name, link.hardware, ipaddress.IPv4Address("{VIP}")) as listener:
     for _ in range(3):
         listener.probe()
         while other := listener.wait(0.1):
