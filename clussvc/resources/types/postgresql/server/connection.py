@@ -195,7 +195,7 @@ class Session:
         while connection.flush():
             self._wait(select.POLLIN | select.POLLOUT, deadline_s)
             connection.consume_input()
-        results = []
+        results: list[PGresult] = []
         while True:
             while connection.is_busy():
                 self._wait(select.POLLIN, deadline_s)

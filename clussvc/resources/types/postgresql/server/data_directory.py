@@ -209,7 +209,7 @@ def failure_reason(output: str) -> str:
     severe = (found[1] or found[2] for line in reversed(lines) if (found := _SEVERE.search(line)))
     reason = next(severe, lines[-1].strip() if lines else "")
     remedy = next((text for sign, text in REMEDIES.items() if sign in output[-2_000:]), "")
-    return f"{reason}: {remedy}" if remedy else said
+    return f"{reason}: {remedy}" if remedy else reason
 
 
 def _may_hold_socket(directory: str) -> bool:
