@@ -96,7 +96,7 @@ def ask(site, expression, **values):
     """Evaluate an expression about the type inside the namespace that has podman's store."""
     code = (
         "from clussvc.resources.types.container.container import Container;"
-        "from clussvc.model.resources.probes import Probe;"
+        "from clussvc.model.resources.probes import ResourceProbe;"
         "from clussvc.resources.sdk.probing import run_probes;"
         "from clussvc.resources.types.config_check import ConfigCheck, run_check;"
         f"values = {complete_private(Container.info, values)!r}; print({expression})"
@@ -145,7 +145,7 @@ def test_a_volume_without_a_disk_is_reported_and_not_deleted(site, database):
 def test_the_image_is_identified_and_a_foreign_container_is_found(site, image, database):
     ids = ask(site, f"*(Container.fingerprint({{'Image': each}}) for each in {(image, database)})", Image="a").split()
     assert len(set(ids)) == 2
-    probe = "run_probes([Probe(resource='r', name='r', group_name='g', type='Container', values=values)], 'N')"
+    probe = "run_probes([ResourceProbe(resource='r', name='r', group_name='g', type='Container', values=values)], 'N')"
     options = ("--cgroups=disabled", "--network=host", "--ulimit=nofile=1024", "--ulimit=nproc=1024", "--name=old")
     site.run(*PODMAN, "run", "--detach", *options, f"--volume={site.disk}:/data", image, "/busybox", "sleep", "99")
     try:
