@@ -1,1 +1,1 @@
-"""Machines made of namespaces, and a cluster on them: for tests, demonstration and benchmarks."""
+"""The lab: machines made of Linux namespaces, and a cluster on them. Used by the tests, the demo and the benchmarks."""

@@ -1,4 +1,7 @@
-"""What dead monitors leave until the next one starts, which in a test may never come."""
+"""Cleanup of the control groups (cgroups) that dead resource monitors leave behind.
+
+Normally the next monitor removes them, but a test may never start another one.
+"""
 
 from __future__ import annotations
 
@@ -9,10 +12,12 @@ from clussvc.linux.process.cgroups import ControlGroup
 
 
 def remove_groups(directory: Path) -> None:
-    """Remove the control groups of all monitors whose folders are in this one; nothing may run there any more."""
+    """Remove the control groups of all monitors with a run directory below ``directory``. The groups must be empty."""
     for record_file in directory.rglob("groups"):
         with contextlib.suppress(OSError):
             lines = record_file.read_text(errors="replace").splitlines()
-            # A user of the lab may have made a file of the same name.
+            # A lab user may have created an unrelated file with the same name.
             for line in (each for each in lines if "/clussvc-" in each):
-                assert ControlGroup(Path(line)).remove(limit_ms=5_000), f"somebody is in {line}"
+                assert ControlGroup(Path(line)).remove(limit_ms=5_000), (
+                    f"the control group {line} still contains processes"
+                )

@@ -1,7 +1,7 @@
-"""A cluster on the lab's machines: formed and administered with the commands that an administrator types.
+"""Lab cluster: a cluster on the lab's machines, formed and administered with ordinary commands.
 
-``Cluster`` asks through the program ``cluster`` alone, on any node that answers, so that whatever it says has been said
-to a user. It runs within this process: new ones for every command and every look would keep the machine busy.
+``Cluster`` uses only the ``cluster`` program, on any node that responds, so it sees exactly what a user would see. The
+program runs inside this process, because a new process for every command and every poll would overload the host.
 """
 
 from __future__ import annotations
@@ -29,11 +29,11 @@ WEB_SERVER: Final = REPOSITORY / "resource_scripts" / "web_server.py"
 WORKER: Final = Path(__file__).with_name("demo_app.py")
 WEB_RESOURCES: Final = ("WEB IP", "WEB Server", "WEB Worker")
 STEP_TIMEOUT_S: Final = 60.0
-"""How long one step may take on a machine that is busy with other things; each takes a few seconds at most."""
+"""Timeout of one step. A step takes a few seconds at most, but the host may be busy."""
 
 
 class CommandFailed(AssertionError):
-    """A command did not succeed; the message has all that it printed."""
+    """A ``cluster`` command failed. The message contains all of its output."""
 
     def __init__(self, node: Node, words: Sequence[str], result: subprocess.CompletedProcess[str]) -> None:
         super().__init__(
@@ -43,14 +43,14 @@ class CommandFailed(AssertionError):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GroupState:
-    """A line of ``cluster group``."""
+    """One row of ``cluster group``."""
 
     node: str
     state: str
 
 
 class Cluster:
-    """The cluster, as its users see it."""
+    """A cluster in the lab, controlled through its command line."""
 
     def __init__(self, lab: Lab) -> None:
         self.lab = lab
@@ -59,68 +59,70 @@ class Cluster:
         self._worker_lines_skipped = 0
 
     def command(self, *words: str, on: Node | None = None) -> str:
-        """What a command prints on a node (NODE1 unless said otherwise). Raises CommandFailed unless it succeeds."""
+        """Run a command on a node (default: NODE1) and return its output. Raises CommandFailed if it fails."""
         node = on or self.lab[1]
-        # An older release has a program of its own.
+        # A node on an older release must use the program of that release.
         result = run_cli(node.socket, words) if node.release is None else node.cluster(*words)
         if result.returncode:
             raise CommandFailed(node, words, result)
         return result.stdout
 
     def query(self, *words: str, on: Node) -> Any:
-        """The answer of a command as data; None when the node does not answer."""
+        """Run a command and return its parsed JSON output, or None if it fails or the node does not respond."""
         result = run_cli(on.socket, words, as_data=True)
         return None if result.returncode else json.loads(result.stdout)
 
     def node_states(self, on: Node) -> dict[str, str]:
-        """``cluster node``: each node's state, as that node sees it; empty when it does not answer."""
+        """Return the state of each node as seen from ``on``. The result is empty if that node does not respond."""
         return {node["name"]: node["state"] for node in self.query("node", on=on) or ()}
 
     def group(self, name: str = GROUP, *, on: Node) -> GroupState | None:
-        """The line of a group, as that node sees it."""
+        """Return the owner and state of a group as seen from ``on``."""
         for group in self.query("group", name, on=on) or ():
             return GroupState(node=group["node"], state=group["state"])
         return None
 
     def resource_states(self, on: Node) -> dict[str, str]:
-        """``cluster res``: each resource's state, as that node sees it."""
+        """Return the state of each resource as seen from ``on``."""
         return {resource["name"]: resource["state"] for resource in self.query("res", on=on) or ()}
 
     def is_active_member(self, node: Node) -> bool:
-        """Whether a node is a member that may act, by its own account."""
+        """Return whether the node reports that it is a member and has quorum."""
         status = self.query("cluster", on=node)
         return bool(status and status["holds_quorum"] and status["phase"] == NodePhase.MEMBER.value)
 
     def coordinator(self, on: Node) -> str | None:
-        """The node that leads, as that node sees it."""
+        """Return the name of the coordinator as seen from ``on``."""
         status = self.query("cluster", on=on)
         return status["coordinator"] if status else None
 
     def wait_nodes(self, expected: dict[str, str], *, on: Node, timeout_s: float = STEP_TIMEOUT_S) -> None:
-        """Wait until the node sees these states."""
-        self._wait(lambda: self.node_states(on), expected, f"{on.name} sees the nodes as", timeout_s)
+        """Wait until ``on`` reports these node states."""
+        self._wait(lambda: self.node_states(on), expected, f"{on.name} reports the nodes as", timeout_s)
 
     def wait_all_up(self, *, on: Node | None = None, timeout_s: float = STEP_TIMEOUT_S) -> None:
-        """Wait until every node is Up, seen from every node (or from one)."""
+        """Wait until all nodes are Up, as seen from ``on`` or by default from every node."""
         for node in [on] if on else self.lab.nodes:
-            # A service that has just started still shows what it knew when it ended.
-            self._wait(lambda node=node: self.is_active_member(node), True, f"{node.name} takes part is", timeout_s)  # type: ignore[misc]
+            # A service that has just started still reports the state from before it stopped.
+            self._wait(
+                lambda node=node: self.is_active_member(node), True, f"active membership of {node.name} is", timeout_s
+            )  # type: ignore[misc]
             self.wait_nodes({one.name: "Up" for one in self.lab.nodes}, on=node, timeout_s=timeout_s)
 
     def wait_group(self, node: str, state: str = "Online", *, on: Node, timeout_s: float = STEP_TIMEOUT_S) -> None:
-        """Wait until the group of the web server is there, in that state, as ``on`` sees it."""
+        """Wait until ``on`` reports the web group on ``node`` in this state."""
         expected = GroupState(node=node, state=state)
-        self._wait(lambda: self.group(on=on), expected, f"{on.name} sees group {GROUP} as", timeout_s)
+        self._wait(lambda: self.group(on=on), expected, f"{on.name} reports group {GROUP} as", timeout_s)
 
     def owner(self, *, on: Node, timeout_s: float = STEP_TIMEOUT_S) -> Node:
-        """Wait until the group of the web server is Online somewhere, and say where."""
+        """Wait until the web group is Online, and return its owner."""
         seen: list[GroupState | None] = [None]
 
         def online() -> bool:
             seen[0] = self.group(on=on)
             return seen[0] is not None and seen[0].state == "Online"
 
-        eventually(online, f"group {GROUP} is online, as {on.name} sees it", timeout_s=timeout_s)
+        eventually(online, f"{on.name} reports group {GROUP} as online", timeout_s=timeout_s)
         assert seen[0] is not None
         return self.lab.named(seen[0].node)
 
@@ -135,10 +137,12 @@ class Cluster:
             eventually(matches, what, timeout_s=timeout_s)
         except AssertionError:
             logs = "\n".join(node.tail() for node in self.lab.nodes)
-            raise AssertionError(f"{what} {expected}: not within {timeout_s:g} s, but {seen[0]}\n{logs}") from None
+            raise AssertionError(
+                f"timed out after {timeout_s:g} s waiting until {what} {expected}; last seen: {seen[0]}\n{logs}"
+            ) from None
 
     def reset(self) -> None:
-        """Undo whatever was done to the machines, and bring the group home to NODE1, as if it had never failed."""
+        """Undo all faults, move the web group back to NODE1 and clear its failure counts."""
         first, *_ = self.lab.nodes
         for node in self.lab.nodes:
             if not node.up:
@@ -148,20 +152,22 @@ class Cluster:
             if node.service() is None:
                 node.start_service()
         self.wait_all_up()
-        # The cluster may be bringing it home by itself, and refuses a second move meanwhile.
+        # An automatic failback may be in progress, and a second move is refused until it has finished.
         preferred = ("group", GROUP, f"/moveto:{first.name}", "/wait:60")
-        self._wait(lambda: run_cli(first.socket, preferred).stderr, "", "the move home ends with", STEP_TIMEOUT_S)
+        self._wait(
+            lambda: run_cli(first.socket, preferred).stderr, "", "the error output of the move back is", STEP_TIMEOUT_S
+        )
         self.command("group", GROUP, "/clearfailures")
         for node in self.lab.nodes:
             self.wait_group(first.name, on=node)
 
     def delete_group(self, group: str) -> None:
-        """An empty one; the instances of a parallel one go a moment after its last resource."""
+        """Delete an empty group. The instances of a parallel group disappear shortly after its last resource."""
         eventually(lambda: not self.query("group", group, on=self.lab[1])[0]["instances"], f"{group} has no instances")
         self.command("group", group, "/delete")
 
     def fail_back(self, group: str, preferred: Node) -> None:
-        """Let a group prefer a machine that is off, switch that on, and wait until the group has gone there."""
+        """Make a powered-off machine the preferred owner of a group, boot it, and wait for the failback."""
         via = next(node for node in self.lab.nodes if node.up)
         self.command("group", group, f"/setowners:{preferred.name}", on=via)
         self.command("group", group, "/prop", "AutoFailbackType=1", "FailbackDelay=0", on=via)
@@ -170,40 +176,43 @@ class Cluster:
         expected = GroupState(node=preferred.name, state="Online")
         self._wait(lambda: self.group(group, on=via), expected, f"group {group} is", STEP_TIMEOUT_S)
 
-    # --- the application --------------------------------------------------------------------------------------------
+    # --- the demo application -----------------------------------------------------------------------------------------
 
     def check_worker(self) -> None:
-        """No two applications ever ran at once: they share a file, where each counts on from the last number in it."""
+        """Assert that two instances of the demo application never ran at the same time.
+
+        All instances append to one file, and each continues from the last number in it.
+        """
         lines = [line.split() for line in self.worker_file.read_text().splitlines()][self._worker_lines_skipped :]
         wrong = [pair for pair in itertools.pairwise(lines) if int(pair[1][1]) != int(pair[0][1]) + 1]
-        assert lines and not wrong, f"two applications counted at once: {wrong[:5]}"
+        assert lines and not wrong, f"two instances of the application ran at the same time: {wrong[:5]}"
 
     def skip_worker_history(self) -> None:
-        """Leave what was counted so far out of the check, and wait until the application has counted on.
+        """Exclude the numbers written so far from ``check_worker``, and wait until the application writes another.
 
-        A machine that is paused as a whole goes on for a moment when it wakes, until its deadman has run; no cluster
-        without fencing can prevent that moment, and the application writes a number in it.
+        When a frozen machine resumes, its resources run briefly until the deadman timer fires, and the application
+        writes a number in that interval. No cluster can prevent this without fencing.
         """
         self._worker_lines_skipped = self._worker_lines()
-        eventually(lambda: self._worker_lines() > self._worker_lines_skipped, "the application counts on")
+        eventually(lambda: self._worker_lines() > self._worker_lines_skipped, "the application writes another number")
 
     def _worker_lines(self) -> int:
         return len(self.worker_file.read_text().splitlines())
 
     def group_footprint(self, node: Node) -> list[str]:
-        """What a machine still has of the group: its address, its processes."""
+        """Return the address and the processes of the web group that exist on a machine."""
         found = [f"address {VIP}"] if VIP in node.addresses() else []
         programs = {str(WEB_SERVER), str(WORKER)}
         return found + [f"process {one.pid}" for one in node.processes() if programs & set(one.argv)]
 
     def process(self, node: Node, program: Path) -> int | None:
-        """The number of the process that runs that program on a machine."""
+        """Return the id of the process that runs ``program`` on a machine."""
         return next((one.pid for one in node.processes() if str(program) in one.argv), None)
 
-    # --- forming ----------------------------------------------------------------------------------------------------
+    # --- forming the cluster ------------------------------------------------------------------------------------------
 
     def create(self, profile: str, quorum: str = "majority") -> None:
-        """Make NODE1 a cluster of one node."""
+        """Create a one-node cluster on NODE1."""
         first = self.lab[1]
         first.clussvc(
             *("create", "--cluster", NAME, "--profile", profile, "--quorum", quorum),
@@ -214,14 +223,14 @@ class Cluster:
         self.wait_nodes({first.name: "Up"}, on=first)
 
     def tokens(self) -> list[str]:
-        """One-time tokens for all the other nodes, in order."""
+        """Return a one-time join token for each of the other nodes, in node order."""
         names = [node.name for node in self.lab.nodes[1:]]
         tokens = TOKEN.findall(self.command(f"/addnodes:{','.join(names)}")) if names else []
-        assert len(tokens) == len(names), f"{len(names)} tokens were asked for, {len(tokens)} given"
+        assert len(tokens) == len(names), f"requested {len(names)} tokens but received {len(tokens)}"
         return tokens
 
     def join(self, node: Node, token: str) -> None:
-        """Take a machine into the cluster and start its service."""
+        """Join a machine to the cluster and start its service."""
         node.clussvc(
             *("join", token, "--node", node.name, *_addresses(node)),
             *node.paths,
@@ -230,7 +239,7 @@ class Cluster:
         node.start_service()
 
     def form(self, profile: str, quorum: str = "majority") -> None:
-        """All of it: afterwards every node is up."""
+        """Create the cluster, join all other machines, and wait until every node is up."""
         self.create(profile, quorum)
         for node, token in zip(self.lab.nodes[1:], self.tokens(), strict=True):
             self.join(node, token)
@@ -238,7 +247,7 @@ class Cluster:
         self.wait_all_up()
 
     def create_web_group(self, *, failback: bool, report: Callable[[str], None] = lambda _: None) -> None:
-        """The group of the demonstration: an address, a web server on it, an application beside it; all online."""
+        """Create the web group (an IP address, a web server and an application) and bring it online."""
         names = ",".join(node.name for node in self.lab.nodes)
         ip, server, worker = WEB_RESOURCES
         for words in (
@@ -260,14 +269,14 @@ class Cluster:
 
 
 def run_cli(socket: Path, words: Sequence[str], *, as_data: bool = False) -> subprocess.CompletedProcess[str]:
-    """The program ``cluster`` within this process, which costs a twentieth of one of its own."""
+    """Run the ``cluster`` program inside this process, at a twentieth of the cost of a new process."""
     with io.StringIO() as stdout, io.StringIO() as stderr, redirect_stdout(stdout), redirect_stderr(stderr):
         status = execute(tuple(words), json=as_data, socket_path=str(socket))
         return subprocess.CompletedProcess(words, status, stdout.getvalue(), stderr.getvalue())
 
 
 def format_command(words: Sequence[str]) -> str:
-    """A command as one would type it."""
+    """Format a command as a user would type it."""
     return " ".join(["cluster", *(f'"{word}"' if " " in word else word for word in words)])
 
 

@@ -1,7 +1,8 @@
-"""The server side of ``script/lab``: carries out requests on the machines of a running lab.
+"""Control server of ``script/lab``: executes requests on the machines of a running lab.
 
-A request is one line of JSON, a list of words, on the Unix socket ``control.sock`` in the lab's directory. The answer
-is one line of JSON with ``status`` and ``text``, or with ``words`` that enter a machine.
+A request is one line of JSON, a list of arguments, sent to the Unix socket ``control.sock`` in the lab's directory. The
+response is one line of JSON. It has either ``status`` and ``text``, or ``words``, the command prefix that enters a
+machine.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ Response = dict[str, Any]
 
 
 class ControlServer:
-    """The control socket of one lab. ``down`` becomes true when a client has asked to end the lab."""
+    """The control socket of one lab. ``down`` becomes true when a client has requested a shutdown."""
 
     def __init__(self, lab: Lab) -> None:
         self._lab = lab
@@ -45,7 +46,7 @@ class ControlServer:
         self.listener.listen()
 
     def serve_one(self) -> None:
-        """Wait for one request and answer it."""
+        """Wait for one request and respond to it."""
         with self.listener.accept()[0] as client:
             client.settimeout(REQUEST_TIMEOUT_S)
             try:
@@ -125,7 +126,7 @@ class ControlServer:
         if verb in ("status", "is-active"):
             return {"status": 0 if running else INACTIVE, "text": "active" if running else "inactive"}
         known = ("start", "stop", "restart", "enable", "disable", "daemon-reload")
-        assert verb in known, f"the lab's systemctl knows only {', '.join(known)}, status and is-active"
+        assert verb in known, f"the lab's systemctl supports only {', '.join(known)}, status and is-active"
         if verb == "enable":
             self.enabled.add(node.name)
         if verb == "disable":
@@ -138,7 +139,7 @@ class ControlServer:
 
 
 def _start(node: Node, *switches: str) -> None:
-    """Start the service, and wait until it listens or has ended."""
+    """Start the service, and wait until it listens or has exited."""
     assert node.service() is None, f"the service of {node.name} is already running"
     node.start_service(*switches)
     eventually(lambda: _listens(node) or node.service_exited, f"{node.name} starts", timeout_s=START_TIMEOUT_S)

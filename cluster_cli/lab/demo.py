@@ -1,11 +1,11 @@
-"""The demonstration: three nodes keep a web server alive while the one that runs it is killed.
+"""Failover demo: three nodes keep a web server available while its owner crashes.
 
-``clussvc demo`` (or ``script/demo``, which sets everything up first) forms a cluster of three virtual
-machines, creates a group with an address, a web server and an application, lets a fourth machine fetch a page through
-the address a hundred times a second, and kills the owner. All that it says about the cluster it has from the program
-``cluster``. It ends with a non-zero status, and the ends of the services' logs, when something does not happen.
+``clussvc demo`` (or ``script/demo``, which installs everything first) forms a cluster of three lab machines and creates
+a group with an IP address, a web server and an application. A fourth machine fetches a page through that address a
+hundred times a second while the demo crashes the owner. All cluster state shown comes from the ``cluster`` program. If
+a step fails, the demo prints the end of each service log and exits with a non-zero status.
 
-``--keep`` leaves the cluster up, and shows what to type to play with it.
+``--keep`` leaves the cluster running and prints commands to try.
 """
 
 from __future__ import annotations
@@ -35,35 +35,35 @@ from cluster_cli.lab.lab import CLIENT_ADDRESS, VIP, Lab, LabError, Node, Probe,
 from cluster_cli.lab.probe import LIMIT_MS, RATE_HZ, longest_gap
 
 QUIET_S = 1.0
-"""How long everything must have been answered before the next blow."""
+"""How long every request must have succeeded before the next fault is injected."""
 EVENTS_SHOWN = 12
 MACHINE_COMMANDS = ("crash", "boot", "cut", "mute", "heal", "freeze", "thaw")
 
 
 class Narrator:
-    """Tells what happens, with the time since the beginning."""
+    """Prints the progress of the demo, with the elapsed time."""
 
     def __init__(self) -> None:
         self._start_s = time.monotonic()
 
     def title(self, text: str) -> None:
-        """A new chapter."""
+        """Print a section heading."""
         click.echo()
         self._line(text, "bold cyan")
 
     def say(self, text: str, style: str = "") -> None:
-        """One thing that happened."""
+        """Print one line of progress."""
         self._line(f"  {text}", style)
 
     def show(self, text: str) -> None:
-        """What a program printed, as it printed it."""
+        """Print the output of a program, indented."""
         click.echo()
         for line in text.rstrip().splitlines():
             click.echo(f"    {line}")
         click.echo()
 
     def command(self, words: str) -> None:
-        """What is typed."""
+        """Print a command line."""
         self._line(f"  $ {words}", "green")
 
     def _line(self, text: str, style: str) -> None:
@@ -74,16 +74,16 @@ class Narrator:
 
 
 def run_demo(narrator: Narrator, lab: Lab, arguments: argparse.Namespace) -> None:
-    """The whole story."""
+    """Run all steps of the demo."""
     cluster = Cluster(lab)
     form(narrator, cluster, arguments.profile)
     create_group(narrator, cluster)
-    narrator.title("A client")
+    narrator.title("Starting a client")
     probe = lab.probe(rate_hz=RATE_HZ)
     start_s = time.monotonic()
     probe.wait_answered(since_s=start_s, answers=int(QUIET_S * RATE_HZ))
-    narrator.say(f"{CLIENT_ADDRESS} fetches http://{VIP}/whoami {RATE_HZ} times a second, each time over a new")
-    narrator.say(f"connection that has {LIMIT_MS} ms. The answer: {probe.attempts()[-1].answer!r}.")
+    narrator.say(f"{CLIENT_ADDRESS} fetches http://{VIP}/whoami {RATE_HZ} times a second. Each request uses a new")
+    narrator.say(f"connection with a timeout of {LIMIT_MS} ms. Response: {probe.attempts()[-1].answer!r}.")
     outages_s = [crash_owner(narrator, cluster, probe, number) for number in range(1, arguments.rounds + 1)]
     if len(outages_s) > 1:
         narrator.title(
@@ -92,30 +92,28 @@ def run_demo(narrator: Narrator, lab: Lab, arguments: argparse.Namespace) -> Non
         )
     attempts = probe.stop()
     answered = sum(1 for attempt in attempts if attempt.answer)
-    narrator.title("The cluster at the end")
+    narrator.title("Final state of the cluster")
     for words in ("node", "group", "res"):
         narrator.command(f"cluster {words}")
         narrator.show(cluster.command(words))
-    narrator.say(f"The client asked {len(attempts)} times and was answered {answered} times.")
+    narrator.say(f"The client sent {len(attempts)} requests and received {answered} responses.")
     cluster.check_worker()
     counted = len(cluster.worker_file.read_text().splitlines())
-    narrator.say(
-        f"The application counted to {counted} across the nodes; no number is missing, none was counted twice."
-    )
-    narrator.say(f"The outage that the client saw: {statistics.median(outages_s):.2f} s.", "bold")
+    narrator.say(f"The application counted to {counted} across the nodes, with no missing or duplicate number.")
+    narrator.say(f"Outage seen by the client: {statistics.median(outages_s):.2f} s.", "bold")
 
 
 def form(narrator: Narrator, cluster: Cluster, profile: str) -> None:
-    """Three machines become a cluster."""
+    """Form a cluster of the three machines."""
     lab = cluster.lab
-    narrator.title(f"Three machines form the cluster {NAME} (timing profile {profile!r})")
+    narrator.title(f"Forming the cluster {NAME} on three machines (timing profile {profile!r})")
     first, *others = lab.nodes
-    narrator.say("(The folders of each node, which these commands name as well, are left out here.)")
+    narrator.say("(The options that set each node's directories are omitted below.)")
     narrator.command(
         f"clussvc create --cluster {NAME} --profile {profile} --node {first.name} --address {first.address} ..."
     )
     cluster.create(profile)
-    narrator.say(f"{first.name} ({first.address}) is a cluster of one.")
+    narrator.say(f"{first.name} ({first.address}) is now a one-node cluster.")
     narrator.command(f"cluster /addnodes:{','.join(node.name for node in others)}")
     for node, token in zip(others, cluster.tokens(), strict=True):
         narrator.command(f"clussvc join {token[:16]}... --node {node.name} --address {node.address} ...")
@@ -130,27 +128,27 @@ def form(narrator: Narrator, cluster: Cluster, profile: str) -> None:
 
 
 def create_group(narrator: Narrator, cluster: Cluster) -> None:
-    """The group of three resources, online on its most preferred owner."""
-    narrator.title(f"A group {GROUP}: an address, a web server that needs it, an application that needs both")
+    """Create the group of three resources and bring it online on its first preferred owner."""
+    narrator.title(f"Creating the group {GROUP}: an IP address, a web server that depends on it, and an application")
     cluster.create_web_group(failback=True, report=narrator.command)
     narrator.show(cluster.command("res"))
 
 
 def crash_owner(narrator: Narrator, cluster: Cluster, probe: Probe, number: int) -> float:
-    """The crash, the outage, the explanation, the return and the failback. Returns the outage in seconds."""
+    """Crash the owner, show and explain the failover, and then fail back. Return the outage in seconds."""
     lab = cluster.lab
     owner = cluster.owner(on=lab[1])
     observer = next(node for node in lab.nodes if node is not owner)
     cursor = last_event(cluster, observer)
-    narrator.title(f"Crash {number}: kill -9 of everything on {owner.name}, which owns {GROUP}, and its cable pulled")
+    narrator.title(f"Crash {number}: unplugging {owner.name}, the owner of {GROUP}, and killing all its processes")
     fault_s = time.monotonic()
     owner.crash()
     probe.wait_answered(since_s=fault_s, answers=int(QUIET_S * RATE_HZ))
     gap = longest_gap(probe.attempts(), since_s=fault_s)
     assert gap is not None
-    narrator.say(f"{gap.after.node} answers. Client-visible outage: {gap.length_s:.2f} s.", "bold yellow")
+    narrator.say(f"{gap.after.node} now responds. Client-visible outage: {gap.length_s:.2f} s.", "bold yellow")
     assert gap.after.node is not None and gap.after.node != owner.name, (
-        f"{gap.after.node} answers, though it was killed"
+        f"{gap.after.node} still responds although it was crashed"
     )
     cluster.wait_group(gap.after.node, on=observer)
     narrator.command(f"cluster events /after:{cursor}          (on {observer.name})")
@@ -162,9 +160,9 @@ def crash_owner(narrator: Narrator, cluster: Cluster, probe: Probe, number: int)
 
 
 def rejoin_and_fail_back(narrator: Narrator, cluster: Cluster, probe: Probe, owner: Node, observer: Node) -> None:
-    """The killed machine boots, rejoins, and the group comes home."""
+    """Boot the crashed machine, and wait until it has rejoined and the group has failed back."""
     cursor = last_event(cluster, observer)
-    narrator.title(f"{owner.name} is switched on again")
+    narrator.title(f"Booting {owner.name} again")
     return_s = time.monotonic()
     owner.boot()
     owner.start_service()
@@ -177,29 +175,29 @@ def rejoin_and_fail_back(narrator: Narrator, cluster: Cluster, probe: Probe, own
     gap = longest_gap(probe.attempts(), since_s=return_s)
     assert gap is not None
     narrator.say(
-        f"Failback: {GROUP} is on {owner.name} again, which it prefers; the client waited {gap.length_s:.2f} s.",
+        f"Failback: {GROUP} is back on its preferred owner {owner.name}. Outage: {gap.length_s:.2f} s.",
         "bold yellow",
     )
     narrator.show(cluster.command("events", f"/after:{cursor}", f"/limit:{EVENTS_SHOWN}", on=observer))
 
 
 def last_event(cluster: Cluster, node: Node) -> int:
-    """The cursor of the newest event."""
+    """Return the cursor of the newest event."""
     newest = cluster.query("events", "/limit:1", on=node)
     return int(newest["cursor"]) if newest else 0
 
 
-# --- keeping the cluster --------------------------------------------------------------------------------------------
+# --- keeping the cluster running --------------------------------------------------------------------------------------
 
 
 def keep(narrator: Narrator, lab: Lab) -> None:
-    """Leave the cluster up until Ctrl-C. The machines are controlled as by ``script/lab``, or through a pipe."""
+    """Keep the cluster running until Ctrl-C. Users control the machines as with ``script/lab``, or through a FIFO."""
     server = ControlServer(lab)
     server.enabled = {node.name for node in lab.nodes}
     control = lab.directory / "machines"
     os.mkfifo(control)
     program = Path(sys.executable).with_name("cluster")
-    narrator.title("The cluster stays up until Ctrl-C. In another terminal:")
+    narrator.title("The cluster keeps running until you press Ctrl-C. In another terminal:")
     narrator.show(
         f"alias lab={shlex.quote(str(lab.directory / 'lab'))}\n"
         f"lab on {lab[2].name}        # a shell on that machine\n"
@@ -221,7 +219,7 @@ def keep(narrator: Narrator, lab: Lab) -> None:
         f"  echo ask > {control}\n"
         f"Logs: {lab.directory}/n1/data/service.log and so on."
     )
-    # Open for both directions, the pipe never ends.
+    # Opened for reading and writing, so that the FIFO never reports end of file.
     with open(os.open(control, os.O_RDWR | os.O_NONBLOCK), "rb", buffering=0) as pipe:
         while not server.down:
             if server.listener.fileno() in select.select([pipe.fileno(), server.listener.fileno()], [], [])[0]:
@@ -234,11 +232,11 @@ def keep(narrator: Narrator, lab: Lab) -> None:
 
 
 def run_machine_command(lab: Lab, words: list[str]) -> str:
-    """Do one thing to a machine; says what was done."""
+    """Execute one command from the FIFO, and return a line that describes the result."""
     if words == ["ask"]:
         return fetch_page(lab)
     if len(words) != 2 or words[0] not in MACHINE_COMMANDS or words[1].upper() not in {one.name for one in lab.nodes}:
-        return f"not understood: {' '.join(words)!r}; write one of {', '.join(MACHINE_COMMANDS)} and a node, or 'ask'"
+        return f"unknown command {' '.join(words)!r}; use one of {', '.join(MACHINE_COMMANDS)} with a node, or 'ask'"
     what, node = words[0], lab.named(words[1].upper())
     if what == "boot":
         node.boot()
@@ -250,24 +248,24 @@ def run_machine_command(lab: Lab, words: list[str]) -> str:
 
 
 def fetch_page(lab: Lab) -> str:
-    """One request of the client."""
+    """Send one request from the client machine, and describe the result."""
     program = f"import urllib.request as r; print(r.urlopen('http://{VIP}/whoami', timeout=2).read().decode().strip())"
     completed = subprocess.run(
         lab.enter_client(sys.executable, "-c", program), capture_output=True, text=True, timeout=20, check=False
     )
     return (
-        f"the client is answered {completed.stdout.strip()!r}"
+        f"the client received {completed.stdout.strip()!r}"
         if completed.returncode == 0
-        else "the client gets no answer"
+        else "the client received no response"
     )
 
 
-# --- the program ----------------------------------------------------------------------------------------------------
+# --- command line -----------------------------------------------------------------------------------------------------
 
 
 @contextlib.contextmanager
 def temporary_directory() -> Iterator[Path]:
-    """A new folder for everything that the machines write, gone afterwards."""
+    """Create a temporary directory for all files of the machines, and remove it afterwards."""
     directory = Path(tempfile.mkdtemp(prefix="lab-"))
     try:
         yield directory
@@ -276,21 +274,23 @@ def temporary_directory() -> Iterator[Path]:
 
 
 def parse(words: list[str] | None = None) -> argparse.Namespace:
-    """The options of the demonstration."""
+    """Parse the options of the demo."""
     parser = argparse.ArgumentParser(
-        prog="demo", description="Three virtual machines form a cluster; the owner of a web server is killed."
+        prog="demo", description="Form a cluster of three lab machines, and crash the node that runs a web server."
     )
-    parser.add_argument("--keep", action="store_true", help="leave the cluster up until Ctrl-C, to play with it")
+    parser.add_argument(
+        "--keep", action="store_true", help="keep the cluster running until Ctrl-C, to try commands on it"
+    )
     parser.add_argument("--profile", choices=sorted(PROFILES), default="lan", help="timing profile (default: lan)")
-    parser.add_argument("--rounds", type=int, default=1, help="how many times the owner is killed (default: 1)")
+    parser.add_argument("--rounds", type=int, default=1, help="how many times to crash the owner (default: 1)")
     arguments = parser.parse_args(words)
     if not 1 <= arguments.rounds <= 1000:
-        parser.error("--rounds must lie in 1..1000")
+        parser.error("--rounds must be between 1 and 1000")
     return arguments
 
 
 def _lab(narrator: Narrator, directory: Path, *, keep: bool) -> Lab:
-    """Machines that are kept get their own /etc and /var, where the system allows the overlays."""
+    """Create the lab. With ``keep``, each machine gets its own /etc and /var if the system permits overlay mounts."""
     if keep:
         try:
             return Lab(directory=directory / "own", own_files=True)
@@ -306,7 +306,7 @@ def _exit_on_signal(number: int, _: FrameType | None) -> None:
 
 
 def main() -> int:
-    """0 when all went well, 1 when something did not happen, 130 or so when interrupted."""
+    """Run the demo. Return 0 on success, 1 if a step failed, and 128 plus the signal number if interrupted."""
     arguments = parse()
     signal.signal(signal.SIGTERM, _exit_on_signal)
     signal.signal(signal.SIGHUP, _exit_on_signal)
@@ -319,7 +319,7 @@ def main() -> int:
                     if arguments.keep:
                         keep(narrator, lab)
                 except (AssertionError, subprocess.TimeoutExpired) as problem:
-                    narrator.say(f"This did not work: {problem}", "bold red")
+                    narrator.say(f"The demo failed: {problem}", "bold red")
                     for node in lab.nodes:
                         click.echo(node.tail())
                     return 1
@@ -327,7 +327,7 @@ def main() -> int:
             narrator.say(str(problem), "bold red")
             return 1
         except KeyboardInterrupt:
-            narrator.say("Interrupted; everything is taken down.")
+            narrator.say("Interrupted. Shutting down the lab.")
             return 0 if arguments.keep else 130
     return 0
 

@@ -1,7 +1,7 @@
-"""The application of the demonstration: it counts on where the last one stopped, in a file that all nodes can reach.
+"""Demo application: a counter that continues where its previous instance stopped, in a file shared by all nodes.
 
-``worker.py FILE`` appends ``NODE NUMBER`` to the file ten times a second. A cluster must never run two of them at once:
-the same number twice in the file would show it.
+``demo_app.py FILE`` appends ``NODE NUMBER`` to the file ten times a second. A cluster must never run two instances at
+once, which would show as a duplicate number.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ TAIL_BYTES = 256
 
 
 def last_number(path: Path) -> int:
-    """The number of the last whole line; 0 in a new file."""
+    """Return the number in the last complete line, or 0 for a new file."""
     if not path.exists():
         return 0
     with path.open("rb") as lines:
@@ -31,7 +31,7 @@ def main() -> None:
     path = Path(sys.argv[1])
     number = last_number(path)
     node = socket.gethostname()
-    # One write of O_APPEND per line: a kill leaves whole lines only.
+    # One O_APPEND write per line, so that a kill leaves only complete lines.
     output = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o644)
     while True:
         number += 1

@@ -1,17 +1,18 @@
-"""A lab of virtual machines on this one: what they are made of, and what can be done to them.
+"""Lab machines: simulated hosts made of Linux namespaces, their network, and fault injection.
 
-A machine is a set of namespaces (network, PID, mount, UTS, IPC) that a *holder* process keeps; nothing has a name, so
-nothing can be left behind in /run or in the caller's own network. Its network card is one end of a veth pair, whose
-other end is a port of a bridge in a namespace of its own, the *switch*; with two networks there are two cards and two
-bridges, and the client is on the first. A crash is the switch port going down and the
-death of PID 1, with which the kernel kills everything on the machine; the data folder is on the caller's disk and
-outlives it.
+A machine is a set of namespaces (network, PID, mount, UTS, IPC) that a *holder* process keeps alive. The namespaces are
+unnamed, so nothing can be left behind in /run or in the caller's network. A machine's network interface is one end of a
+veth pair. The other end is a port of a bridge in a separate namespace, the *switch*. With two networks, each machine
+has two interfaces, there are two bridges, and the client is on the first.
 
-Every holder has a lifeline: a pipe whose other end only the lab has. However the lab ends, kill -9 included, the pipes
-end, the holders follow, and with them all the rest. (Use the lab in one thread that lives as long: what waits outside
-for a program on a machine ends with the thread that started it.)
+A crash takes the switch port down and kills PID 1, after which the kernel kills every process on the machine. The data
+directory is on the caller's disk and survives.
 
-Needs root, or a user namespace in which the caller is root, and iproute2 and util-linux.
+Every holder has a *lifeline*: a pipe whose other end only the lab holds. However the lab exits, even by SIGKILL, the
+pipes close and the holders exit, taking all other processes with them. Use the lab from one thread that lives as long
+as the lab: the process that waits outside a machine for a program is killed when the thread that started it exits.
+
+Requires iproute2, util-linux, and root or a user namespace in which the caller is root.
 """
 
 from __future__ import annotations
@@ -40,61 +41,61 @@ NODE_INIT: Final = Path(__file__).with_name("node_init.py")
 NEEDED_PROGRAMS: Final = ("ip", "bridge", "nsenter", "unshare", "setpriv", "mount")
 NETWORK: Final = "10.77.0"
 OTHER_NETWORK: Final = "10.78.0"
-"""The second network, where the lab has one."""
+"""Prefix of the optional second network."""
 OTHER_NETWORK_6: Final = "fd77:78:"
-"""The same, where it is one of IPv6."""
+"""Prefix of the second network if it uses IPv6."""
 PREFIX: Final = 24
 PREFIX_6: Final = 64
 CLIENT_ADDRESS: Final = f"{NETWORK}.100"
 VIP: Final = f"{NETWORK}.200"
 START_TIMEOUT_S: Final = 20.0
-"""How long a holder may take to be there; it takes some ten milliseconds."""
+"""Timeout for a holder to start. It normally takes some tens of milliseconds."""
 COMMAND_TIMEOUT_S: Final = 90.0
 RUN_ID: Final = f"{os.getpid()}-{time.monotonic_ns()}"
-"""In the environment of every process that this run starts."""
+"""Identifier of this run, set in the environment of every process that it starts."""
 LOG_TAIL_LINES: Final = 25
 
 
 class LabError(Exception):
-    """The lab itself does not work; the message says what is missing."""
+    """A failure of the lab itself. The message names what is missing."""
 
 
 def eventually(predicate: Callable[[], object], what: str, *, timeout_s: float = 30.0) -> None:
-    """Look again and again until ``predicate`` is true. Raises AssertionError that says ``what`` did not happen."""
+    """Poll until ``predicate`` is true. On timeout, raise an AssertionError that names the condition ``what``."""
     deadline_s, polled_s = time.monotonic() + timeout_s, time.monotonic()
     while not predicate():
         if time.monotonic() > deadline_s:
-            raise AssertionError(f"did not happen within {timeout_s:g} s: {what}")
-        # A look that costs much is taken seldom, or it takes the processor from what it waits for.
+            raise AssertionError(f"timed out after {timeout_s:g} s waiting until {what}")
+        # Poll an expensive predicate less often, or it takes processor time from the work being waited for.
         time.sleep(min(max(0.05, 3 * (time.monotonic() - polled_s)), 0.3))
         polled_s = time.monotonic()
 
 
 def missing_programs() -> list[str]:
-    """What the lab needs and this machine does not have."""
+    """Return the programs that the lab needs and that are not installed."""
     return [program for program in NEEDED_PROGRAMS if shutil.which(program) is None]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Process:
-    """One process of a machine, by its number outside."""
+    """A process on a machine. ``pid`` is its id on the host."""
 
     pid: int
     argv: tuple[str, ...]
 
     def runs(self, module: str) -> bool:
-        """Whether it is ``python -m module``; its children that only were forked from it are too."""
+        """Return whether this is ``python -m module``, or a child forked from it without an exec."""
         return module in self.argv
 
     def is_ours(self) -> bool:
-        """Whether this test run started it. The system gives numbers of namespaces again, perhaps to another run."""
+        """Return whether this run started the process. The kernel reuses namespace ids, possibly for another run."""
         with contextlib.suppress(OSError):
             return f"LAB_OF={RUN_ID}".encode() in Path(f"/proc/{self.pid}/environ").read_bytes().split(b"\0")
         return False
 
 
 class Holder:
-    """A process that keeps namespaces alive as long as its lifeline is."""
+    """A process that keeps namespaces alive until its lifeline closes."""
 
     def __init__(self, options: Sequence[str], program: Sequence[str], log: Path) -> None:
         with log.open("ab") as errors:
@@ -107,15 +108,15 @@ class Holder:
             )
         assert self._unshare.stdin is not None and self._unshare.stdout is not None
         if "--fork" not in options:
-            # Here the program is cat(1): what comes back was read inside the new namespaces.
+            # The program is cat(1) in this case. Its echo proves that the new namespaces exist.
             self._unshare.stdin.write(b"ready\n")
             self._unshare.stdin.flush()
         ready, _, _ = select.select([self._unshare.stdout], [], [], START_TIMEOUT_S)
         if not ready or self._unshare.stdout.readline() != b"ready\n":
             self.stop()
             raise LabError(
-                "cannot make the namespaces of a machine; run as root or under 'unshare --user --map-root-user'."
-                f" The system says: {log.read_text(errors='replace').strip()[-400:]}"
+                f"cannot create the namespaces of a machine ({log.read_text(errors='replace').strip()[-400:]}); run "
+                "as root or under 'unshare --user --map-root-user'"
             )
         self.pid = children_of(self._unshare.pid)[0] if "--fork" in options else self._unshare.pid
         self.pid_namespace = os.readlink(f"/proc/{self.pid}/ns/pid")
@@ -125,11 +126,10 @@ class Holder:
 
     @property
     def is_running(self) -> bool:
-        """Whether it runs."""
         return self._unshare.poll() is None
 
     def stop(self) -> None:
-        """Kill it and wait until it is gone; the namespaces follow."""
+        """Kill the holder and wait for it to exit, which releases its namespaces."""
         if self.is_running:
             with contextlib.suppress(ProcessLookupError, AttributeError):
                 os.kill(self.pid, signal.SIGKILL)
@@ -145,22 +145,22 @@ class Holder:
 
 
 class StartedProcess(Protocol):
-    """What waits outside for a program on a machine, which is its child."""
+    """The host-side parent process of a program that runs on a machine."""
 
     pid: int
 
     def poll(self) -> int | None:
-        """The program's exit code, once it has ended."""
+        """Return the program's exit code, or None while it runs."""
 
     def wait(self, timeout: float | None = None) -> int:
-        """The same. Raises subprocess.TimeoutExpired."""
+        """Wait for the program's exit code. Raises subprocess.TimeoutExpired."""
 
 
 class Node:
     """One machine of the lab, and the cluster service on it."""
 
     starter: ClassVar[Callable[..., StartedProcess] | None] = None
-    """Another way to start the program ``clussvc`` of this repository; the tests have a cheaper one."""
+    """Optional replacement for starting this checkout's ``clussvc`` program. The tests set a cheaper one."""
 
     def __init__(self, lab: Lab, number: int) -> None:
         self._lab = lab
@@ -169,9 +169,9 @@ class Node:
         self.address = f"{NETWORK}.{10 + number}"
         other = f"{OTHER_NETWORK_6}:{10 + number}" if lab.ipv6 else f"{OTHER_NETWORK}.{10 + number}"
         self.network_addresses = (self.address, other)[: lab.networks]
-        """Its address on each network."""
+        """The machine's address on each network."""
         self.configured_addresses = self.network_addresses[::-1] if lab.ipv6 else self.network_addresses
-        """Its addresses as its node file has them; those of IPv6 come first."""
+        """The addresses in the order of the node configuration file, IPv6 first."""
         self.directory = lab.directory / f"n{number}"
         self.directory.mkdir(parents=True, exist_ok=True)
         self.config = self.directory / "node.toml"
@@ -179,25 +179,25 @@ class Node:
         self.socket = self.directory / "admin.sock"
         self.log = self.directory / "service.out"
         self.release: Path | None = None
-        """Where the programs of this machine come from, if not from this repository as it is."""
+        """Directory of the release that this machine runs, or None for this checkout."""
         self.holder: Holder | None = None
         self._services: list[StartedProcess] = []
 
     @property
     def paths(self) -> tuple[str, ...]:
-        """The options of ``clussvc create`` and ``join`` that place its files; none where the defaults are its own."""
+        """Path options for ``clussvc create`` and ``join``. Empty if the machine has private default paths."""
         if self._lab.own_files:
             return ()
         return "--config", str(self.config), "--data", str(self.data), "--socket", str(self.socket)
 
     @property
     def port(self) -> str:
-        """Its port of the switch."""
+        """The machine's switch port on the first network."""
         return self.ports[0]
 
     @property
     def ports(self) -> tuple[str, ...]:
-        """Its port of the switch on each network."""
+        """The machine's switch port on each network."""
         return (f"p{self.number}", f"q{self.number}")[: len(self.network_addresses)]
 
     def _on(self, network: int | None) -> tuple[str, ...]:
@@ -207,13 +207,13 @@ class Node:
 
     @property
     def up(self) -> bool:
-        """Whether the machine runs."""
+        """Whether the machine is powered on."""
         return self.holder is not None and self.holder.is_running
 
     def boot(self) -> None:
-        """Switch the machine on; nothing but its PID 1 runs then."""
-        assert not self.up, f"{self.name} runs already"
-        remove_groups(self.directory)  # No real machine has them after a start.
+        """Power the machine on. Only its PID 1 runs afterwards."""
+        assert not self.up, f"{self.name} is already running"
+        remove_groups(self.directory)  # A real machine has no leftover control groups after a boot.
         self.holder = Holder(
             (
                 *("--net", "--pid", "--fork", "--mount", "--uts", "--ipc"),
@@ -229,29 +229,31 @@ class Node:
             self._lab.own_files
             and (completed := self.run("sh", "-c", private_dirs.boot_script(self.directory))).returncode
         ):
-            raise LabError(f"{self.name} cannot get its own /etc and /var as overlays: {completed.stderr.strip()}")
+            raise LabError(
+                f"{self.name} cannot mount its private /etc and /var as overlays: {completed.stderr.strip()}"
+            )
 
     def crash(self) -> None:
-        """Pull the cable and end every process at once, as a power failure does."""
+        """Simulate a power failure: unplug the machine and kill all its processes at once."""
         self._assert_up()
         assert self.holder is not None
         self._lab.switch_ip(*(f"link set {port} down" for port in self.ports))
         os.kill(self.holder.pid, signal.SIGKILL)
-        # PID 1 does not end before nsenter(1), which is stopped if the service was, has seen the service's end.
+        # PID 1 cannot exit until nsenter(1) has reaped the service, and nsenter is stopped if the service was.
         self._wake_services()
         self.holder.stop()
         self._forget_services()
-        # The kernel takes the card away some time after the machine's end; the port must be free for the next boot.
+        # The kernel removes the interface some time after the machine is gone, but the next boot needs the port.
         for port in self.ports:
             self._lab.switch_ip(f"link del {port}", check=False)
 
     def cut(self, network: int | None = None) -> None:
-        """Pull the cable: the machine sees its link go down. All of them, or that of one network (0 or 1)."""
+        """Unplug the cable of one network (0 or 1) or of all. The machine sees its link go down."""
         self._assert_up()
         self._lab.switch_ip(*(f"link set {port} down" for port in self._on(network)))
 
     def mute(self, network: int | None = None) -> None:
-        """The switch forwards nothing from or to the machine any more, which sees no change."""
+        """Drop all traffic from and to the machine at the switch. The machine's link stays up."""
         self._assert_up()
         for port in self._on(network):
             self._lab.on_switch("bridge", "link", "set", "dev", port, "state", "0")
@@ -264,7 +266,7 @@ class Node:
             self._forward(port)
 
     def _forward(self, port: str) -> None:
-        """A bridge refuses that until the kernel has noticed the carrier, which it may do a second later."""
+        """Enable forwarding on a port. The bridge refuses until the kernel sees the carrier, up to a second later."""
         deadline_s = time.monotonic() + START_TIMEOUT_S
         while True:
             try:
@@ -275,10 +277,10 @@ class Node:
                 time.sleep(0.05)
 
     def enter(self, *words: str) -> list[str]:
-        """The words that run a command on the machine."""
+        """Return the command line that runs a command on the machine."""
         self._assert_up()
         assert self.holder is not None
-        # nsenter(1) waits outside and stops itself with its child; stopped, it would outlive a lab that was killed.
+        # nsenter(1) stays on the host and stops when its child does. A stopped one would outlive a killed lab.
         bound = ("setpriv", "--pdeathsig", "KILL", "--")
         return [*bound, "nsenter", "-t", str(self.holder.pid), "-n", "-p", "-m", "-u", "-i", "--", *words]
 
@@ -286,7 +288,7 @@ class Node:
         assert self.up, f"{self.name} is switched off"
 
     def run(self, *words: str, timeout_s: float = COMMAND_TIMEOUT_S) -> subprocess.CompletedProcess[str]:
-        """Run a command on the machine to its end."""
+        """Run a command on the machine and wait for it."""
         return subprocess.run(
             self.enter(*words),
             capture_output=True,
@@ -302,21 +304,21 @@ class Node:
         return {} if self.release is None else {"PYTHONPATH": path}
 
     def addresses(self) -> list[str]:
-        """The IPv4 addresses of its network card."""
+        """Return the IPv4 addresses of eth0."""
         shown = self.run("ip", "-4", "-o", "address", "show", "dev", "eth0")
         return [line.split()[3].split("/")[0] for line in shown.stdout.splitlines()]
 
     def processes(self) -> list[Process]:
-        """All processes of the machine but its PID 1, zombies left out."""
+        """Return the machine's processes, except PID 1 and zombies."""
         if self.holder is None or not self.up:
             return []
-        # Some processes outside, such as nsenter(1), share its network; only what runs on it has its PID namespace.
+        # Host processes such as nsenter(1) share the network namespace, so select by PID namespace.
         inside = frozenset({self.holder.pid_namespace})
         return [one for one in processes_in(inside) if one.pid != self.holder.pid]
 
     def freeze(self) -> None:
-        """Stop every process of the machine; its kernel lives on."""
-        # A process that was being started while the first round went by is stopped by the second.
+        """Pause every process of the machine. Its kernel keeps running."""
+        # The second pass catches processes that were being started during the first.
         for _ in range(2):
             signal_all(self.processes(), signal.SIGSTOP)
 
@@ -326,7 +328,7 @@ class Node:
         self._wake_services()
 
     def _wake_services(self) -> None:
-        """nsenter(1) stops itself when its child is stopped."""
+        """Resume the nsenter(1) processes, which stop themselves when their child is stopped."""
         for service in self._services:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(service.pid, signal.SIGCONT)
@@ -334,19 +336,19 @@ class Node:
     # --- the cluster service ----------------------------------------------------------------------------------------
 
     def start_service(self, *switches: str) -> None:
-        """Start ``clussvc run`` with these switches; returns at once."""
+        """Start ``clussvc run`` with these switches, without waiting."""
         with self.log.open("ab") as log:
             self._services.append(self._start(("run", *self.paths[:2], *switches), log))
 
     def clussvc(self, *words: str) -> None:
-        """Run the program ``clussvc`` to its end. Raises AssertionError with what it printed unless it succeeds."""
+        """Run ``clussvc`` and wait for it. If it fails, raise an AssertionError with its output."""
         with tempfile.TemporaryFile() as output:
             if self._start(words, output).wait(COMMAND_TIMEOUT_S):
                 output.seek(0)
                 raise AssertionError(f"on {self.name}: clussvc {words[0]} failed: {os.fsdecode(output.read())}")
 
     def _start(self, words: Sequence[str], output: IO[bytes]) -> StartedProcess:
-        """The program leads a session, as under systemd."""
+        """Start ``clussvc`` on the machine as a session leader, as systemd does."""
         self._assert_up()
         assert self.holder is not None
         if Node.starter is not None and self.release is None:
@@ -362,7 +364,7 @@ class Node:
         )
 
     def service(self) -> int | None:
-        """The number of the service's process; None when it does not run."""
+        """Return the process id of the service, or None if it is not running."""
         for nsenter in self._services:
             if nsenter.poll() is None and (children := children_of(nsenter.pid)):
                 return children[0]
@@ -370,19 +372,19 @@ class Node:
 
     @property
     def service_exited(self) -> bool:
-        """Whether every service that was started has ended."""
+        """Whether every service process that was started has exited."""
         return all(service.poll() is not None for service in self._services)
 
     def monitors(self) -> list[int]:
-        """The numbers of the resource monitors' processes."""
+        """Return the process ids of the resource monitors."""
         return [one.pid for one in self.processes() if one.runs("clussvc.service.monitor_main")]
 
     def freeze_service(self) -> None:
-        """Stop the process of the service alone; its monitors run on."""
+        """Pause only the service process. Its monitors keep running."""
         os.kill(self._running(self.service()), signal.SIGSTOP)
 
     def kill_service(self) -> None:
-        """Kill the process of the service alone."""
+        """Kill only the service process."""
         os.kill(self._running(self.service()), signal.SIGKILL)
 
     def kill_monitor(self) -> None:
@@ -392,15 +394,15 @@ class Node:
         os.kill(monitors[0], signal.SIGKILL)
 
     def stop_service(self) -> None:
-        """Ask the service to end in order (SIGTERM); returns at once."""
+        """Request a clean stop of the service (SIGTERM), without waiting."""
         os.kill(self._running(self.service()), signal.SIGTERM)
 
     def wait_service_exit(self, timeout_s: float = 60.0) -> None:
-        """Wait until every service that was started has ended, also one that has hardly begun."""
+        """Wait until every service process that was started has exited, including one that is still starting."""
         self._forget_services(timeout_s)
 
     def cluster(self, *words: str, timeout_s: float = COMMAND_TIMEOUT_S) -> subprocess.CompletedProcess[str]:
-        """Run the program ``cluster`` with these words, through the socket of this node."""
+        """Run the ``cluster`` program in a new process, connected to this node's socket."""
         return subprocess.run(
             [sys.executable, "-m", "cluster_cli.main", *words],
             capture_output=True,
@@ -412,12 +414,12 @@ class Node:
         )
 
     def tail(self) -> str:
-        """The last lines that its service printed, which are also in its log, and any complaint beside them."""
+        """Return the last lines of the service's output: its log lines and any other errors."""
         lines = self.log.read_text(errors="replace").splitlines() if self.log.exists() else ["(nothing)"]
         return "\n".join([f"--- {self.log}", *lines[-LOG_TAIL_LINES:]])
 
     def _running(self, pid: int | None) -> int:
-        assert pid is not None, f"no service runs on {self.name}; its log ends with:\n{self.tail()}"
+        assert pid is not None, f"the service is not running on {self.name}; its log ends with:\n{self.tail()}"
         return pid
 
     def _forget_services(self, timeout_s: float = START_TIMEOUT_S) -> None:
@@ -427,12 +429,12 @@ class Node:
             try:
                 service.wait(timeout_s)
             except subprocess.TimeoutExpired:
-                raise AssertionError(f"the service of {self.name} does not end\n{self.tail()}") from None
+                raise AssertionError(f"the service of {self.name} did not exit\n{self.tail()}") from None
         self._services.clear()
 
 
 class Probe:
-    """The client machine's program that asks for ``/whoami`` without end."""
+    """Handle of the program on the client machine that continuously requests ``/whoami``."""
 
     def __init__(self, lab: Lab, address: str, port: int, rate_hz: int, limit_ms: int) -> None:
         self.path = lab.directory / f"probe-{time.monotonic_ns()}.jsonl"
@@ -448,19 +450,19 @@ class Probe:
         )
 
     def attempts(self) -> list[Attempt]:
-        """All attempts so far."""
+        """Return all attempts so far."""
         return read_attempts(self.path)
 
     def wait_answered(self, *, since_s: float, answers: int = 5, timeout_s: float = 60.0) -> None:
-        """Wait until that many attempts in a row, begun after ``since_s``, were all answered."""
+        """Wait until ``answers`` consecutive attempts, all started after ``since_s``, have succeeded."""
         eventually(
             lambda: settled(self.attempts(), since_s=since_s, answers=answers),
-            f"the client gets {answers} answers in a row",
+            f"the client gets {answers} consecutive responses",
             timeout_s=timeout_s,
         )
 
     def stop(self) -> list[Attempt]:
-        """Stop asking; all attempts."""
+        """Stop the probe and return all its attempts."""
         if self._process.poll() is None:
             self._process.terminate()
         assert self._process.stdin is not None
@@ -473,14 +475,16 @@ class Probe:
 
 
 class Lab:
-    """Machines NODE1, NODE2, ... and a client, joined by a switch. Use it in a ``with`` statement."""
+    """The machines NODE1, NODE2, ... and a client, connected by a switch. Use it in a ``with`` statement."""
 
     def __init__(
         self, *, directory: Path, nodes: int = 3, networks: int = 1, ipv6: bool = False, own_files: bool = False
     ) -> None:
-        """``ipv6``: the second of two networks is one of IPv6. ``own_files``: each node has its own /etc and /var."""
+        """With ``ipv6``, the second network uses IPv6. With ``own_files``, each node has a private /etc and /var."""
         if missing := missing_programs():
-            raise LabError(f"not found: {', '.join(missing)}; install them with 'apt-get install iproute2 util-linux'")
+            raise LabError(
+                f"missing programs: {', '.join(missing)}; install them with 'apt-get install iproute2 util-linux'"
+            )
         self.directory = directory.resolve()
         self.directory.mkdir(parents=True, exist_ok=True)
         self.networks = networks
@@ -511,7 +515,7 @@ class Lab:
 
     def _prepare_files(self) -> None:
         if private := private_dirs.hidden_by_overlay(self.directory):
-            raise LabError(f"the lab's directory cannot be in {private}, which each machine has for itself; use /tmp")
+            raise LabError(f"the lab's directory cannot be in {private}, which is private to each machine; use /tmp")
         for node in self.nodes:
             private_dirs.prepare(node.directory, node.name, {each.name: each.address for each in self.nodes})
 
@@ -524,25 +528,25 @@ class Lab:
         self.close()
 
     def __getitem__(self, number: int) -> Node:
-        """NODE ``number``, from 1."""
+        """Return the node with this number, counted from 1."""
         return self.nodes[number - 1]
 
     def named(self, name: str) -> Node:
-        """The node of that name."""
+        """Return the node with this name."""
         return next(node for node in self.nodes if node.name == name)
 
     def probe(self, *, address: str = VIP, port: int = 80, rate_hz: int = 20, limit_ms: int = LIMIT_MS) -> Probe:
-        """Let the client ask from now on."""
+        """Start a probe on the client machine."""
         probe = Probe(self, address, port, rate_hz, limit_ms)
         self._probes.append(probe)
         return probe
 
     def enter_client(self, *words: str) -> list[str]:
-        """The words that run a command on the client machine."""
+        """Return the command line that runs a command on the client machine."""
         return ["nsenter", "-t", str(self._client.pid), "-n", "--", *words]
 
     def plug(self, port: str, holder: Holder, *, address: str, mac: str, network: int = 0) -> None:
-        """Join a machine to the switch, with the same hardware address at every boot."""
+        """Connect a machine to the switch, with the same MAC address at every boot."""
         self._seen |= holder.namespaces
         self.switch_ip(
             f"link add {port} type veth peer name eth{network} address {mac} netns {holder.pid}",
@@ -558,18 +562,18 @@ class Lab:
         )
 
     def switch_ip(self, *lines: str, check: bool = True) -> None:
-        """Run lines of ip(8) on the switch."""
+        """Run ip(8) commands on the switch."""
         self._ip(self._switch, *lines, check=check)
 
     def enable_igmp_snooping(self) -> None:
-        """Let the bridge listen to who joins which group, and ask for it."""
+        """Enable IGMP snooping and the IGMP querier on the bridge."""
         self.switch_ip(
             "link set br0 type bridge mcast_snooping 1 mcast_querier 1 mcast_query_interval 200"
             " mcast_query_response_interval 100 mcast_startup_query_interval 50"
         )
 
     def multicast_members(self, group: str) -> set[str]:
-        """The ports of the switch behind which a group has members."""
+        """Return the switch ports that have members of a multicast group."""
         shown = subprocess.run(
             ["nsenter", "-t", str(self._switch.pid), "-n", "--", "bridge", "mdb", "show", "dev", "br0"],
             capture_output=True,
@@ -581,20 +585,22 @@ class Lab:
         return {words[words.index("port") + 1] for words in lines}
 
     def holder_ip(self, holder: Holder, *lines: str) -> None:
-        """Run lines of ip(8) on a further machine."""
+        """Run ip(8) commands on a machine from ``add_machine``."""
         self._ip(holder, *lines)
 
     def client_ip(self, *lines: str) -> None:
-        """Run lines of ip(8) on the client."""
+        """Run ip(8) commands on the client."""
         self._ip(self._client, *lines)
 
     def node_ip(self, node: Node, *lines: str) -> None:
-        """Run lines of ip(8) on a node."""
+        """Run ip(8) commands on a node."""
         assert node.holder is not None
         self._ip(node.holder, *lines)
 
     def split(self, *nodes: Node) -> None:
-        """These nodes are on a switch of their own from now on, the rest and the client on the other; links stay up."""
+        """Partition the network: move these nodes to a separate bridge, away from the others and the client. All links
+        stay up.
+        """
         self.switch_ip("link add br9 type bridge stp_state 0 forward_delay 0 mcast_snooping 0", "link set br9 up")
         self.switch_ip(*(f"link set {node.port} master br9" for node in nodes))
 
@@ -610,7 +616,7 @@ class Lab:
         )
 
     def close(self) -> None:
-        """End everything. Raises LabError when a process of the lab is left all the same."""
+        """Shut the lab down. Raises LabError if any of its processes remains."""
         for probe in self._probes:
             probe.stop()
         for node in self.nodes:
@@ -622,12 +628,12 @@ class Lab:
         deadline_s = time.monotonic() + START_TIMEOUT_S
         while left := [one for one in processes_in(frozenset(self._seen)) if one.is_ours()]:
             if time.monotonic() > deadline_s:
-                raise LabError(f"left over: {left}")
+                raise LabError(f"processes of the lab are still running: {left}")
             time.sleep(0.02)
         remove_groups(self.directory)
 
     def add_machine(self, name: str) -> Holder:
-        """A network for one more machine, until the lab is closed."""
+        """Create a network namespace for an additional machine. It lasts until the lab is closed."""
         holder = Holder(("--net",), ("cat",), self.directory / f"{name}.out")
         self._holders.append(holder)
         self._seen |= holder.namespaces
@@ -648,7 +654,7 @@ class Lab:
 
 
 def environment(**more: str) -> dict[str, str]:
-    """The environment of the programs under test: ours, without what another cluster's shell may have set."""
+    """Return the environment for programs under test, without inherited CLUSSVC_ variables of another cluster."""
     kept = {name: value for name, value in os.environ.items() if not name.startswith("CLUSSVC_")}
     return {**kept, "LAB_OF": RUN_ID, **more}
 
@@ -658,7 +664,7 @@ def _pids() -> Iterator[int]:
 
 
 def children_of(parent: int) -> list[int]:
-    """The processes whose parent that one is, zombies left out."""
+    """Return the children of a process, except zombies."""
     found = []
     for pid in _pids():
         with contextlib.suppress(OSError):
@@ -669,7 +675,7 @@ def children_of(parent: int) -> list[int]:
 
 
 def processes_in(namespaces: frozenset[str]) -> list[Process]:
-    """The processes that are in one of these network or PID namespaces, zombies left out."""
+    """Return the processes in any of these network or PID namespaces, except zombies."""
     found = []
     for pid in _pids():
         with contextlib.suppress(OSError):
@@ -681,7 +687,7 @@ def processes_in(namespaces: frozenset[str]) -> list[Process]:
 
 
 def signal_all(processes: Sequence[Process], number: signal.Signals) -> None:
-    """Signal each that is still there."""
+    """Send a signal to each of the processes that still exists."""
     for process in processes:
         with contextlib.suppress(ProcessLookupError):
             os.kill(process.pid, number)

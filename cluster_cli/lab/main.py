@@ -1,5 +1,7 @@
-"""``script/lab``: machines on this computer that you can type at, crash and disconnect. See
-docs/getting-started/lab.md."""
+"""Command line of ``script/lab``: create machines on this computer, run commands on them, crash and disconnect them.
+
+See docs/getting-started/lab.md.
+"""
 
 from __future__ import annotations
 
@@ -24,20 +26,20 @@ from cluster_cli.lab.lab import Lab, LabError
 
 NODES_MAX: Final = 16
 MARKER: Final = "lab.out"
-"""The output of the lab's server. Only a directory with this file is ever removed."""
+"""Output file of the lab's server. A directory is only ever removed if it contains this file."""
 DOWN_TIMEOUT_S: Final = 60.0
 POLL_S: Final = 0.05
 _ON_MACHINES: Final = {
-    "crash": "power a machine off; its files are kept",
-    "boot": "power it on; the cluster service starts if it was enabled",
-    "freeze": "pause all its processes",
+    "crash": "power off a machine; its files are kept",
+    "boot": "power on a machine; the cluster service starts if it is enabled",
+    "freeze": "pause all processes of a machine",
     "thaw": "undo freeze",
-    "stop": "stop its cluster service cleanly",
-    "kill": "kill its cluster service with SIGKILL",
+    "stop": "stop the cluster service of a machine cleanly",
+    "kill": "kill the cluster service of a machine with SIGKILL",
 }
 _ON_CABLES: Final = {
-    "cut": "pull its cables; the machine sees the link go down",
-    "mute": "drop its traffic at the switch; the link stays up",
+    "cut": "unplug a machine; it sees its links go down",
+    "mute": "drop a machine's traffic at the switch; its links stay up",
     "heal": "undo cut and mute",
 }
 
@@ -50,13 +52,13 @@ def _parser() -> argparse.ArgumentParser:
     for up in (actions.add_parser("up", help="create the machines NODE1, NODE2, ..."), actions.add_parser("serve")):
         up.add_argument("--nodes", type=int, default=3, choices=range(1, NODES_MAX + 1), metavar=f"1..{NODES_MAX}")
         up.add_argument("--networks", type=int, default=1, choices=(1, 2))
-        up.add_argument("--cluster", nargs="?", const="lan", choices=sorted(PROFILES), help="form a cluster too")
-    actions.add_parser("down", help="end the lab and delete its files").set_defaults(words=[])
+        up.add_argument("--cluster", nargs="?", const="lan", choices=sorted(PROFILES), help="also form a cluster")
+    actions.add_parser("down", help="shut down the lab and delete its files").set_defaults(words=[])
     actions.add_parser("status", help="list the machines").set_defaults(words=[])
     for name, text in {
         "on": "run a shell command, or a shell, on a machine or on 'client'",
-        "start": "start its cluster service, with the switches of 'clussvc run'",
-        "systemctl": "what systemctl does on a machine",
+        "start": "start the cluster service of a machine, with the switches of 'clussvc run'",
+        "systemctl": "run the lab's replacement for systemctl on a machine",
     }.items():
         action = actions.add_parser(name, help=text)
         action.add_argument("machine")
@@ -73,7 +75,7 @@ def _parser() -> argparse.ArgumentParser:
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Exit codes: 0 done, 1 failed, 2 bad arguments; ``on`` ends as its command does."""
+    """Return the exit code: 0 on success, 1 on failure, 2 for bad arguments. ``on`` exits as its command does."""
     options = _parser().parse_args(arguments)
     directory = options.dir.resolve()
     try:
@@ -101,7 +103,7 @@ def _up(directory: Path, options: argparse.Namespace) -> int:
         raise LabError("the lab needs root, because the machines run servers under several accounts; use sudo")
     if directory.exists() and any(directory.iterdir()):
         raise LabError(
-            f"{directory} is not empty; end the lab there with 'down', or choose another directory with --dir"
+            f"{directory} is not empty; remove the lab there with 'down', or choose another directory with --dir"
         )
     directory.mkdir(parents=True, exist_ok=True)
     words = [f"--nodes={options.nodes}", f"--networks={options.networks}"]
@@ -149,7 +151,7 @@ def _down(directory: Path) -> int:
     deadline_s = time.monotonic() + DOWN_TIMEOUT_S
     while _is_running(directory):
         if time.monotonic() > deadline_s:
-            raise LabError(f"the lab did not end within {DOWN_TIMEOUT_S:g} s; see {directory / MARKER}")
+            raise LabError(f"the lab did not shut down within {DOWN_TIMEOUT_S:g} s; see {directory / MARKER}")
         time.sleep(POLL_S)
     if (directory / MARKER).exists():
         shutil.rmtree(directory)
@@ -167,7 +169,7 @@ def _is_running(directory: Path) -> bool:
 
 
 def _request(directory: Path, *words: str) -> tuple[dict[str, Any], int]:
-    """The server's answer and its process id."""
+    """Send a request, and return the server's response and its process id."""
     with socket.socket(socket.AF_UNIX) as server:
         try:
             server.connect(str(directory / SOCKET))
@@ -176,18 +178,18 @@ def _request(directory: Path, *words: str) -> tuple[dict[str, Any], int]:
         pid, _, _ = struct.unpack("3i", server.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i")))
         server.sendall(json.dumps(words).encode() + b"\n")
         with server.makefile() as lines:
-            answer: dict[str, Any] = json.loads(lines.readline() or '{"status": 1, "text": "the lab has ended"}')
+            answer: dict[str, Any] = json.loads(lines.readline() or '{"status": 1, "text": "the lab has shut down"}')
     if answer.get("status") == 1:
         raise LabError(answer["text"])
     return answer, pid
 
 
 def _enter(directory: Path, machine: str, command: Sequence[str]) -> NoReturn:
-    """Become a shell on the machine. One word is a shell command line; several are a program and its arguments."""
+    """Exec a shell or a command on the machine. One argument is a shell command line; several are an argv."""
     answer, server = _request(directory, "on", machine)
     words = list(answer["words"])
     if os.readlink(f"/proc/{server}/ns/pid") != os.readlink("/proc/self/ns/pid"):
-        # The demo runs in namespaces of its own, in which the process ids of the answer are valid.
+        # The demo runs in its own namespaces, and the process ids in the response are valid only there.
         user = ["--user", "--preserve-credentials"] if os.geteuid() else []
         words = ["nsenter", "-t", str(server), *user, "--mount", "--pid", "--net", "--", *words]
     environment = {name: value for name, value in os.environ.items() if not name.startswith("CLUSSVC_")}

@@ -1,8 +1,8 @@
-"""PID 1 of a virtual machine: names it, gives it an empty /run and /dev/shm, reaps orphans, and ends when the lab ends.
+"""Init process (PID 1) of a lab machine: sets the host name, mounts an empty /run and /dev/shm, and reaps orphans.
 
-Started as ``node_init.py NAME`` in fresh network, PID, mount, UTS and IPC namespaces. It says ``ready`` on its standard
-output. Its standard input is the lifeline: nothing is ever written there, and its end, which comes however the lab
-ends, is the end of this process and so of every other one in the PID namespace.
+It is started as ``node_init.py NAME`` in new network, PID, mount, UTS and IPC namespaces, and prints ``ready``. Its
+standard input is the lifeline, to which nothing is ever written. The lifeline closes however the lab exits. This
+process then exits, and the kernel kills all others in the PID namespace.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ import subprocess
 import sys
 
 REAP_INTERVAL_MS = 200
-"""Orphans are not urgent; this bounds how long one stays a zombie."""
+"""Upper bound on how long an orphan stays a zombie."""
 
 
 def main() -> int:
-    """Set the machine up, then reap until the lifeline ends."""
+    """Set up the machine, then reap orphans until the lifeline closes."""
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
     socket.sethostname(sys.argv[1])
     for words in (
@@ -37,7 +37,7 @@ def main() -> int:
 
 
 def reap() -> None:
-    """Take the exit status of every child that has ended."""
+    """Collect the exit status of every child that has exited."""
     try:
         while os.waitpid(-1, os.WNOHANG)[0]:
             pass

@@ -18,7 +18,7 @@ PRIVATE: Final = ("etc", "var", "srv", "mnt", "home", "usr/local")
 SHARED: Final = "/srv/shared"
 """The same directory on all machines: for disk images, witness directories and files to copy."""
 _WRITABLE: Final = ("var/lib", "var/log", "usr/local/bin", "srv/shared")
-"""Made in advance, because in a user namespace an overlay cannot copy up directories of the real root."""
+"""Created in advance, because in a user namespace an overlay cannot copy up directories of the real root."""
 _LINKS: Final = {
     "node.toml": "disk/files/etc/clussvc/node.toml",
     "data": "disk/files/var/lib/clussvc",
@@ -36,12 +36,12 @@ exec /usr/bin/systemctl "$@"
 
 
 def hidden_by_overlay(path: Path) -> str:
-    """The private directory that contains this path, or an empty string."""
+    """Return the private directory that contains this path, or an empty string."""
     return next((f"/{name}" for name in PRIVATE if path.is_relative_to(f"/{name}")), "")
 
 
 def lab_command(lab_directory: Path) -> str:
-    """The shell command that controls the lab in this directory."""
+    """Return the shell command that controls the lab in this directory."""
     return shlex.join([sys.executable, "-m", "cluster_cli.lab.main", "--dir", str(lab_directory)])
 
 
@@ -63,7 +63,7 @@ def prepare(directory: Path, name: str, hosts: Mapping[str, str]) -> None:
 
 
 def boot_script(directory: Path) -> str:
-    """Shell commands that mount the private directories; run them on the machine at each boot."""
+    """Return the shell commands that mount the private directories. Run them on the machine at each boot."""
     shutil.rmtree(directory / "run", ignore_errors=True)
     for path in (directory / "run", directory.parent / "shared"):
         path.mkdir(exist_ok=True)

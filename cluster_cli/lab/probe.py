@@ -1,11 +1,11 @@
-"""A client that never stops asking, and the arithmetic of what it saw.
+"""Availability probe: an HTTP client that sends requests continuously, and the calculation of outages from them.
 
-Run as a program it opens a new TCP connection to a web server many times a second, whatever became of the earlier ones,
-sends ``GET /whoami`` on each and gives each the same short time. Every attempt becomes one line of JSON with times of
-CLOCK_MONOTONIC, which all network namespaces of one machine share.
+As a program, it opens a new TCP connection many times a second, regardless of earlier attempts, and sends ``GET
+/whoami`` with a short fixed timeout. Each attempt is written as one line of JSON. Times are CLOCK_MONOTONIC, which all
+network namespaces of a host share.
 
-The outage of a fault is the longest time between two answers that follow each other, the second of which came after the
-fault. It so includes the end of the last answer before, and its resolution is the distance of two attempts.
+The outage of a fault is the longest gap between two consecutive responses of which the second came after the fault. It
+therefore starts at the last response before the fault, and its resolution is the interval between attempts.
 """
 
 from __future__ import annotations
@@ -31,37 +31,37 @@ ANSWER_BYTES_MAX = 4_096
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Attempt:
-    """One connection: when it was begun and ended (seconds of CLOCK_MONOTONIC), and the answer if there was one."""
+    """One request: its start and end (seconds of CLOCK_MONOTONIC), and the response if there was one."""
 
     begun_s: float
     ended_s: float
     answer: str | None
-    """What the server said, which names its node; None when the attempt failed."""
+    """The response body, which names the server's node, or None if the attempt failed."""
     error: str = ""
 
     @property
     def node(self) -> str | None:
-        """The node that answered."""
+        """The node that responded."""
         return self.answer.split(" ", 1)[0] if self.answer else None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Gap:
-    """The time between two answers that follow each other."""
+    """The interval between two consecutive responses."""
 
     before: Attempt
     after: Attempt
 
     @property
     def length_s(self) -> float:
-        """Seconds in which no answer came."""
+        """Seconds without a response."""
         return self.after.ended_s - self.before.ended_s
 
 
 def longest_gap(attempts: Iterable[Attempt], *, since_s: float, until_s: float = float("inf")) -> Gap | None:
-    """The longest gap that ends after ``since_s`` and begins before ``until_s``; None when no answer closes one.
+    """Return the longest gap that ends after ``since_s`` and starts before ``until_s``, or None if there is none.
 
-    A gap that was open at ``since_s`` counts from its beginning.
+    Only a response closes a gap. A gap that was open at ``since_s`` counts in full.
     """
     answers = sorted((attempt for attempt in attempts if attempt.answer), key=lambda attempt: attempt.ended_s)
     gaps = [
@@ -73,19 +73,19 @@ def longest_gap(attempts: Iterable[Attempt], *, since_s: float, until_s: float =
 
 
 def settled(attempts: Sequence[Attempt], *, since_s: float, answers: int) -> bool:
-    """Whether the last ``answers`` attempts, all begun after ``since_s``, were all answered."""
+    """Return whether the last ``answers`` attempts all started after ``since_s`` and all succeeded."""
     last = attempts[-answers:]
     return len(last) == answers and all(attempt.answer and attempt.begun_s > since_s for attempt in last)
 
 
 def read_attempts(path: Path) -> list[Attempt]:
-    """The attempts of a file that may still be written to; a last line that is not whole is left out."""
+    """Read the attempts from a file that may still be growing. An incomplete last line is ignored."""
     lines = path.read_text().split("\n")[:-1] if path.exists() else []
     return [Attempt(**json.loads(line)) for line in lines]
 
 
 class Prober:
-    """Asks one address again and again, and writes down what becomes of it."""
+    """Sends requests to one address continuously, and records the result of each."""
 
     def __init__(self, address: str, port: int, output: IO[str], *, limit_ms: int = LIMIT_MS) -> None:
         self._server = (address, port)
@@ -95,14 +95,14 @@ class Prober:
         self._running: set[asyncio.Task[None]] = set()
 
     async def run(self, rate_hz: int, ended: asyncio.Event) -> None:
-        """Begin an attempt every ``1/rate_hz`` seconds until ``ended`` is set, then wait for the last ones."""
+        """Start an attempt every ``1/rate_hz`` seconds until ``ended`` is set, then wait for those in progress."""
         loop = asyncio.get_running_loop()
         due_s = loop.time()
         while not ended.is_set():
             task = loop.create_task(self._attempt())
             self._running.add(task)
             task.add_done_callback(self._running.discard)
-            # A machine that stood still does not catch up with a burst of attempts.
+            # After a stall, do not catch up with a burst of attempts.
             due_s = max(due_s + 1 / rate_hz, loop.time() - 0.05)
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(ended.wait(), max(due_s - loop.time(), 0))
@@ -132,12 +132,12 @@ class Prober:
                 received += chunk
         head, _, body = received.partition(b"\r\n\r\n")
         if not head.startswith(b"HTTP/1.1 200 ") or not body:
-            raise ValueError("no answer")
+            raise ValueError("invalid response")
         return body.decode("ascii", "replace").strip()
 
 
 async def probe(arguments: argparse.Namespace) -> None:
-    """Ask until SIGTERM, or until the lab at the other end of the standard input is gone."""
+    """Send requests until SIGTERM, or until the lab closes the standard input."""
     ended = asyncio.Event()
     loop = asyncio.get_running_loop()
     loop.add_signal_handler(signal.SIGTERM, ended.set)
@@ -147,14 +147,14 @@ async def probe(arguments: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    """The program of the client machine."""
-    parser = argparse.ArgumentParser(description="Ask a web server for /whoami many times a second.")
+    """Run the probe on the client machine."""
+    parser = argparse.ArgumentParser(description="Request /whoami from a web server many times a second.")
     parser.add_argument("--address", required=True)
     parser.add_argument("--port", type=int, default=80)
-    parser.add_argument("--rate", type=int, default=RATE_HZ, help="attempts a second")
-    parser.add_argument("--limit-ms", type=int, default=LIMIT_MS, help="time of one attempt")
+    parser.add_argument("--rate", type=int, default=RATE_HZ, help="attempts per second")
+    parser.add_argument("--limit-ms", type=int, default=LIMIT_MS, help="timeout of one attempt")
     parser.add_argument("--output", required=True)
-    # Ctrl-C is for the demonstration, which ends this program when it has read what came.
+    # Leave Ctrl-C to the demo, which stops this program after reading its results.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     asyncio.run(probe(parser.parse_args()))
 

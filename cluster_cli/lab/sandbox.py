@@ -1,7 +1,7 @@
-"""A world apart for the demonstration: mount, network and process namespaces of its own.
+"""Sandbox for the demo: private mount, network and PID namespaces.
 
-Nothing that is made there can be seen by, or collide with, anything else on the machine, and the kernel takes all of it
-away when it ends, however it ends. An ordinary user gets there through a user namespace.
+Nothing created inside is visible to the rest of the host or can conflict with it, and the kernel removes everything
+however the sandbox exits. Unprivileged users enter it through a user namespace.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ PREFLIGHT: Final = (
     "mount -t tmpfs none /run && ip link add probe0 type bridge && ip link add probe1 type veth peer name probe2"
     " && unshare --net --pid --fork --mount-proc true"
 )
-"""What the demonstration does inside, in small."""
+"""A short test of the operations that the demo needs inside the sandbox."""
 
 INSIDE: Final = """
 [[ $PWD/ == /run/* || $TMPDIR/ == /run/* ]] || mount -t tmpfs -o mode=0755 none /run
@@ -34,30 +34,31 @@ status=0
 "$0" -m "$@" || status=$?
 exit "$status"
 """
-"""This bash is process 1 there and collects orphans. /run is replaced because tools leave names in it; a folder that
-lies below /run would vanish with it, and then it stays as it is."""
+"""Script of the bash that is PID 1 in the sandbox and reaps orphans. It replaces /run, where tools leave names behind,
+unless that would hide the working or the temporary directory.
+"""
 
 
 def run_sandboxed(module: str, arguments: Sequence[str]) -> int:
-    """Run a module of Python in a world of its own; its exit status, or 1 with the reason on standard error."""
-    # An ordinary user's PATH may lack the folders where ip(8) lives.
+    """Run a Python module in the sandbox and return its exit status. If that is impossible, print why and return 1."""
+    # An unprivileged user's PATH may not include the directory of ip(8).
     os.environ["PATH"] = f"{os.environ.get('PATH', '')}:/usr/local/sbin:/usr/sbin:/sbin"
     if missing := [program for program in (*NEEDED, "bash") if shutil.which(program) is None]:
-        print(f"demo: these programs are missing: {', '.join(missing)} (iproute2, util-linux)", file=sys.stderr)
+        print(f"demo: missing programs: {', '.join(missing)}; install iproute2 and util-linux", file=sys.stderr)
         return 1
     unshare = [*UNSHARE, *(() if os.geteuid() == 0 else ("--user", "--map-root-user"))]
     preflight = subprocess.run([*unshare, "bash", "-c", PREFLIGHT], capture_output=True, text=True, check=False)
     if preflight.returncode:
         print(_explain_failure(preflight.stderr.strip()), file=sys.stderr)
         return 1
-    # Data go to a folder outside, so that commands from another terminal reach the sockets in it.
+    # Keep the data outside the sandbox, so that commands in another terminal can reach the sockets.
     with tempfile.TemporaryDirectory(prefix="clussvc-demo.", ignore_cleanup_errors=True) as directory:
         return _run([*unshare, "bash", "-c", INSIDE, sys.executable, module, *arguments], directory)
 
 
 def _run(command: list[str], directory: str) -> int:
-    # In a process group of its own, with signals passed on by hand: unshare(1) itself blocks them while it waits.
-    # Should this process be killed outright, its child is killed too, and with it everything inside.
+    # Use a separate process group and forward signals, because unshare(1) blocks them while it waits. If this process
+    # gets SIGKILL, the child and everything in the sandbox are killed too.
     child = subprocess.Popen(
         ["setpriv", "--pdeathsig", "KILL", *command], env={**os.environ, "TMPDIR": directory}, process_group=0
     )
@@ -72,16 +73,16 @@ def _run(command: list[str], directory: str) -> int:
 
 
 def _explain_failure(why: str) -> str:
-    """What keeps the system from giving us a world, and the way out."""
+    """Return a message that explains why namespaces cannot be created, with the remedy."""
     who = getpass.getuser()
-    lines = [f"demo: this system does not let {who} make namespaces and interfaces in them: {why or 'no reason given'}"]
+    lines = [f"demo: user {who} cannot create namespaces with network interfaces: {why or 'no reason given'}"]
     if os.geteuid() == 0:
-        lines.append("Inside a container it takes one that was started with all capabilities (docker: --privileged).")
+        lines.append("A container must be started with all capabilities (docker: --privileged).")
         return "\n".join(lines)
     for path, value, reason in (
-        ("kernel/apparmor_restrict_unprivileged_userns", "1", "AppArmor forbids it to ordinary users"),
-        ("kernel/unprivileged_userns_clone", "0", "The kernel forbids it to ordinary users"),
-        ("user/max_user_namespaces", "0", "The kernel forbids it to everybody"),
+        ("kernel/apparmor_restrict_unprivileged_userns", "1", "AppArmor forbids this for unprivileged users"),
+        ("kernel/unprivileged_userns_clone", "0", "The kernel forbids this for unprivileged users"),
+        ("user/max_user_namespaces", "0", "The kernel forbids this for all users"),
     ):
         setting = Path("/proc/sys") / path
         if setting.exists() and setting.read_text().strip() == value:

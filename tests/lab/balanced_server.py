@@ -1,7 +1,7 @@
-"""The server that the hosts of the balancing tests run: says its host's name over TCP and UDP, and drips downloads.
+"""Backend server for the load-balancing tests: returns its host name over TCP and UDP, and serves slow downloads.
 
-``GET /whoami`` answers the name of the machine. ``GET /drip/N`` answers N lines, one each 50 ms, each with the name.
-A datagram is answered with the name. Started as ``balanced_server.py PORT``; it listens on every address.
+``GET /whoami`` returns the host name. ``GET /drip/N`` returns N lines with the name, one every 50 ms. A datagram is
+answered with the name. Started as ``balanced_server.py PORT``, it listens on all addresses.
 """
 
 from __future__ import annotations
@@ -17,10 +17,9 @@ DRIP_INTERVAL_S: Final = 0.05
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
-    """One request for each connection."""
+    """Handler for one request per connection."""
 
     def do_GET(self) -> None:
-        """See the module."""
         name = socket.gethostname()
         words = self.path.strip("/").split("/")
         if words[0] == "whoami":
@@ -39,11 +38,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
             time.sleep(interval_s)
 
     def log_message(self, format: str, *args: object) -> None:
-        """Keep quiet."""
+        """Disable the request log."""
 
 
 def main() -> None:
-    """Serve for ever."""
     port = int(sys.argv[1])
     echo = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
     echo.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)

@@ -1,4 +1,4 @@
-"""The distribution's Chromium on the client machine of a lab, which reaches nothing but the lab."""
+"""Browser for console tests: the distribution's Chromium on the lab's client machine, which can reach only the lab."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from cluster_cli.lab.lab import Lab
 
 @contextlib.contextmanager
 def browser_of(lab: Lab) -> Iterator[Any]:
-    """A context of Playwright, which comes with the tools for development."""
+    """Yield a Playwright browser context. Playwright is a development dependency."""
     from playwright.sync_api import sync_playwright
 
     program = lab.directory / "chromium"

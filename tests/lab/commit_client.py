@@ -1,8 +1,8 @@
-"""A client of PostgreSQL that commits one number after the other, and knows which of them were acknowledged.
+"""PostgreSQL commit client: inserts consecutive numbers and records which commits were acknowledged.
 
-Run as a program it keeps one connection, and makes a new one as soon as an answer fails to come. Every acknowledged
-number becomes a line ``NUMBER BEGUN ENDED`` with times of CLOCK_MONOTONIC. It speaks the protocol itself, since the
-usual libraries wait for whole seconds; the server must let the network of the laboratory in without a password.
+As a program, it keeps one connection and reconnects as soon as a response times out. Each acknowledged number is
+written as a line ``NUMBER START END``, with CLOCK_MONOTONIC times. It implements the wire protocol itself, because the
+timeouts of the usual libraries are whole seconds. The server must trust the lab's network without a password.
 """
 
 from __future__ import annotations
@@ -28,15 +28,18 @@ RESPONSE_TIMEOUT_S: Final = 0.5
 TABLE: Final = "create table if not exists commits (number bigint primary key)"
 RULE: Final = f"host all all {NETWORK}.0/{PREFIX} trust"
 PROTOCOL: Final = 196_608
-"""Version 3.0."""
+"""Protocol version 3.0."""
 
 
 class CommitClient:
-    """The program on the client machine, from the start until ``end``."""
+    """Handle of the commit program on the client machine. It runs until ``stop``."""
 
     def __init__(self, lab: Lab, address: str, *, rate_hz: int = 100, first: int = 1, on: Node | None = None) -> None:
-        """``first``: the first number; a later client of the same database begins above the earlier ones. Of several
-        addresses, with commas between them, it tries one after the other. ``on``: it runs on that machine instead."""
+        """Start the program.
+
+        ``first`` is the first number; a later client of the same database must start above earlier ones. ``address``
+        may be a comma-separated list, which is tried in turn. ``on`` runs the program on that node instead.
+        """
         self.path = lab.directory / f"commits-{time.monotonic_ns()}"
         args = (sys.executable, "-m", "tests.lab.commit_client", address, str(self.path), str(rate_hz), str(first))
         self._process = subprocess.Popen(
@@ -44,12 +47,12 @@ class CommitClient:
         )
 
     def acknowledged(self) -> list[tuple[int, float, float]]:
-        """Numbers, with the times of question and answer in seconds."""
+        """Return each acknowledged number with the times of its request and response, in seconds."""
         lines = self.path.read_text().split("\n")[:-1] if self.path.exists() else []
         return [(int(number), float(begun), float(ended)) for number, begun, ended in map(str.split, lines)]
 
     def wait_for(self, count: int, *, since_s: float, timeout_s: float = 60.0) -> None:
-        """Wait until so many that were begun after that moment are acknowledged."""
+        """Wait until ``count`` commits that started after ``since_s`` are acknowledged."""
         eventually(
             lambda: sum(begun > since_s for _, begun, _ in self.acknowledged()) >= count,
             f"{count} numbers are committed",
@@ -57,12 +60,11 @@ class CommitClient:
         )
 
     def outage_s(self, *, since_s: float) -> float:
-        """The longest time between two answers, the second of which came after that moment."""
+        """Return the longest gap between two acknowledgements that ends after ``since_s``."""
         ended = [ended for _, _, ended in self.acknowledged()]
         return max(after - before for before, after in itertools.pairwise(ended) if after > since_s)
 
     def stop(self) -> None:
-        """Commit no more."""
         assert self._process.stdin is not None
         self._process.stdin.close()
         try:
@@ -71,16 +73,16 @@ class CommitClient:
             self._process.kill()
 
     def lost(self, node: Node, data: str) -> list[int]:
-        """What was acknowledged and is not in the database, which that node has in the folder ``data``."""
+        """Return the acknowledged numbers that are missing from the database in the directory ``data`` on ``node``."""
         stored = {int(number) for number in run_query(node, data, "select number from commits").split()}
         return [number for number, _, _ in self.acknowledged() if number not in stored]
 
 
 class PgbenchLoad:
-    """pgbench on the client machine, begun again whenever it gives up."""
+    """pgbench on the client machine, restarted whenever it exits."""
 
     def __init__(self, lab: Lab, address: str, *, rate_hz: int = 0) -> None:
-        """``rate_hz``: so many transactions a second; 0: as many as there can be."""
+        """``rate_hz`` is the number of transactions per second; 0 means unlimited."""
         conninfo = f"host={address} user=postgres connect_timeout=2 tcp_user_timeout=1500 keepalives_idle=1"
         once = f"{PROGRAMS}/pgbench -n -c 4 -T 3600 {f'-R {rate_hz}' if rate_hz else ''}"
         busy = f"while kill -0 $PPID; do {once} '{conninfo} target_session_attrs=read-write' 2>&1; sleep 0.1; done"
@@ -91,29 +93,28 @@ class PgbenchLoad:
             )
 
     def counted(self) -> int:
-        """The transactions of all that have ended; those of the one that runs are not known yet."""
+        """Return the transactions counted by finished pgbench runs. The current run has not reported yet."""
         said = re.findall(r"number of transactions actually processed: (\d+)", self._output.read_text())
         return sum(map(int, said))
 
     def stop(self) -> None:
-        """With all its children."""
         os.killpg(self._process.pid, 9)
         self._process.wait()
 
 
 def run_query(node: Node, data: str, question: str) -> str:
-    """The answer of the server on that machine, asked by its own user at the socket in its data folder."""
+    """Run a query on a node as the user postgres, through the socket in the data directory."""
     return as_postgres(node, str(PROGRAMS / "psql"), "-h", data, "-XAtc", question)
 
 
 def allow_client(node: Node, data: str) -> None:
-    """Have the server accept the client, whatever its later rules say; the rule lies with the data."""
+    """Create the commits table, and make the server accept the client with a first rule in its pg_hba.conf."""
     as_postgres(node, "sed", "-i", f"1i {RULE}", f"{data}/pg_hba.conf")
     run_query(node, data, f"{TABLE}; select pg_reload_conf()")
 
 
 def as_postgres(node: Node, *words: str) -> str:
-    """What a command prints that runs there as the user postgres."""
+    """Run a command on a node as the user postgres, and return its output."""
     completed = node.run("setpriv", "--reuid", "postgres", "--regid", "postgres", "--init-groups", "--", *words)
     assert not completed.returncode, f"{' '.join(words)}: {completed.stderr}"
     return completed.stdout
@@ -123,10 +124,10 @@ def as_postgres(node: Node, *words: str) -> str:
 
 
 class Connection:
-    """As much of the protocol as it takes to have a statement done."""
+    """Minimal PostgreSQL connection that can only execute statements."""
 
     def __init__(self, address: str) -> None:
-        """Raises OSError, as ``do`` does."""
+        """Connect. Raises OSError, as ``execute`` does."""
         self._socket = socket.create_connection((address, 5432), timeout=CONNECT_TIMEOUT_S)
         self._socket.settimeout(RESPONSE_TIMEOUT_S)
         self._stream = self._socket.makefile("rb")
@@ -134,11 +135,10 @@ class Connection:
         self._send(b"", struct.pack("!I", PROTOCOL) + said)
 
     def execute(self, statement: str) -> None:
-        """Return when it is committed."""
+        """Execute a statement, and return when it is committed."""
         self._send(b"Q", statement.encode() + b"\0")
 
     def close(self) -> None:
-        """Without a word."""
         self._stream.close()
         self._socket.close()
 
@@ -157,7 +157,7 @@ class Connection:
 
 
 def main(words: Sequence[str]) -> None:
-    """Commit until the standard input ends."""
+    """Commit until the standard input closes."""
     address, path, rate_hz, first = words
     addresses = itertools.cycle(address.split(","))
     connection: Connection | None = None

@@ -1,4 +1,6 @@
-"""A real name server (BIND 9) with two zones that take signed changes: ``corp.test``, and the names of 10.77.0.*."""
+"""DNS server for tests: BIND 9 with two zones that accept signed updates, ``corp.test`` and the reverse of
+10.77.0.*.
+"""
 
 from __future__ import annotations
 
@@ -40,10 +42,10 @@ _RECORDS: Final = """$TTL 60
 
 
 class NameServer:
-    """Use it in a ``with`` statement; it may be stopped and started again, and keeps what it was told."""
+    """A BIND server, for use in a ``with`` statement. It keeps its records when it is stopped and started again."""
 
     def __init__(self, directory: Path, address: str = "127.0.0.1", port: int = 0, enter: Sequence[str] = ()) -> None:
-        """``enter``: the words that run a program where the server is to be."""
+        """``enter`` is the command prefix that runs a program on the server's machine."""
         self.directory = directory
         self.address = address
         self.port = port or _free_port(address)
@@ -58,7 +60,7 @@ class NameServer:
 
     @staticmethod
     def missing() -> bool:
-        """Whether this machine lacks the programs (packages bind9 and bind9-dnsutils)."""
+        """Return whether the required programs (packages bind9 and bind9-dnsutils) are missing."""
         return shutil.which("named") is None or shutil.which("dig") is None
 
     def __enter__(self) -> NameServer:
@@ -69,7 +71,7 @@ class NameServer:
         self.stop()
 
     def start(self) -> None:
-        """Start it, and wait until it answers."""
+        """Start the server and wait until it responds."""
         with (self.directory / "named.out").open("ab") as log:
             self._process = subprocess.Popen(
                 [*self._enter, "named", "-f", "-n", "1", "-c", str(self.directory / "named.conf")],
@@ -85,7 +87,6 @@ class NameServer:
             time.sleep(0.05)
 
     def stop(self) -> None:
-        """End it."""
         if self._process is not None:
             self._process.terminate()
             try:
@@ -96,7 +97,7 @@ class NameServer:
             self._process = None
 
     def query(self, name: str, kind: str = "A", enter: Sequence[str] | None = None) -> list[str]:
-        """What it says to a client, or to one elsewhere."""
+        """Resolve a name, from the server's machine or from the one that ``enter`` selects."""
         args = ["dig", "+short", "+norecurse", "+time=1", "+tries=1", f"@{self.address}", "-p", str(self.port)]
         args += ["-x", name] if kind == "PTR" and name[0].isdigit() else [name, kind]
         completed = subprocess.run([*(self._enter if enter is None else enter), *args], capture_output=True, text=True)

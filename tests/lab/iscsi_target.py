@@ -1,4 +1,4 @@
-"""A machine of the lab that serves one iSCSI disk to all nodes (``tgtd``)."""
+"""iSCSI target for the lab: a machine that serves one disk to all nodes with ``tgtd``."""
 
 from __future__ import annotations
 
@@ -19,16 +19,17 @@ NEEDED = ("tgtd", "tgtadm")
 
 
 def iscsi_available() -> bool:
-    """Whether this machine has what it takes."""
+    """Return whether the iSCSI library and the tgt programs are installed."""
     return iscsi.available() and all(shutil.which(program) for program in NEEDED)
 
 
 class IscsiTarget:
-    """The machine; ends with ``close``, before the lab does."""
+    """The target machine. Call ``close`` before closing the lab."""
 
     def __init__(self, lab: Lab, *, size_bytes: int, synchronous: bool = False) -> None:
-        """``synchronous``: the target itself answers no write before this machine's disk has it; without, only those
-        that ask for it (which the quorum log does)."""
+        """With ``synchronous``, the target acknowledges every write only after the host's disk has it. Otherwise it
+        does so only for writes that request it, as those of the quorum log do.
+        """
         self._lab = lab
         self._flags = ("--bsoflags", "sync") if synchronous else ()
         self._file = lab.directory / "lun"
@@ -53,16 +54,16 @@ class IscsiTarget:
 
     @property
     def url(self) -> str:
-        """Where nodes find the disk."""
+        """The URL of the disk."""
         return f"iscsi://{ADDRESS}/{TARGET}/1"
 
     @property
     def file(self) -> Path:
-        """What the disk holds."""
+        """The backing file of the disk."""
         return self._file
 
     def add_disk(self) -> str:
-        """One more disk, as large; where nodes find it."""
+        """Add a second disk of the same size, and return its URL."""
         lun = self._lab.directory / "lun2"
         lun.write_bytes(bytes(self._file.stat().st_size))
         args = self._unit(2, lun)
@@ -76,16 +77,16 @@ class IscsiTarget:
         )
 
     def block_access(self, node: Node) -> None:
-        """The node reaches the disk no more; everything else it does."""
+        """Block the node's access to the target, and to nothing else."""
         assert node.run("ip", "route", "add", "blackhole", ADDRESS).returncode == 0
 
     def restore_access(self, node: Node) -> None:
-        """Undo ``keep_from``."""
+        """Undo ``block_access``."""
         node.run("ip", "route", "del", "blackhole", ADDRESS)
 
     @contextlib.contextmanager
     def stalled(self) -> Iterator[None]:
-        """Answer nobody for a while."""
+        """Pause the target for the duration of the block."""
         self._daemon.send_signal(signal.SIGSTOP)
         try:
             yield
@@ -93,7 +94,7 @@ class IscsiTarget:
             self._daemon.send_signal(signal.SIGCONT)
 
     def break_sessions(self) -> int:
-        """End every session, as when a cable is pulled; how many there were."""
+        """Drop every session, as an unplugged cable would, and return their number."""
         reported = subprocess.run(
             ["tgtadm", "-C", "7", "--lld", "iscsi", "--op", "show", "--mode", "conn", "--tid", "1"],
             env=self._environment,
@@ -108,7 +109,6 @@ class IscsiTarget:
         return len(sessions)
 
     def close(self) -> None:
-        """Switch it off."""
         self._daemon.kill()
         self._daemon.wait(START_TIMEOUT_S)
 

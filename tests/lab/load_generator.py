@@ -1,13 +1,14 @@
-"""Many clients of a load-balanced service, in one process on the client machine.
+"""Load generator: many clients of a load-balanced service, in one process on the client machine.
 
-``many_clients.py connect ADDRESS PORT COUNT [FIRST [LIMIT_MS]]`` makes COUNT connections, each from an address of its
-own (10.79.x.y, counted from FIRST on; over IPv6 all from that of the machine), and prints a line of JSON: who answered
-each, or null after the limit.
-``many_clients.py drip ADDRESS PORT COUNT LINES`` opens COUNT downloads of that many lines at once, prints ``begun``
-when all of them have, and at the end for each the lines that came.
-``many_clients.py steady ADDRESS PORT COUNT SECONDS LIMIT_MS FIRST`` has COUNT clients, each with an address of its own,
-ask again and again until the time is over, and prints for each attempt: client, start, duration in seconds, answer or
-null.
+``load_generator.py connect ADDRESS PORT COUNT [FIRST [LIMIT_MS]]`` makes COUNT connections, each from its own address
+(10.79.x.y, numbered from FIRST; over IPv6, all use the machine's address). It prints one line of JSON with the host
+that responded to each, or null after a timeout.
+
+``load_generator.py drip ADDRESS PORT COUNT LINES`` opens COUNT concurrent downloads of LINES lines. It prints ``begun``
+when all have started, and finally the lines that each received.
+
+``load_generator.py steady ADDRESS PORT COUNT SECONDS LIMIT_MS FIRST`` runs COUNT clients, each with its own address,
+for SECONDS. For each attempt it prints the client, the start, the duration in seconds, and the response or null.
 """
 
 from __future__ import annotations
@@ -24,16 +25,16 @@ REQUEST: Final = b"GET /%s HTTP/1.0\r\n\r\n"
 
 
 def source(number: int) -> str:
-    """The address of one client."""
+    """Return the source address of a client."""
     return f"10.79.{number // 250 % 250}.{number % 250 + 1}"
 
 
 def fetch_all(
     path: bytes, where: tuple[str, int], sources: list[str], limit_s: float, *, announce: bool = False
 ) -> list[tuple[float, float, str | None]]:
-    """One request from each source, AT_ONCE at a time: start, duration, body (None: none came within the limit).
+    """Send one request from each source, CONCURRENCY at a time. Return start, duration and body (None on failure).
 
-    With ``announce`` a line ``begun`` is printed when the first bytes of every answer have come.
+    With ``announce``, print the line ``begun`` once the first bytes of every response have arrived.
     """
     selector = selectors.DefaultSelector()
     silent = set(range(len(sources)))
@@ -91,7 +92,7 @@ def _finish(
 def steady(
     where: tuple[str, int], clients: int, seconds: float, limit_s: float, first: int
 ) -> list[tuple[int, float, float, str | None]]:
-    """Rounds of requests, one from each client, until the time is over."""
+    """Send rounds of requests, one per client, for ``seconds``."""
     attempts = []
     end_s = time.monotonic() + seconds
     while time.monotonic() < end_s:
@@ -101,7 +102,6 @@ def steady(
 
 
 def main() -> None:
-    """See the module."""
     what, address, port, count = sys.argv[1], sys.argv[2], int(sys.argv[3]), int(sys.argv[4])
     where = (address, port)
     rest = [float(word) for word in sys.argv[5:]]

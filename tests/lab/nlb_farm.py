@@ -1,4 +1,4 @@
-"""A load-balanced cluster on the lab's machines: made with the commands of an administrator, and its many clients."""
+"""NLB farm: a load-balanced cluster on the lab's machines, created with ordinary commands, and its clients."""
 
 from __future__ import annotations
 
@@ -25,17 +25,17 @@ HOST_PROCESS: Final = "clussvc.balancer.main"
 
 
 class Farm:
-    """A load-balanced cluster, its clients, and the program ``nlb``."""
+    """A load-balanced cluster, its clients, and the ``nlb`` program."""
 
     def __init__(self, cluster: Cluster, *, client: Holder | None = None, name: str = FARM) -> None:
-        """``client``: the machine of the clients, if it is not the lab's."""
+        """``client`` is the machine on which the clients run, if not the lab's client machine."""
         self.cluster = cluster
         self.lab = cluster.lab
         self._client = client
         self._name = name
 
     def nlb(self, *words: str, on: Node | None = None) -> str:
-        """What ``nlb`` prints on a node. Fails unless it succeeds."""
+        """Run ``nlb`` on a node, assert that it succeeds, and return its output."""
         completed = self._nlb(*words, on=on)
         assert completed.returncode == 0, (
             f"nlb {' '.join(words)}: {completed.returncode}\n{completed.stdout}{completed.stderr}"
@@ -43,7 +43,7 @@ class Farm:
         return completed.stdout
 
     def nlb_output(self, *words: str, on: Node) -> str:
-        """What ``nlb`` prints on a node, whatever its exit code."""
+        """Run ``nlb`` on a node and return its output, whatever the exit code."""
         return self._nlb(*words, on=on).stdout
 
     def _nlb(self, *words: str, on: Node | None) -> subprocess.CompletedProcess[str]:
@@ -58,9 +58,9 @@ class Farm:
         )
 
     def status(self, on: Node) -> dict[str, Any]:
-        """``nlb query`` as data, as that node sees the hosts; without hosts when it does not answer.
+        """Return the parsed output of ``nlb query`` on a node. It has no hosts if the node does not respond.
 
-        The same program, but within this process: polling with new processes would keep the machine busy.
+        The program runs inside this process, because polling with new processes would overload the host.
         """
         with io.StringIO() as answer, redirect_stdout(answer), redirect_stderr(io.StringIO()):
             status = execute(("query", self._name), json=True, socket_path=str(on.socket))
@@ -68,11 +68,11 @@ class Farm:
             return found
 
     def states(self, on: Node) -> dict[str, str]:
-        """The state of every host."""
+        """Return the state of every host."""
         return {host["node"]: host["state"] for host in self.status(on)["hosts"]}
 
     def wait_converged(self, *names: str) -> None:
-        """Wait until exactly these hosts share the clients, by the word of each of them."""
+        """Wait until each of these hosts reports that exactly these hosts have converged."""
         seen: dict[str, Any] = {}
 
         def converged() -> bool:
@@ -92,7 +92,7 @@ class Farm:
             raise AssertionError(f"{names} do not converge: {seen}\n{logs}") from None
 
     def clients(self, what: str, *numbers: float, address: str = VIP) -> Any:
-        """What clients on the client machine saw."""
+        """Run the load generator and return its parsed output."""
         args = (sys.executable, str(CLIENTS), what, address, "80", *map(str, numbers))
         elsewhere = ["nsenter", "-t", str(self._client.pid), "-n", "--", *args] if self._client is not None else None
         completed = subprocess.run(
@@ -105,27 +105,27 @@ class Farm:
         return json.loads(completed.stdout)
 
     def answers(self, count: int = 200, first: int = 0, address: str = VIP) -> Counter[str | None]:
-        """How many of so many clients, each with an address of its own, each host answered; None: nobody did."""
+        """Connect ``count`` clients with distinct addresses, and count the responses per host. None counts failures."""
         return Counter(self.clients("connect", count, first, address=address))
 
     def host_process(self, node: Node) -> int:
-        """The number of the host process on a machine."""
+        """Return the id of the host process on a machine."""
         return next(one.pid for one in node.processes() if one.runs(HOST_PROCESS))
 
     def restart(self, node: Node) -> None:
-        """Switch a machine that crashed on again."""
+        """Boot a crashed machine and start its service."""
         node.boot()
         self.lab.node_ip(node, ROUTE)
         node.start_service()
 
     def change_mode(self, mode: str, *more: str) -> None:
-        """Take all hosts offline and bring them online in another mode, with more properties changed if wanted."""
+        """Take all hosts offline, change the operation mode and any further properties, and bring them online."""
         self.cluster.command("group", FARM, "/offline", "/wait:60")
         self.cluster.command("res", FARM, "/priv", f"OperationMode={mode}", *more)
         self.cluster.command("group", FARM, "/online", "/wait:60")
 
     def capture(self, node: str, what: str, *fields: str, frames: int = 0, duration_s: int = 20) -> list[list[str]]:
-        """What tshark hears on a machine: these fields of each frame, until so many came or the time is over."""
+        """Capture these fields of each frame with tshark on a machine, up to ``frames`` frames or ``duration_s``."""
         completed = self.lab.named(node).run(
             *("tshark", "-i", "eth0", "-f", what, "-l", "-a", f"duration:{duration_s}", "-T", "fields"),
             *(("-c", str(frames)) if frames else ()),
@@ -135,25 +135,25 @@ class Farm:
         return [(line + "\t" * len(fields)).split("\t")[: len(fields)] for line in completed.stdout.splitlines()]
 
     def foreign_frames(self, node: str) -> int:
-        """How many frames for the virtual address a machine receives while 20 clients ask."""
+        """Count the frames for the virtual address that a machine receives while 20 clients send requests."""
         heard: list[list[str]] = []
         listener = threading.Thread(
             target=lambda: heard.extend(self.capture(node, f"ip dst {VIP}", "eth.dst", duration_s=3))
         )
         listener.start()
-        # The listener takes a second to begin.
+        # tshark takes a second to start.
         while listener.is_alive():
             self.answers(20)
             listener.join(0.3)
         return len(heard)
 
     def drip(self, count: int, lines: int) -> Downloads:
-        """So many downloads that are under way, each taking a twentieth of a second for each line."""
+        """Start ``count`` slow downloads, which take 50 ms per line."""
         return Downloads(self, count, lines)
 
 
 class Downloads:
-    """Downloads that have begun when this has been made."""
+    """Slow downloads. The constructor returns when all have started."""
 
     def __init__(self, farm: Farm, count: int, lines: int) -> None:
         self._lines = lines
@@ -166,7 +166,7 @@ class Downloads:
         assert self._process.stdout.readline() == "begun\n"
 
     def complete(self) -> Counter[str]:
-        """Wait for their end: how many each host served. Fails if one was cut off, or changed hosts."""
+        """Wait for the downloads and count them per host. Fails if one was interrupted or changed hosts."""
         output, _ = self._process.communicate(timeout=90)
         served: Counter[str] = Counter()
         for body in json.loads(output):
@@ -178,13 +178,13 @@ class Downloads:
 
 
 ROUTE: Final = f"route add 10.79.0.0/16 via {CLIENT_ADDRESS}"
-"""Where the many addresses of the client machine are."""
+"""Route to the source addresses of the client machine."""
 MANY_ADDRESSES: Final = "route add local 10.79.0.0/16 dev lo"
-"""On the client machine: all addresses of the network are its own, so that each client has one."""
+"""Route that makes the whole network local to the client machine, so that each client has its own address."""
 
 
 def open_farm(lab: Lab, profile: str, hosts: Sequence[str], affinity: str = "None") -> Farm:
-    """Form a cluster of all machines; some of them are hosts, each with a server on all its addresses; all online."""
+    """Form a cluster of all machines, and bring a load-balanced group online with a backend server on each host."""
     cluster = Cluster(lab)
     cluster.form(profile)
     lab.client_ip(MANY_ADDRESSES)
@@ -199,7 +199,7 @@ def open_farm(lab: Lab, profile: str, hosts: Sequence[str], affinity: str = "Non
         *("res", "Web", "/create", f"/group:{FARM}", "/type:Generic Application"),
         *("/priv", f"CommandLine={sys.executable} {SERVER} 80"),
     )
-    # A connection whose client said its last word is remembered for a minute otherwise.
+    # By default, a connection that the client has closed is tracked for another minute.
     cluster.command("res", FARM, "/priv", "TCPConnectionTimeout=2")
     cluster.command("group", FARM, "/online", "/wait:60")
     return farm

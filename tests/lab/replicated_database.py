@@ -1,4 +1,4 @@
-"""A replicated database on the lab's machines, made by its template, and what can happen to it."""
+"""Replicated PostgreSQL database in the lab, created from its template, with fault injection."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.lab.commit_client import PROGRAMS, RULE, TABLE, CommitClient, as_post
 GROUP: Final = "SQL"
 ADDRESS: Final = f"{NETWORK}.201"
 MOUNT_POINT: Final = "/run/sql"
-"""On each machine; its own disk is mounted there."""
+"""Where each machine mounts its own data disk."""
 SETTLE_TIMEOUT_S: Final = 120.0
 FAULTS: Final = {
     "crash": "the leader's machine loses its power",
@@ -30,13 +30,13 @@ FAULTS: Final = {
     "blackout": "all machines lose their power",
 }
 SMALL_DISK_SIZE: Final = "4G"
-"""Each leader begins a file of the log, and a benchmark has a hundred."""
+"""Size of a disk that can be filled. Each new primary starts a WAL segment, and a benchmark has a hundred."""
 NUMBERS_PER_CLIENT: Final = 1_000_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FaultResult:
-    """What clients have seen of one fault."""
+    """What the clients observed during one fault."""
 
     outage_s: float
     acknowledged: int
@@ -44,12 +44,12 @@ class FaultResult:
 
 
 class Database:
-    """The group SQL with its copies."""
+    """The group SQL with its replicas."""
 
     address = ADDRESS
 
     def __init__(self, lab: Lab, *, small_disks: bool = False) -> None:
-        """``small_disks``: file systems of their own, which can be filled."""
+        """With ``small_disks``, each node gets a separate file system that can be filled."""
         self.cluster = Cluster(lab)
         self.lab = lab
         self._small = small_disks
@@ -64,7 +64,7 @@ class Database:
             self.mount(node)
 
     def create(self, *values: str) -> None:
-        """Make it and bring it online on NODE1, with tables for the clients."""
+        """Create the database, bring it online on NODE1, and create the clients' tables."""
         made = f"address={ADDRESS}/{PREFIX}", f"folder={MOUNT_POINT}", *values
         self.command("group", GROUP, "/create", "/template:postgresql-copies", *made)
         self.command("res", f"{GROUP} Copy", "/priv", f"Access={RULE}")
@@ -72,12 +72,11 @@ class Database:
         self.create_tables()
 
     def create_tables(self) -> None:
-        """Make the tables."""
         run_query(self.primary, MOUNT_POINT, TABLE)
         as_postgres(self.primary, f"{PROGRAMS}/pgbench", "-q", "-i", "-h", MOUNT_POINT)
 
     def command(self, *words: str) -> str:
-        """Typed on a node that takes part."""
+        """Run a command on any active member."""
         return self.cluster.command(*words, on=self._member())
 
     def _member(self) -> Node:
@@ -100,17 +99,17 @@ class Database:
         assert not completed.returncode, completed.stderr
 
     def boot(self, node: Node) -> None:
-        """Switch a machine on, with its disk and its service."""
+        """Boot a machine, mount its disk and start its service."""
         node.boot()
         self.mount(node)
         self.start(node)
 
     def start(self, node: Node) -> None:
-        """What looks after the database there."""
+        """Start the service that manages the database on a node."""
         node.start_service()
 
     def query(self, node: Node, query: str) -> str:
-        """What the server there answers; nothing if it does not."""
+        """Run a query on a node. The result is empty if the server does not respond."""
         return node.run(f"{PROGRAMS}/psql", "-XAtq", "-h", MOUNT_POINT, "-U", "postgres", "-c", query).stdout.strip()
 
     @property
@@ -128,7 +127,7 @@ class Database:
         return found[0]
 
     def wait_in_sync(self, *nodes: Node) -> None:
-        """Until these may lead by the log, and no others, and the leader is online."""
+        """Wait until the primary is online and the Raft log lists exactly these nodes as in sync."""
 
         def matches() -> bool:
             output: list[dict[str, object]] = self.cluster.query("res", f"{GROUP} Leader", on=self._member()) or [{}]
@@ -140,30 +139,31 @@ class Database:
             raise AssertionError("\n".join([str(error), *(node.tail() for node in self.lab.nodes)])) from None
 
     def settle(self) -> None:
-        """Wait until every machine's copy is in step, as if nothing had ever failed."""
+        """Clear the failure counts, and wait until all nodes are up and in sync."""
         self.cluster.wait_all_up()
         for group in (GROUP, f"{GROUP} Copies"):
             self.command("group", group, "/clearfailures")
         self.wait_in_sync(*self.lab.nodes)
 
     def move(self, primary: Node) -> None:
-        """Have the next one lead."""
+        """Switch over to the next node."""
         self.command("group", GROUP, f"/moveto:{self._after(primary).name}", "/wait:60")
 
     def _after(self, node: Node) -> Node:
         return self.lab.nodes[node.number % len(self.lab.nodes)]
 
     def client(self, on: Node | None = None) -> CommitClient:
-        """One more that commits; ``on``: beside the server of that machine."""
+        """Start another commit client. With ``on``, it runs on that node and connects to the local server."""
         self._clients += 1
         return CommitClient(
             self.lab, on.address if on else self.address, first=self._clients * NUMBERS_PER_CLIENT, on=on
         )
 
     def run_fault(self, fault: str, *, after_s: float = 0.0) -> FaultResult:
-        """One of FAULTS under a client that commits, and then everything in order again.
+        """Inject one of FAULTS while a client commits, then repair it and count the lost commits.
 
-        A leader that is cut off keeps a client of its own: what it acknowledged beside its heir would be lost.
+        An isolated primary also gets a local client, because commits that it acknowledged after a failover would be
+        lost.
         """
         primary = self.primary
         clients = [self.client(), *([self.client(on=primary)] if fault in ("cable", "silence", "service") else [])]

@@ -1,6 +1,7 @@
-"""The smallest guest for a virtual machine: a boot sector that counts aloud, and heeds the power button.
+"""Minimal virtual machine guest: a boot sector that counts on the serial port and obeys the power button.
 
-All its lives, on whichever node, write to one file. So that shows whether it ever ran twice, or from an old state.
+Every run of the guest, on any node, appends to the same file. The file therefore shows whether the guest ever ran twice
+or resumed from an old state.
 """
 
 from __future__ import annotations
@@ -12,19 +13,19 @@ from cluster_cli.lab.lab import eventually
 
 BOOTED, SHUT_DOWN, COUNTED = 0, 1, 0x80
 PROGRAM: Final = bytes.fromhex(
-    "ba0206 b80001 ef"  # Let ACPI report the power button.
+    "ba0206 b80001 ef"  # Enable ACPI power button events.
     "31db"  # bl = BOOTED
-    "fb f4"  # again: wait for the timer, which comes 18 times a second.
+    "fb f4"  # loop: wait for the timer, which fires 18 times a second.
     "baf803 88d8 ee"  # Write bl to the serial port.
     "fec3 80e37f 80cb80"  # bl = COUNTED | (bl + 1) % 128
-    "ba0006 ed f6c401 74e7"  # Unless the button was pressed: again.
+    "ba0006 ed f6c401 74e7"  # Loop unless the button was pressed.
     "baf803 b001 ee"  # Write SHUT_DOWN.
-    "ba0406 b80020 ef fa f4"  # Switch the power off.
+    "ba0406 b80020 ef fa f4"  # Power off.
 )
 
 
 class Guest:
-    """Its disk, and what it has said."""
+    """The guest's disk and its serial output."""
 
     def __init__(self, directory: Path) -> None:
         self.disk, self._serial_log = directory / "guest.img", directory / "guest.said"
@@ -33,7 +34,7 @@ class Guest:
         self.options = f"-chardev file,id=said,path={self._serial_log},append=on -serial chardev:said"
 
     def lifecycle(self) -> list[str]:
-        """What has happened to it beside counting. Raises AssertionError if a number came twice or not at all."""
+        """Return the guest's boots and shutdowns. Raises AssertionError if a number is duplicated or missing."""
         events, last = [], SHUT_DOWN
         for byte in self._serial_log.read_bytes():
             if byte < COUNTED:
@@ -44,7 +45,7 @@ class Guest:
         return events
 
     def runs(self) -> list[str]:
-        """Wait until it has counted on; its life by then."""
+        """Wait until the guest has counted further, and return its lifecycle so far."""
         before = self._serial_log.stat().st_size
         eventually(lambda: self._serial_log.stat().st_size > before + 2, "the guest counts", timeout_s=60)
         return self.lifecycle()
