@@ -1,7 +1,7 @@
-"""One formed cluster for all modules that need no other one, put in order before each test.
+"""Shared cluster fixtures: one formed cluster for all modules that can use it, reset before each test.
 
-Forming one costs more than most tests. So they leave behind a whole cluster of these three nodes, whatever they did to
-it; who changes its quorum or its log has one alone.
+Forming a cluster costs more than most tests. Tests must therefore leave an intact cluster of the same three nodes. A
+module that changes the quorum or the log overrides ``formed`` with its own cluster.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 
 def mark_machines(items: list[pytest.Item], here: Path) -> None:
-    """The tests in this folder need machines of their own."""
+    """Mark the tests below ``here`` as needing namespaces, and skip them where the lab cannot run."""
     missing = missing_programs()
     why = "network namespaces need root (or a user namespace)" if os.geteuid() else f"not found: {', '.join(missing)}"
     for item in items:
@@ -33,20 +33,20 @@ def mark_machines(items: list[pytest.Item], here: Path) -> None:
 
 
 def short_directory() -> tempfile.TemporaryDirectory[str]:
-    """A folder on the disk whose path is short enough for sockets."""
+    """Create a temporary directory on disk whose path is short enough for Unix sockets."""
     return tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True)
 
 
 @pytest.fixture(scope="module")
 def directory() -> Iterator[Path]:
-    """For a lab of the module's own."""
+    """Directory for a module's own lab."""
     with short_directory() as name:
         yield Path(name)
 
 
 @contextmanager
 def three_nodes(directory: Path) -> Iterator[Cluster]:
-    """With the group of the web server on NODE1."""
+    """Form a three-node cluster with the web group on NODE1."""
     with Lab(directory=directory) as lab:
         cluster = Cluster(lab)
         cluster.form("loopback")
@@ -56,14 +56,16 @@ def three_nodes(directory: Path) -> Iterator[Cluster]:
 
 @pytest.fixture(scope="package")
 def formed() -> Iterator[Cluster]:
-    """The one for all."""
+    """The shared cluster."""
     with short_directory() as name, three_nodes(Path(name)) as made:
         yield made
 
 
 @pytest.fixture
 def cluster(formed: Cluster) -> Iterator[Cluster]:
-    """All nodes up, the group online on NODE1; afterwards no two of its applications have run at once."""
+    """The cluster with all nodes up and the web group on NODE1. Teardown checks that its application never
+    ran twice.
+    """
     formed.reset()
     yield formed
     formed.check_worker()

@@ -1,4 +1,4 @@
-"""Three nodes on three machines: forming, crashes, returns, planned moves."""
+"""Failover on three real nodes: forming, crashes, rejoining and planned moves."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ ALL_ONLINE = dict.fromkeys(WEB_RESOURCES, "Online")
 
 @pytest.fixture
 def probe(cluster: Cluster) -> Iterator[Probe]:
-    """A client that has been answered by NODE1 and asks on."""
+    """A running probe that has received responses from NODE1."""
     made = cluster.lab.probe()
     start_s = time.monotonic()
     made.wait_answered(since_s=start_s)
@@ -26,7 +26,7 @@ def probe(cluster: Cluster) -> Iterator[Probe]:
 
 
 def test_tokens_form_a_cluster_of_three(cluster: Cluster) -> None:
-    """Every node knows all of it, and the group is where it was brought online."""
+    """Every node reports the whole cluster, and the group runs only where it was brought online."""
     for node in cluster.lab.nodes:
         status = cluster.query("cluster", on=node)
         assert (3, 3, 2) == (status["nodes"], status["votes_held"], status["votes_needed"])
@@ -36,7 +36,7 @@ def test_tokens_form_a_cluster_of_three(cluster: Cluster) -> None:
 
 
 def test_a_token_works_once(cluster: Cluster) -> None:
-    """Another machine that comes with a used token is refused, and nothing of it is written."""
+    """A join with a used token is refused, and writes nothing."""
     other = cluster.lab[3].directory / "other"
     completed = cluster.lab[3].run(
         *(sys.executable, "-m", "clussvc.service.main", "join", cluster.used_tokens[0], "--node", "NODE9"),
@@ -51,7 +51,7 @@ def test_a_token_works_once(cluster: Cluster) -> None:
 
 
 def test_a_second_cluster_is_refused_on_a_member(cluster: Cluster) -> None:
-    """The message names the cluster that the machine is in."""
+    """The error names the cluster that the machine belongs to."""
     node = cluster.lab[2]
     completed = node.run(
         *(sys.executable, "-m", "clussvc.service.main", "create", "--cluster", "OTHER", "--node", node.name),
@@ -64,7 +64,7 @@ def test_a_second_cluster_is_refused_on_a_member(cluster: Cluster) -> None:
 
 
 def test_the_owner_crashes_and_returns(cluster: Cluster, probe: Probe) -> None:
-    """The next preferred owner takes over; the old one rejoins, and the group fails back to it."""
+    """The next preferred owner takes over. The old owner rejoins, and the group fails back to it."""
     first, second, _ = cluster.lab.nodes
     fault_s = time.monotonic()
     first.crash()
@@ -88,7 +88,7 @@ def test_the_owner_crashes_and_returns(cluster: Cluster, probe: Probe) -> None:
 
 
 def test_the_coordinator_crashes(cluster: Cluster, probe: Probe) -> None:
-    """Another node leads; a group that was elsewhere never notices."""
+    """Another node becomes the coordinator, and a group on another node is not affected."""
     watcher = cluster.lab[1]
     eventually(lambda: cluster.coordinator(on=watcher), "there is a coordinator")
     leader = cluster.lab.named(cluster.coordinator(on=watcher) or "")
@@ -108,7 +108,7 @@ def test_the_coordinator_crashes(cluster: Cluster, probe: Probe) -> None:
 
 
 def test_a_planned_move(cluster: Cluster, probe: Probe) -> None:
-    """It ends on the node that was named, and nothing stays behind."""
+    """The group ends up on the named node and leaves nothing on the old one."""
     first, _, third = cluster.lab.nodes
     command_s = time.monotonic()
     shown = cluster.command("group", GROUP, f"/moveto:{third.name}", "/wait:60")
@@ -119,8 +119,8 @@ def test_a_planned_move(cluster: Cluster, probe: Probe) -> None:
     assert probe.attempts()[-1].node == third.name
 
 
-def test_a_node_is_stopped_in_order(cluster: Cluster, probe: Probe) -> None:
-    """Its group is handed over before its service ends; nobody had to declare it down."""
+def test_a_node_is_stopped_cleanly(cluster: Cluster, probe: Probe) -> None:
+    """Its group is handed over before the service exits, without a heartbeat timeout."""
     first, second, _ = cluster.lab.nodes
     stop_s = time.monotonic()
     cluster.command("node", first.name, "/stop", "/wait:60", on=second)
@@ -137,8 +137,8 @@ def test_a_node_is_stopped_in_order(cluster: Cluster, probe: Probe) -> None:
     cluster.wait_group(first.name, on=second)
 
 
-def test_a_paused_node_is_passed_over(cluster: Cluster) -> None:
-    """It keeps what it has and takes nothing more."""
+def test_failover_skips_a_paused_node(cluster: Cluster) -> None:
+    """A paused node takes no additional groups."""
     first, second, third = cluster.lab.nodes
     cluster.command("node", second.name, "/pause")
     try:
@@ -161,7 +161,7 @@ def test_a_paused_node_is_passed_over(cluster: Cluster) -> None:
     ],
 )
 def test_bad_input_changes_nothing(cluster: Cluster, words: tuple[str, ...], named: str) -> None:
-    """The message names what is wrong; the group runs on where it is."""
+    """The error names the bad value, and the configuration is unchanged."""
     before = cluster.query("group", GROUP, "/prop", on=cluster.lab[1])
     completed = cluster.lab[1].cluster(*words)
 

@@ -1,5 +1,6 @@
-"""A network of IPv6 carries everything that one of IPv4 carries: joining, heartbeats, the log, link state, ping targets
-and remote administration."""
+"""IPv6 networks: joining, heartbeats, the Raft log, link state, ping targets and remote administration work
+as on IPv4.
+"""
 
 from __future__ import annotations
 
@@ -16,16 +17,16 @@ from tests.cluster.nlb.test_multicast import MANY, heartbeat_increase
 
 HEART, PUBLIC = "Heart", "Public"
 SIX, FOUR = 1, 0
-"""The networks of the lab; the cluster has that of IPv6 as its first."""
+"""Indexes of the lab's networks. The IPv6 network is the cluster's first."""
 
 
 @pytest.fixture(scope="module")
 def formed(directory: Path) -> Iterator[Cluster]:
-    """Three nodes that were joined through IPv6, the first of their addresses."""
+    """Three nodes that joined through their IPv6 addresses, which are listed first."""
     with Lab(directory=directory, networks=2, ipv6=True) as lab:
         cluster = Cluster(lab)
         for node in lab.nodes[1:]:
-            # Whoever could only be reached by IPv4 would not get in.
+            # Block IPv4, so that the join must use IPv6.
             node.mute(FOUR)
         cluster.form("loopback")
         for node in lab.nodes[1:]:
@@ -37,7 +38,7 @@ def formed(directory: Path) -> Iterator[Cluster]:
 
 @pytest.fixture
 def cluster(formed: Cluster) -> Cluster:
-    """Both networks have both roles and work everywhere."""
+    """The cluster with both networks in both roles and up on every node."""
     for name in (HEART, PUBLIC):
         formed.command("net", name, "/prop", "Role=3")
     everything_works(formed)
@@ -45,7 +46,7 @@ def cluster(formed: Cluster) -> Cluster:
 
 
 def wait_states(cluster: Cluster, network: str, *expected: str, on: Node) -> None:
-    """The state of the network, and those of its interfaces by node."""
+    """Wait for the state of a network, followed by the state of its interface on each node."""
 
     def look() -> tuple[str, ...]:
         shown = cluster.query("net", network, on=on) or [{"state": "no answer"}]
@@ -62,14 +63,14 @@ def everything_works(cluster: Cluster) -> None:
 
 
 def heartbeats(node: Node) -> int:
-    """How many its service has accepted."""
+    """Return the number of heartbeats that the node has accepted."""
     with connect(socket_path=str(node.socket)) as client:
         counts = client.call("Cluster", "statistics")
     return int(counts["heartbeats_received"])
 
 
-def test_the_network_is_known(cluster: Cluster) -> None:
-    """Its subnet, and the adapters of the nodes on it."""
+def test_the_ipv6_network_is_discovered(cluster: Cluster) -> None:
+    """The cluster knows the subnet and each node's interface on it."""
     first = cluster.lab[1]
     values = {line["name"]: line["value"] for line in cluster.query("net", HEART, "/prop", on=first)}
     assert (values["Address"], values["AddressMask"]) == (f"{OTHER_NETWORK_6}:", "64")
@@ -79,8 +80,8 @@ def test_the_network_is_known(cluster: Cluster) -> None:
     ]
 
 
-def test_heartbeats_and_the_log_by_ipv6_alone(cluster: Cluster) -> None:
-    """Nothing but clients is left to the other network, and then not even these: nobody misses anybody."""
+def test_heartbeats_and_the_raft_log_work_over_ipv6_only(cluster: Cluster) -> None:
+    """The IPv4 network is made client-only and then blocked. No node is declared down."""
     first, second, third = cluster.lab.nodes
     cluster.command("net", PUBLIC, "/prop", "Role=2")
     deaths = cluster.command("events", "/limit:200").count("went down")
@@ -98,8 +99,8 @@ def test_heartbeats_and_the_log_by_ipv6_alone(cluster: Cluster) -> None:
         node.heal(FOUR)
 
 
-def test_its_loss_is_seen(cluster: Cluster) -> None:
-    """By what is not heard any more; and the node stays up by the other network."""
+def test_loss_of_the_ipv6_network_is_detected(cluster: Cluster) -> None:
+    """Missing heartbeats reveal the loss, and the node stays up through the other network."""
     first, second, _ = cluster.lab.nodes
     first.mute(SIX)
     wait_states(cluster, HEART, "Up", "Failed", "Up", "Up", on=second)
@@ -111,7 +112,7 @@ def test_its_loss_is_seen(cluster: Cluster) -> None:
 
 
 def test_ping_targets(cluster: Cluster) -> None:
-    """The third node is the router here, which its own kernel answers for."""
+    """The third node stands in for the router, and its kernel answers the pings."""
     first, second, third = cluster.lab.nodes
     target = third.network_addresses[SIX]
     cluster.command("net", HEART, "/prop", "Role=2")
@@ -128,7 +129,7 @@ def test_ping_targets(cluster: Cluster) -> None:
 
 
 def test_remote_administration(cluster: Cluster) -> None:
-    """An address of IPv6 stands in brackets."""
+    """An IPv6 address is written in brackets."""
     first, second, _ = cluster.lab.nodes
     directory = cluster.lab.directory / "olga"
     cluster.command("admincert", "olga", f"/folder:{directory}", "/role:read-only")

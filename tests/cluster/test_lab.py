@@ -67,7 +67,7 @@ def test_down_deletes_nothing_but_a_lab(tmp_path):
     assert (tmp_path / "mine").exists()
 
 
-def test_the_kept_demo_has_machines_to_type_at():
+def test_the_kept_demo_accepts_lab_commands():
     args = [sys.executable, "-m", "clussvc.service.main", "demo", "--keep", "--profile", "loopback"]
     with subprocess.Popen(args, stdout=subprocess.PIPE, text=True, env=environment(PYTHONUNBUFFERED="1")) as demo:
         try:

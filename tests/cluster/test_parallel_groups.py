@@ -1,4 +1,4 @@
-"""A parallel group on real machines: two instances on three nodes, and the spare node takes over."""
+"""Parallel groups on real nodes: two instances on three nodes, with the spare node taking over."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from cluster_cli.lab.lab import Node, eventually
 
 FARM: Final = "FARM"
 SECONDS: Final = "98765"
-"""What the application sleeps; by this word its process is found."""
+"""The application's sleep argument, by which its process is found."""
 
 
 def farm(cluster: Cluster, *, on: Node) -> dict[str, tuple[str, str]]:
-    """Where each instance is, and in which state, as a node sees it."""
+    """Return the node and state of each instance as seen from ``on``."""
     (group,) = cluster.query("group", FARM, on=on) or ({"instances": []},)
     return {each["name"]: (each["node"], each["state"]) for each in group["instances"]}
 
@@ -24,8 +24,9 @@ def application(cluster: Cluster, node: Node) -> int | None:
 
 
 def test_two_of_three_nodes_and_a_spare(cluster: Cluster, tmp_path: Path) -> None:
-    """Two run; one machine loses power, the spare takes its instance, the other one is not disturbed, and the machine
-    that returns is the spare. Then one instance is moved by hand, and the other is taken offline."""
+    """When one owner loses power, the spare takes its instance and the other is undisturbed. The returning machine
+    becomes the spare. Then one instance is moved by command, and the other is taken offline.
+    """
     first, second, third = cluster.lab.nodes
     started = tmp_path / "told"
     line = f"sh -c 'echo $CLUSSVC_NODE $CLUSSVC_INSTANCE >> {started}; exec sleep {SECONDS}'"

@@ -1,4 +1,4 @@
-"""Processes that die or hang: a server, a monitor, the service, all services, all machines."""
+"""Process failures: crashes and hangs of a server, a resource monitor, the service, and all machines."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from cluster_cli.lab.lab import VIP, Node, eventually
 
 @pytest.mark.parametrize("program", [WEB_SERVER, WORKER])
 def test_a_process_that_dies_is_restarted_in_place(cluster: Cluster, program: Path) -> None:
-    """The group stays where it is."""
+    """The group does not move."""
     first = cluster.lab[1]
     before = cluster.process(first, program)
     assert before is not None
@@ -29,7 +29,7 @@ def test_a_process_that_dies_is_restarted_in_place(cluster: Cluster, program: Pa
 
 
 def test_an_address_that_fails_restarts_what_depends_on_it(cluster: Cluster) -> None:
-    """What stands on it is stopped first, all the way up, and started again after it."""
+    """All direct and indirect dependents are stopped first, and restarted after the address."""
     first = cluster.lab[1]
     server, worker = cluster.process(first, WEB_SERVER), cluster.process(first, WORKER)
     cluster.command("res", "WEB IP", "/fail")
@@ -41,7 +41,7 @@ def test_an_address_that_fails_restarts_what_depends_on_it(cluster: Cluster) -> 
 
 
 def test_a_monitor_that_dies_is_replaced(cluster: Cluster) -> None:
-    """What it ran is ended and brought online again on the same node."""
+    """Its resources are terminated and brought online again on the same node."""
     first = cluster.lab[1]
     monitor, worker = first.monitors(), cluster.process(first, WORKER)
     first.kill_monitor()
@@ -52,7 +52,7 @@ def test_a_monitor_that_dies_is_replaced(cluster: Cluster) -> None:
 
 
 def test_a_monitor_that_hangs_is_replaced(cluster: Cluster) -> None:
-    """A monitor that does not answer is as good as dead."""
+    """An unresponsive monitor is treated as dead."""
     first = cluster.lab[1]
     (monitor,) = first.monitors()
     os.kill(monitor, signal.SIGSTOP)
@@ -63,12 +63,12 @@ def test_a_monitor_that_hangs_is_replaced(cluster: Cluster) -> None:
 
 
 def test_a_service_that_dies_takes_its_resources_with_it(cluster: Cluster) -> None:
-    """The monitor outlives it only to end everything; the others take over; a new service rejoins."""
+    """The monitor terminates everything and exits, another node takes over, and a restarted service rejoins."""
     first, second, _ = cluster.lab.nodes
     first.kill_service()
     cluster.wait_group(second.name, on=second)
     assert [] == cluster.group_footprint(first)
-    # The monitor says that it has let go; on a busy machine the silence may be long enough before that.
+    # The monitor sends a last will, but on a busy host the heartbeat timeout may come first.
     events = cluster.command("events", "/limit:40", on=second)
     output = f"the service on {first.name} exited, and its resource monitors have terminated all resources"
     assert output in events or "has received no heartbeat" in events
@@ -81,7 +81,7 @@ def test_a_service_that_dies_takes_its_resources_with_it(cluster: Cluster) -> No
 
 
 def test_the_state_outlives_the_crash_of_all_machines(cluster: Cluster) -> None:
-    """A power failure, right after an acknowledged change: the group comes back by itself."""
+    """After a power failure right after an acknowledged change, the change is kept and the group starts by itself."""
     cluster.command("group", GROUP, "/prop", "FailoverThreshold=7", "Description=survives", on=cluster.lab[2])
     before = configuration(cluster)
     for node in cluster.lab.nodes:
@@ -97,7 +97,7 @@ def test_the_state_outlives_the_crash_of_all_machines(cluster: Cluster) -> None:
 
 
 def test_a_second_service_on_the_same_data_is_refused(cluster: Cluster) -> None:
-    """It says so, and the first one runs on."""
+    """The second service reports the reason, and the first keeps running."""
     first = cluster.lab[1]
     running = first.service()
     completed = first.run(sys.executable, "-m", "clussvc.service.main", "run", "--config", str(first.config))
@@ -109,20 +109,20 @@ def test_a_second_service_on_the_same_data_is_refused(cluster: Cluster) -> None:
 
 
 def configuration(cluster: Cluster) -> list[Any]:
-    """All properties of all objects."""
+    """Return all properties of all objects."""
     first = cluster.lab[1]
     return [cluster.query(kind, what, on=first) for kind in ("node", "group", "res") for what in ("/prop", "/priv")]
 
 
 def shows(cluster: Cluster, node: Node, profile: str) -> bool:
-    """Whether a node knows of the profile."""
+    """Return whether a node reports this timing profile."""
     return profile in cluster.command("/prop", on=node)
 
 
 def test_the_timing_profile_is_changed_while_everything_runs(cluster: Cluster) -> None:
-    """Slower and faster again: the same processes serve, nobody is declared down, and nobody is elected anew.
+    """Switching to a slower profile and back restarts no process, declares no node down, and causes no election.
 
-    Nothing faster than ``loopback`` is tried, since other tests keep this machine busy.
+    No profile faster than ``loopback`` is tested, because other tests keep the host busy.
     """
     first, second, _ = cluster.lab.nodes
     server, leader = cluster.process(first, WEB_SERVER), cluster.coordinator(first)
@@ -130,7 +130,7 @@ def test_the_timing_profile_is_changed_while_everything_runs(cluster: Cluster) -
         cluster.command("/prop", f"TimingProfile={profile}")
         for node in cluster.lab.nodes:
             eventually(partial(shows, cluster, node, profile), f"{node.name} has {profile}")
-    # The last one is said to be acted by when the leases of the one before are over; until then voters cannot change.
+    # The last profile counts as active once the leases of the previous one expire. Voters cannot change until then.
     cluster.wait_all_up()
     cluster.wait_group(first.name, on=second)
     assert cluster.process(first, WEB_SERVER) == server, cluster.command("events", "/limit:40")

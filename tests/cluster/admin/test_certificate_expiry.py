@@ -1,4 +1,4 @@
-"""An expired certificate and a node without quorum, at the administration port of real nodes."""
+"""Remote administration of real nodes with an expired certificate, and of a node without quorum."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from cluster_cli.lab.lab import eventually
 from tests.adapters.admin.conftest import write_certificate_directory
 
 
-def test_who_gets_keys_from_another_machine(cluster, tmp_path, monkeypatch):
+def test_remote_access_to_keys_needs_a_valid_certificate_and_quorum(cluster, tmp_path, monkeypatch):
     node = cluster.lab[3]
 
     def remotely(directory, *args):

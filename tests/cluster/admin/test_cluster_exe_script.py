@@ -1,6 +1,6 @@
-"""The forms of cluster.exe on real nodes: each line of ``old_script.txt`` succeeds, and says what follows the bar.
+"""cluster.exe syntax on real nodes: each line of ``old_script.txt`` succeeds and prints the text after the bar.
 
-Those that make, stop, evict or clean up a node, change the quorum or delete a type, have tests of their own.
+Commands that create, stop, evict or clean up a node, change the quorum or delete a type have their own tests.
 """
 
 import shlex
@@ -9,7 +9,7 @@ from pathlib import Path
 from cluster_cli.lab.cluster import run_cli
 
 
-def test_it_runs_to_its_end(cluster):
+def test_every_line_of_a_cluster_exe_script_succeeds(cluster):
     wrong = []
     for line in Path(__file__).with_name("old_script.txt").read_text().splitlines():
         args, _, expected = line.partition(" |")

@@ -1,4 +1,4 @@
-"""What was destroyed comes back from a file, on real nodes."""
+"""Configuration export, apply and restore on real nodes."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from cluster_cli.lab.cluster import GROUP, Cluster
 NOTHING_CHANGED = 3
 
 
-def test_groups_come_back_from_a_file(cluster: Cluster) -> None:
-    """The group of the web server is deleted with all that is in it; after /apply it runs as before."""
+def test_deleted_groups_are_restored_from_an_export(cluster: Cluster) -> None:
+    """The web group is deleted with all its resources. After /apply it runs as before."""
     first, second, _ = cluster.lab.nodes
     file = cluster.lab.directory / "all.yaml"
     cluster.command(f"/export:{file}", on=first)
@@ -31,7 +31,7 @@ def test_groups_come_back_from_a_file(cluster: Cluster) -> None:
     events = cluster.query("events", "/kind:group.created", "/limit:1", on=first)["events"]
     assert [(each["object"], each["reason"], each["place"]) for each in events] == [(GROUP, "CHG-17", second.name)]
 
-    # A mistake, undone by the history alone.
+    # A mistake can be undone from the event history alone.
     cursor = cluster.query("events", "/limit:1", on=first)["cursor"]
     cluster.command("group", GROUP, "/prop", "FailoverThreshold=0", on=first)
     cluster.command("group", GROUP, "/ren:OOPS", on=first)

@@ -1,4 +1,4 @@
-"""The console in Chromium, on three real nodes. With CLUSSVC_PICTURES=FOLDER its pages are kept to be looked at."""
+"""Web console in Chromium, on three real nodes. Set CLUSSVC_PICTURES=DIRECTORY to save screenshots."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def context(formed):
 
 @pytest.fixture
 def page(cluster, context):
-    """On NODE3. Nothing on it breaks, or offends its content policy."""
+    """A console page served by NODE3. The test fails on script errors and content security policy violations."""
     page, errors = context.new_page(), []
     page.on("pageerror", lambda error: errors.append(error.stack))
     page.on("console", lambda message: "Content Security" in message.text and errors.append(message.text))
@@ -44,7 +44,7 @@ def screenshot(page, name):
 
 
 def press(page, name, role="button"):
-    """By the keyboard, and by what a screen reader calls it."""
+    """Activate an element with the keyboard, finding it by its accessible name."""
     found = page.get_by_role(role, name=name, exact=True).last
     expect(found).to_be_enabled()
     found.press("Enter")
@@ -54,7 +54,7 @@ def expect_text(page, text, where="main"):
     expect(page.locator(where).last).to_contain_text(text)
 
 
-def test_a_move_a_failure_and_the_loss_of_quorum(cluster, page):
+def test_console_shows_a_move_a_node_failure_and_quorum_loss(cluster, page):
     first, second, third = cluster.lab.nodes
     places = page.get_by_role("row").filter(has_text="WEB").get_by_role("cell")
     expect_text(page, "Tolerates one node failure: yes")
@@ -89,7 +89,7 @@ def test_a_move_a_failure_and_the_loss_of_quorum(cluster, page):
     screenshot(page, "phone")
 
 
-def test_a_new_service_that_two_people_edit(cluster, page):
+def test_creating_a_service_with_a_conflicting_edit(cluster, page):
     program = f"{ODD} Program"
     press(page, "New service", "link")
     page.get_by_label("Group name").fill(ODD)
@@ -145,7 +145,7 @@ def test_a_new_service_that_two_people_edit(cluster, page):
     expect_text(page, "Your session has ended")
 
 
-def test_who_is_let_in_and_may_do_what(cluster, tmp_path):
+def test_authentication_and_roles(cluster, tmp_path):
     node = cluster.lab[3]
     origin = f"https://{node.address}:3345"
 
@@ -167,7 +167,7 @@ def test_who_is_let_in_and_may_do_what(cluster, tmp_path):
     assert len(post("/ask", {"ask": ["Node", "status"]}, visit=ann)["ok"]) == 3
     assert "operator" in post("/ask", {"words": ["group", "WEB", "/offline"]}, visit=ann)["error"]
 
-    # Accounts that only this node of the lab has.
+    # Accounts that exist only on this lab node.
     hashed = subprocess.check_output(["openssl", "passwd", "-6", "right"], text=True).strip()
     accounts = {
         "passwd": "root:x:0:0::/:/bin/sh\nbob:x:4001:4001::/:/bin/sh\neve:x:4002:4002::/:\nold:x:4003:4001::/:\n",

@@ -18,7 +18,7 @@ NAMES = ("alice", "bob", "carol", "erin")
 
 @pytest.fixture
 def etc(cluster, tmp_path):
-    """The files that are mounted over those of NODE3. carol has no password, and erin may only sign in locally."""
+    """Account files mounted over those of NODE3. carol has no password, and erin may only sign in locally."""
     node = cluster.lab[3]
     hashed = subprocess.check_output(["openssl", "passwd", "-6", "right"], text=True).strip()
     files = {
@@ -42,7 +42,7 @@ def etc(cluster, tmp_path):
     cluster.command("/priv:ConsolePort,ConsolePasswords", "/usedefault")
 
 
-def test_who_signs_in_and_for_how_long(cluster, etc):
+def test_password_sign_in_and_session_expiry(cluster, etc):
     node = cluster.lab[3]
     origin = f"https://{node.address}:3345"
 

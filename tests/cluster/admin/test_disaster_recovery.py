@@ -1,6 +1,8 @@
-"""A cluster is validated and made from a machine that is no node, loses everything, and comes back from one file.
+"""Disaster recovery: a cluster is validated and created from a workstation, loses all nodes, and is restored from a
+backup.
 
-Each machine has its own ``/etc`` and ``/var/lib``. Entering its namespaces stands for ssh, and a script for systemctl.
+Each machine has its own ``/etc`` and ``/var/lib``. Entering its namespaces replaces ssh, and a script replaces
+systemctl.
 """
 
 import shlex
@@ -12,7 +14,7 @@ from cluster_cli.lab.lab import Lab, environment, eventually
 
 
 def install(lab):
-    """Empty machines."""
+    """Install the ssh and systemctl replacements, and give every machine an empty /etc and /var/lib."""
     ways = "".join(f'{node.name}) exec {shlex.join(node.enter("sh", "-c"))} "$2";;' for node in lab.nodes)
     for name, text in (
         ("ssh", f"echo Welcome; case $1 in {ways} esac; echo no such host; exit 255"),
@@ -24,7 +26,7 @@ def install(lab):
         assert not node.run("sh", "-c", "mount -t tmpfs none /etc && mount -t tmpfs none /var/lib").returncode
 
 
-def test_from_the_plan_to_the_recovery(directory):
+def test_validate_create_back_up_and_recover(directory):
     path = f"{directory}:{Path(sys.executable).parent}:/usr/sbin:/usr/bin"
     env = environment(PATH=path, CLUSSVC_SSH=f"{directory}/ssh", XDG_CONFIG_HOME=str(directory))
 

@@ -1,5 +1,4 @@
-"""The questions of docs/operations/explain-and-simulate.md, each asked of real nodes after what it is about
-has happened."""
+"""``cluster explain`` on real nodes: each question of docs/operations/explain-and-simulate.md, after its event."""
 
 from __future__ import annotations
 
@@ -24,7 +23,7 @@ SCRIPT = "def is_alive(resource): return True\nlooks_alive = is_alive\n"
 
 @contextmanager
 def service(cluster, name, kind, *values):
-    """A group with the one resource NAME App."""
+    """Create a temporary group with the single resource "NAME App"."""
     cluster.command("group", name, "/create")
     cluster.command("res", f"{name} App", "/create", f"/group:{name}", f"/type:{kind}", "/priv", *values)
     try:
@@ -39,7 +38,7 @@ def service(cluster, name, kind, *values):
     ("fault", "truth"),
     [("crash", "the machine rebooted"), ("mute", "NODE1 did not crash"), ("kill_service", "NODE1 kept running")],
 )
-def test_why_did_it_move_and_what_became_of_the_node(cluster, fault, truth):
+def test_explain_gives_the_cause_of_a_failover_and_the_fate_of_the_node(cluster, fault, truth):
     first, second, _ = cluster.lab.nodes
     then = stamp(time.time_ns() // 1_000_000)
     getattr(first, fault)()
@@ -57,7 +56,7 @@ def test_why_did_it_move_and_what_became_of_the_node(cluster, fault, truth):
     assert "WEB was online, on NODE1" in reported and truth in reported, reported
 
 
-def test_why_not_online_who_changed_this_and_did_that_do_it(cluster):
+def test_explain_links_a_failure_to_a_configuration_change(cluster):
     with service(cluster, "BILLING", "Generic Application", "CommandLine=sleep 1000") as app:
         cluster.command("group", "BILLING", "/online", "/wait:60")
         cluster.command("group", "WEB", "/prop", "Description=innocent")
@@ -70,7 +69,7 @@ def test_why_not_online_who_changed_this_and_did_that_do_it(cluster):
         wait_until(lambda: "there is no program 'sleeep'" in cluster.command("explain", "BILLING"), "it says why")
         assert "cluster group BILLING /online" in cluster.command("explain", app)
         assert "changed CommandLine of BILLING App" in cluster.command("explain", "BILLING", "/last")
-        # Its exit code is about what other tests have done to this cluster, too.
+        # Ignore the exit code, which also reflects what other tests did to this cluster.
         diagnose = partial(run_cli, cluster.lab[1].socket, ["diagnose"])
         wait_until(lambda: "BILLING App fails repeatedly" in diagnose().stdout, "it is a pattern")
 
@@ -80,7 +79,7 @@ def test_why_not_online_who_changed_this_and_did_that_do_it(cluster):
         wait_until(lambda: "is online on" in cluster.command("explain", app), "the way back works")
 
 
-def test_why_not_there_why_not_home_and_is_all_well(cluster):
+def test_explain_covers_placement_failback_and_overall_health(cluster):
     first, second, third = cluster.lab.nodes
     for node, more in ((first, ""), (second, "# edited")):
         node.run("sh", "-c", 'printf %s "$0" >/run/app.py', SCRIPT + more)
@@ -102,7 +101,7 @@ def test_why_not_there_why_not_home_and_is_all_well(cluster):
         assert "requested Group.delete 'MAIL'" in cluster.command("explain", "MAIL", "/refusals")
 
 
-def test_may_i_switch_it_off_and_what_if_the_switch_dies(cluster):
+def test_explain_predicts_a_node_shutdown_and_a_network_failure(cluster):
     reported = cluster.command("explain", "NODE1")
     assert (
         "can be shut down safely" in reported
@@ -113,14 +112,14 @@ def test_may_i_switch_it_off_and_what_if_the_switch_dies(cluster):
     assert "clients would not reach WEB" in reported and "no node would hold quorum" in reported, reported
 
 
-def test_a_template_says_what_is_missing_where(cluster):
+def test_a_template_reports_what_each_node_is_missing(cluster):
     made = cluster.command("group", "NEW", "/create", "/template:application", "address=10.77.0.209/24", "program=nope")
     assert re.findall(r"NEW Program cannot run on (\w+): there is no program nope", made) == ["NODE1", "NODE2", "NODE3"]
     for args in (("res", "NEW Program"), ("res", "NEW IP"), ("group", "NEW")):
         cluster.command(*args, "/delete")
 
 
-def test_stress_under_a_trace_and_a_hook(cluster):
+def test_stress_is_traced_and_reported_to_the_notification_hook(cluster):
     reported = cluster.lab.directory / "told"
     reported.touch()
     cluster.command("log", "/trace:resources,log,commands")
@@ -145,7 +144,7 @@ def test_stress_under_a_trace_and_a_hook(cluster):
     assert traced[-1] == "NODE1" and set(traced[-3:]) == {"NODE1", "NODE2", "NODE3"}
 
 
-def test_logs_as_files_and_an_archive_without_secrets(cluster, tmp_path):
+def test_log_files_and_a_support_archive_without_secrets(cluster, tmp_path):
     secrets = ("db_password=hunter-one", "Source=ftp://me:hunter-two@host/", "Options=--token hunter-three")
     with service(cluster, "VAULT", "Generic Script", "ScriptFilepath=/run/none.py") as app:
         cluster.command("res", app, "/priv", *secrets)

@@ -1,4 +1,4 @@
-"""Holds, drains, backups and measured networks on real nodes."""
+"""Maintenance on real nodes: maintenance mode, drains, backups, network validation, key rotation and restarts."""
 
 import os
 import signal
@@ -10,7 +10,7 @@ from cluster_cli.lab.lab import eventually
 from tests.waiting import ahead_of_other_tests
 
 
-def test_what_dies_during_a_hold_is_restarted_when_its_time_is_over(cluster):
+def test_a_resource_that_dies_in_maintenance_mode_restarts_when_it_expires(cluster):
     first = cluster.lab[1]
     known = len(first.log.read_text())
     cluster.command("group", GROUP, "/hold:1h")
@@ -22,7 +22,7 @@ def test_what_dies_during_a_hold_is_restarted_when_its_time_is_over(cluster):
     eventually(lambda: cluster.process(first, WORKER), "it runs again")
 
 
-def test_ten_drains_leave_everything_where_it_was(cluster):
+def test_ten_drain_and_resume_cycles_restore_the_placement(cluster):
     first, names = cluster.lab[1], [f"DRAINED{number}" for number in range(9)]
     for name in names:
         cluster.command("group", name, "/create")
@@ -44,12 +44,12 @@ def test_ten_drains_leave_everything_where_it_was(cluster):
         cluster.command("group", name, "/delete")
 
 
-def test_all_ways_are_measured(cluster):
+def test_validate_measures_every_network_path(cluster):
     assert "MTU 1500, multicast on 6 of 6 paths" in cluster.command("validate")
     assert "All nodes run the newest" in cluster.command("/update")
 
 
-def test_the_backup_of_another_cluster_changes_nothing(cluster, tmp_path):
+def test_restoring_the_backup_of_another_cluster_is_refused(cluster, tmp_path):
     file = tmp_path / "b.zip"
     cluster.command(f"/backup:{file}")
     assert run_cli(cluster.lab[1].socket, [f"/restore:{file}"]).returncode == 3
@@ -58,7 +58,7 @@ def test_the_backup_of_another_cluster_changes_nothing(cluster, tmp_path):
     assert "is a backup of another cluster" in run_cli(cluster.lab[1].socket, [f"/restore:{file}", "/yes"]).stderr
 
 
-def test_a_backup_brings_passwords_back_without_showing_them(cluster, tmp_path):
+def test_restore_recovers_secrets_without_printing_them(cluster, tmp_path):
     made = (
         "res",
         "N",
@@ -77,7 +77,7 @@ def test_a_backup_brings_passwords_back_without_showing_them(cluster, tmp_path):
     assert read_backup(tmp_path / "b.zip").config.resource_named("N").private["TsigKey"] == "k:c2VjcmV0"
 
 
-def test_keys_are_exchanged_without_anything_else_happening(cluster):
+def test_key_rotation_disturbs_no_node_or_resource(cluster):
     first, second, _ = cluster.lab.nodes
     worker, known = cluster.process(first, WORKER), len(second.log.read_text())
     for node in cluster.lab.nodes:
@@ -94,7 +94,7 @@ def test_keys_are_exchanged_without_anything_else_happening(cluster):
     assert "5037" in refused.stderr and "NODE1: it " in refused.stderr
 
 
-def test_the_service_restarts_under_its_resources(cluster):
+def test_an_in_place_restart_keeps_resources_running(cluster):
     first = cluster.lab[1]
     before, known = (cluster.process(first, WORKER), first.monitors()), len(first.log.read_text())
     with ahead_of_other_tests(first.service()):

@@ -1,4 +1,4 @@
-"""Metrics and health of real nodes, asked for from another machine."""
+"""Metrics and health endpoints of real nodes, queried from another machine."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ GROUP_PATH = f"/group/{urllib.parse.quote(GROUP)}"
 
 @pytest.fixture
 def watched(cluster: Cluster) -> Iterator[Cluster]:
-    """Every node serves metrics."""
+    """The cluster with metrics enabled on every node."""
     cluster.command("/priv", f"MetricsPort={PORT}")
     eventually(lambda: statuses(cluster, "/health") == [200, 200, 200], "every node is healthy")
     yield cluster
@@ -47,7 +47,7 @@ def statuses(cluster: Cluster, path: str) -> list[int]:
 
 
 def test_health_follows_a_failover(watched: Cluster) -> None:
-    """A load balancer finds the group where it is, and the failover is counted."""
+    """An external load balancer can locate the group, and the failover is counted."""
     assert statuses(watched, GROUP_PATH) == [200, 503, 503]
 
     watched.lab[1].crash()
@@ -57,8 +57,8 @@ def test_health_follows_a_failover(watched: Cluster) -> None:
     assert failovers.endswith(" 1.0")
 
 
-def test_a_node_without_quorum_says_so(watched: Cluster) -> None:
-    """It still answers, and claims nothing."""
+def test_a_node_without_quorum_reports_unhealthy(watched: Cluster) -> None:
+    """The node still responds, and reports no group as online."""
     watched.lab[2].crash()
     watched.lab[3].crash()
     eventually(lambda: http_get(watched, watched.lab[1], "/health")[0] == 503, "NODE1 cannot act")

@@ -1,4 +1,4 @@
-"""A program on another machine that uses nothing but Pyro5 and its TLS settings."""
+"""Remote API access by a program that uses only Pyro5 and its TLS settings."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ print(len(Pyro5.api.Proxy(f"PYRO:Node@{address}").status()["ok"]))
 """
 
 
-def test_it_verifies_the_address_of_a_node_that_joined(cluster, tmp_path):
+def test_pyro_verifies_the_certificate_address_of_a_joined_node(cluster, tmp_path):
     cluster.command("admincert", "pyro", "/role:read-only", f"/folder:{tmp_path}")
     address = (tmp_path / "addresses").read_text().split()[-1]
     args = cluster.lab.enter_client(sys.executable, "-c", PROGRAM, str(tmp_path), address)

@@ -1,4 +1,4 @@
-"""Whoever waits for an operation is told by the service when it is over."""
+"""Waiting for operations: the service notifies a client when its operation has finished."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from cluster_cli.lab.cluster import GROUP, WEB_RESOURCES, Cluster, GroupState
 from cluster_cli.lab.lab import eventually
 
 
-def test_the_answer_is_true_when_it_comes(cluster: Cluster) -> None:
-    """No second look is needed on the node that was asked."""
+def test_the_state_is_final_when_the_wait_returns(cluster: Cluster) -> None:
+    """The queried node shows the final state immediately, without further polling."""
     first, second, third = cluster.lab.nodes
     with connect(socket_path=str(third.socket)) as client:
         for operation, change, about, state in (
@@ -32,8 +32,8 @@ def test_the_answer_is_true_when_it_comes(cluster: Cluster) -> None:
         assert client.wait_for("quorum change", limit_s=60)["progress"] == "done"
 
 
-def test_a_node_is_emptied_and_filled_again(cluster: Cluster) -> None:
-    """Each group moves as by a command, and comes back to where it was."""
+def test_drain_and_resume_move_a_group_away_and_back(cluster: Cluster) -> None:
+    """A drain moves each group like a move command, and resuming the node moves it back."""
     owner = cluster.owner(on=cluster.lab.nodes[0])
     other = next(node for node in cluster.lab.nodes if node is not owner)
     for _ in range(3):
@@ -44,7 +44,9 @@ def test_a_node_is_emptied_and_filled_again(cluster: Cluster) -> None:
 
 
 def renewed(client: ClusterClient) -> bool:
-    """The change is refused, with the advice to try again, while a node is late or has not read the last one."""
+    """Try to renew the log. That is refused, with advice to retry, while a node lags or has not read the last
+    change.
+    """
     try:
         client.change("Cluster", "renew_log")
     except CommandRefused as refused:
@@ -54,8 +56,8 @@ def renewed(client: ClusterClient) -> bool:
     return True
 
 
-def test_a_service_that_stops_is_waited_for(cluster: Cluster) -> None:
-    """Through another node, and through the one that stops, which cannot answer to the end."""
+def test_node_stop_waits_for_the_service_to_exit(cluster: Cluster) -> None:
+    """Works through another node, and through the stopping node, which cannot send the final response."""
     first, _, third = cluster.lab.nodes
     for asked in (first, third):
         completed = asked.cluster("node", third.name, "/stop", "/wait:60")

@@ -1,6 +1,6 @@
-"""The commands of the quickstart, word by word, with the default places of every file.
+"""Quickstart commands, verbatim and with the default path of every file.
 
-Each machine gets a ``/etc`` and a ``/var/lib`` of its own for this; nothing of the real ones is touched.
+Each machine gets a private ``/etc`` and ``/var/lib``, so the host's are not touched.
 """
 
 from __future__ import annotations
@@ -18,14 +18,14 @@ pytestmark = pytest.mark.namespaces
 
 
 def program(node: Node, *words: str) -> str:
-    """What ``cluster`` prints on that machine, where nothing tells it which socket to use."""
+    """Run ``cluster`` on a machine with the default socket, and return its output."""
     completed = node.run(sys.executable, "-m", "cluster_cli.main", *words)
     assert completed.returncode == 0, completed.stdout + completed.stderr
     return completed.stdout
 
 
 def start(node: Node, log: Path) -> None:
-    """``clussvc run``, with no option at all."""
+    """Start ``clussvc run`` without options."""
     with log.open("ab") as log:
         node._services.append(
             subprocess.Popen(
@@ -35,13 +35,14 @@ def start(node: Node, log: Path) -> None:
                 stderr=log,
                 cwd="/",
                 env=environment(),
-                start_new_session=True,  # As in the lab: else both get together what the kernel gives one monitor.
+                # As in the lab. Otherwise both services share the processor time that the kernel gives one monitor.
+                start_new_session=True,
             )
         )
 
 
 def up(node: Node, *names: str) -> bool:
-    """Whether ``cluster node`` answers there and shows these as Up."""
+    """Return whether ``cluster node`` succeeds on the node and lists these nodes as Up."""
     completed = node.run(sys.executable, "-m", "cluster_cli.main", "node")
     return completed.returncode == 0 and all(
         re.search(rf"^{name} +\d+ Up$", completed.stdout, re.MULTILINE) for name in names
@@ -49,9 +50,9 @@ def up(node: Node, *names: str) -> bool:
 
 
 def test_creating_and_joining_with_the_cluster_command(directory: Path) -> None:
-    """Create, start, make a token, join, start: two nodes that are up, and a second creation that is refused.
+    """Create, start, add and join give two nodes that are up, and a second create is refused.
 
-    Where there is no shared disk a new cluster has a local quorum, which nobody can join before it is changed.
+    Without a shared disk a new cluster has a local quorum, which must be changed before a node can join.
     """
     with Lab(directory=directory, nodes=2) as lab:
         for node in lab.nodes:

@@ -1,4 +1,6 @@
-"""Load balancing on four machines: real frames, real clients from thousands of addresses, hosts that come and go."""
+"""Load balancing on four machines, with real frames, clients from thousands of addresses, and hosts that join and
+leave.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,7 @@ from cluster_cli.lab.lab import NETWORK, Lab, eventually
 from tests.lab.nlb_farm import FARM, HOST_PROCESS, VIP, Farm, open_farm
 
 GROUP: Final = "239.255.0.210"
-"""That of the address of the cluster in the mode igmp."""
+"""The multicast group of the cluster address in igmp mode."""
 VIP6: Final = "fd00:77::210"
 DB_VIP: Final = f"{NETWORK}.220"
 needs_tshark = pytest.mark.skipif(
@@ -30,21 +32,22 @@ CLIENTS: Final = 900
 
 @pytest.fixture(scope="module")
 def formed(directory: Path) -> Iterator[Farm]:
-    """Three hosts of four nodes."""
+    """Four nodes, of which three are hosts."""
     with Lab(directory=directory, nodes=4) as lab:
         yield open_farm(lab, "loopback", HOSTS)
 
 
 @pytest.fixture
 def farm(formed: Farm) -> Farm:
-    """Three hosts that have converged."""
+    """The farm with its three hosts converged."""
     formed.wait_converged(*HOSTS)
     return formed
 
 
 def test_clients_are_spread_evenly(farm: Farm) -> None:
-    """Every client is answered, by all hosts about alike: the share of each within four standard deviations. Every host
-    has counted the packets that it took and those that it left to others."""
+    """Every client gets a response, and each host's share is within four standard deviations of a third. Every host
+    counts the packets that it accepted and dropped.
+    """
     answers = farm.answers(CLIENTS)
 
     assert set(HOSTS) == set(answers), answers
@@ -56,8 +59,8 @@ def test_clients_are_spread_evenly(farm: Farm) -> None:
         assert int(counted[1]) > answers[name] and int(counted[2]) > CLIENTS - answers[name], output
 
 
-def test_hosts_stay_converged_while_the_keys_are_exchanged(farm: Farm) -> None:
-    """And one that is started afterwards, which knows the new keys alone, understands them and hashes alike."""
+def test_hosts_stay_converged_during_key_rotation(farm: Farm) -> None:
+    """A host that starts afterwards, with only the new keys, converges with the others and hashes the same way."""
     downloads = farm.drip(30, 40)
     farm.cluster.command("/rotatekeys")
     assert set(HOSTS) == set(downloads.complete())
@@ -67,8 +70,8 @@ def test_hosts_stay_converged_while_the_keys_are_exchanged(farm: Farm) -> None:
     eventually(lambda: set(HOSTS) == set(farm.answers()), "all clients are answered")
 
 
-def test_an_old_script_runs_to_its_end(farm: Farm, capsys: pytest.CaptureFixture[str]) -> None:
-    """Each line of ``old_nlb_script.txt`` succeeds on NODE2, and says what follows the bar."""
+def test_every_line_of_an_nlb_exe_script_succeeds(farm: Farm, capsys: pytest.CaptureFixture[str]) -> None:
+    """Each line of ``old_nlb_script.txt`` succeeds on NODE2 and prints the text after the bar."""
     wrong, rule = [], f"{VIP} 8080 TCP Multiple None"
     farm.nlb("rule", FARM, "add", rule)
     for node in farm.lab.nodes[:3]:
@@ -84,8 +87,8 @@ def test_an_old_script_runs_to_its_end(farm: Farm, capsys: pytest.CaptureFixture
     assert not wrong, "\n".join(wrong)
 
 
-def test_weights_are_followed(farm: Farm) -> None:
-    """One host with a fifth of the weight of each other; then with none, and it gets nobody."""
+def test_clients_are_spread_by_weight(farm: Farm) -> None:
+    """A host with a fifth of the others' weight gets an eleventh of the clients. With weight 0 it gets none."""
     farm.nlb("weight", FARM, "NODE3", "80", "10")
     eventually(lambda: 0.03 < farm.answers(300)["NODE3"] / 300 < 0.17, "NODE3 has an eleventh")
     farm.nlb("weight", FARM, "NODE3", "80", "0")
@@ -95,7 +98,7 @@ def test_weights_are_followed(farm: Farm) -> None:
 
 
 def test_a_host_drains_for_maintenance(farm: Farm) -> None:
-    """Its downloads go on while new clients go to the others; then it stops, and nobody was cut off."""
+    """Its downloads continue while new clients go to other hosts. It then stops without having interrupted any."""
     downloads = farm.drip(30, 80)
     farm.nlb("drainstop", f"{VIP}:NODE2")
     eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE3"}, "new clients avoid NODE2")
@@ -113,7 +116,7 @@ def test_a_host_drains_for_maintenance(farm: Farm) -> None:
 
 
 def test_going_offline_waits_for_open_connections(farm: Farm) -> None:
-    """With DrainSeconds: the resource is offline when the downloads have ended, and none was cut off."""
+    """With DrainSeconds, the resource goes offline only after all downloads have completed."""
     farm.cluster.command("res", FARM, "/priv", "DrainSeconds=60")
     (pattern,) = farm.cluster.query("res", FARM, on=farm.lab[1])
     instance = next(one["name"] for one in pattern["instances"] if one["node"] == "NODE2")
@@ -125,8 +128,8 @@ def test_going_offline_waits_for_open_connections(farm: Farm) -> None:
     farm.cluster.command("res", instance, "/online", "/wait:30")
 
 
-def test_one_rule_is_drained_where_its_resource_is_not_online(farm: Farm) -> None:
-    """A dead server is no black hole: its host gets no clients until the server is back."""
+def test_a_rule_drains_on_a_host_where_its_resource_is_offline(farm: Farm) -> None:
+    """A host whose server is offline gets no clients until the server is back."""
     farm.nlb("rule", FARM, "set", "All 80 TCP Multiple None", "/resource:Web")
     assert set(HOSTS) == set(farm.answers())
     (web,) = farm.cluster.query("res", "Web", on=farm.lab[1])
@@ -140,8 +143,10 @@ def test_one_rule_is_drained_where_its_resource_is_not_online(farm: Farm) -> Non
     eventually(lambda: set(farm.answers(60)) == set(HOSTS), "NODE2 has clients again")
 
 
-def test_one_rule_is_drained_where_its_server_does_not_answer(farm: Farm) -> None:
-    """The same without a resource: the host asks its server, and clients notice nothing while it is asked first."""
+def test_a_rule_drains_on_a_host_where_its_probe_fails(farm: Farm) -> None:
+    """With a probe instead of a resource, the host checks its server itself. Clients are served during the
+    first check.
+    """
     farm.nlb("rule", FARM, "set", "All 80 TCP Multiple None interval=200", "/probe:tcp")
     assert set(HOSTS) == set(farm.answers())
     (web,) = farm.cluster.query("res", "Web", on=farm.lab[1])
@@ -155,7 +160,7 @@ def test_one_rule_is_drained_where_its_server_does_not_answer(farm: Farm) -> Non
 
 
 def test_a_killed_host_is_replaced_by_the_others(farm: Farm) -> None:
-    """Its clients reach others at once, and the others' clients notice nothing; it comes back by itself."""
+    """The other hosts take over its clients, and it converges again when it is brought back online."""
     farm.cluster.command("res", f"{FARM}", "/prop", "RestartAction=0")
     os.kill(farm.host_process(farm.lab[3]), signal.SIGKILL)
     eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "the others take all")
@@ -164,8 +169,10 @@ def test_a_killed_host_is_replaced_by_the_others(farm: Farm) -> None:
     farm.wait_converged(*HOSTS)
 
 
-def test_a_node_without_a_service_takes_nothing(farm: Farm) -> None:
-    """A service that is stuck feeds no monitor, which ends the host; its clients reach the others."""
+def test_a_host_with_a_frozen_service_takes_no_traffic(farm: Farm) -> None:
+    """A frozen service stops extending its monitor's lease, so the monitor terminates the host. The others
+    take over.
+    """
     farm.lab[3].freeze_service()
     try:
         eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "nobody reaches NODE3")
@@ -177,8 +184,8 @@ def test_a_node_without_a_service_takes_nothing(farm: Farm) -> None:
     farm.wait_converged(*HOSTS)
 
 
-def test_a_machine_that_is_frozen_as_a_whole_lets_go(farm: Farm) -> None:
-    """Its kernel would go on accepting with nobody to tell it: its virtual address runs out by itself."""
+def test_a_frozen_machine_stops_taking_traffic(farm: Farm) -> None:
+    """Its kernel would keep accepting connections, but the lifetime of the virtual address expires."""
     farm.lab[3].freeze()
     try:
         eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "nobody reaches NODE3")
@@ -188,7 +195,7 @@ def test_a_machine_that_is_frozen_as_a_whole_lets_go(farm: Farm) -> None:
 
 
 def test_a_machine_dies_and_another_one_joins(farm: Farm) -> None:
-    """The dead one's clients are served, and a fourth node becomes a host with one command."""
+    """The others take over the dead host's clients, and one command makes a fourth node a host."""
     farm.lab[3].crash()
     eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "the others take all")
     farm.nlb("addhost", FARM, "NODE4")
@@ -200,8 +207,8 @@ def test_a_machine_dies_and_another_one_joins(farm: Farm) -> None:
     assert set(HOSTS) == set(farm.answers())
 
 
-def test_both_tiers_share_the_nodes(farm: Farm) -> None:
-    """A failover address beside the load-balanced one, and never the same."""
+def test_failover_and_load_balanced_addresses_share_the_nodes(farm: Farm) -> None:
+    """A failover address works beside the load-balanced one, and cannot be set to the same address."""
     farm.cluster.command("group", "DB", "/create")
     farm.cluster.command(
         *("res", "DB IP", "/create", "/group:DB", "/type:IP Address"),
@@ -218,8 +225,8 @@ def test_both_tiers_share_the_nodes(farm: Farm) -> None:
     farm.cluster.command("group", "DB", "/offline", "/wait:60")
 
 
-def test_a_virtual_address_of_ipv6_is_added(farm: Farm) -> None:
-    """While the cluster runs: every host answers neighbour solicitations for it, and they share its clients."""
+def test_an_ipv6_virtual_address_is_added_online(farm: Farm) -> None:
+    """Every host answers neighbour solicitations for the new address, and the hosts share its clients."""
     farm.lab.client_ip("address add fd00:77::100/64 dev eth0 nodad")
     for node in farm.lab.nodes:
         farm.lab.node_ip(node, f"address add fd00:77::{node.number}/64 dev eth0 nodad")
@@ -231,8 +238,8 @@ def test_a_virtual_address_of_ipv6_is_added(farm: Farm) -> None:
 
 
 @needs_tshark
-def test_heartbeats_have_the_published_form(farm: Farm) -> None:
-    """An analyser that hears them on a machine that is no host decodes all of them, and finds all hosts."""
+def test_heartbeats_have_the_published_format(farm: Farm) -> None:
+    """tshark, on a machine that is not a host, decodes every heartbeat and finds all hosts."""
     fields = ("msnlb.unique_host_id", "msnlb.cluster_ip", "msnlb.number_of_port_rules", "_ws.malformed")
     heard = farm.capture("NODE4", "ether proto 0x886f", *fields, frames=30)
     membership = [line for line in heard if line[2]]
@@ -241,8 +248,8 @@ def test_heartbeats_have_the_published_form(farm: Farm) -> None:
     assert not any(line[3] for line in heard)
 
 
-def test_multicast(farm: Farm) -> None:
-    """The link address of the cluster is a multicast one; everything else is the same."""
+def test_multicast_mode(farm: Farm) -> None:
+    """Clients are spread in the same way when the cluster's MAC address is a multicast address."""
     farm.change_mode("multicast")
     farm.wait_converged(*HOSTS)
 
@@ -250,16 +257,17 @@ def test_multicast(farm: Farm) -> None:
 
 
 @needs_tshark
-def test_a_bridge_that_snoops_sends_to_the_hosts_alone(farm: Farm) -> None:
-    """Every host joins the group; a machine that is no host receives no frame of the clients."""
+def test_an_igmp_snooping_bridge_forwards_only_to_hosts(farm: Farm) -> None:
+    """Every host joins the multicast group, and other machines receive no client frames."""
     farm.change_mode("igmp")
     farm.wait_converged(*HOSTS)
     farm.lab.enable_igmp_snooping()
     eventually(lambda: {"p1", "p2", "p3"} == farm.lab.multicast_members(GROUP), "the hosts have joined")
     for node in farm.lab.nodes[:3]:
-        # A bridge of this kernel looks IPv4 frames up by their address, which is no group's; see the documentation.
+        # The Linux bridge looks up IPv4 frames by their IP address, which is not a group address; see the
+        # documentation.
         farm.lab.on_switch("bridge", "link", "set", "dev", node.port, "mcast_router", "2")
-    # Until its first queries are over a bridge floods.
+    # A bridge floods until its first queries have completed.
     eventually(lambda: farm.foreign_frames("NODE4") == 0, "the bridge sends to members alone", timeout_s=60)
 
     assert set(HOSTS) == set(farm.answers())
@@ -268,8 +276,8 @@ def test_a_bridge_that_snoops_sends_to_the_hosts_alone(farm: Farm) -> None:
 
 
 @needs_tshark
-def test_hosts_join_in_the_version_that_was_asked_for(farm: Farm) -> None:
-    """The answers of a host to the queries of the bridge, which asks since the test before, are those of version 1."""
+def test_hosts_use_the_configured_igmp_version(farm: Farm) -> None:
+    """A host answers the bridge's queries with version 1 reports. The previous test enabled the querier."""
     farm.change_mode("igmp", "IGMPVersion=1")
     farm.wait_converged(*HOSTS)
     output = farm.capture("NODE1", f"igmp and src host {farm.lab[1].address}", "igmp.type", frames=1)

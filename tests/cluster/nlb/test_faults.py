@@ -65,7 +65,7 @@ def set_mtu(farm: Farm, mtu: int) -> None:
 
 @pytest.mark.skipif(shutil.which("nft") is None, reason="nft is missing; see script/setup-system --tests")
 def test_one_host_serves_while_the_switch_drops_heartbeats(farm: Farm) -> None:
-    """No datagram is ever answered twice. The fault is an event, and a diagnosis on the host that serves."""
+    """No datagram is ever answered twice. The fault is recorded as an event, and the serving host diagnoses it."""
 
     def served_by() -> set[str]:
         answers = datagram_answers(farm)
@@ -90,7 +90,7 @@ def test_one_host_serves_while_the_switch_drops_heartbeats(farm: Farm) -> None:
 
 
 def test_a_stalled_host_process_is_replaced_although_its_node_is_up(farm: Farm) -> None:
-    """It cannot answer the claim of the others, and its filter has stopped by then."""
+    """The stalled process cannot answer the others' claim, and its filter has stopped by then."""
     stalled = farm.host_process(farm.lab[1])
     os.kill(stalled, signal.SIGSTOP)
     try:
@@ -102,7 +102,9 @@ def test_a_stalled_host_process_is_replaced_although_its_node_is_up(farm: Farm) 
 
 
 def test_hosts_work_with_an_mtu_of_1280(farm: Farm) -> None:
-    """The MTU is lowered while they run, and a host starts with it. Below it the cause is named."""
+    """The MTU is lowered on running hosts, and a host starts with it. A lower MTU is reported as the cause of a
+    failure.
+    """
     processes = [farm.host_process(node) for node in farm.lab.nodes]
     set_mtu(farm, 1280)
     try:
@@ -121,7 +123,7 @@ def test_hosts_work_with_an_mtu_of_1280(farm: Farm) -> None:
 
 
 def test_an_instance_drains_before_its_server_stops(farm: Farm) -> None:
-    """No dependency between the two is needed."""
+    """The drain comes first even without a dependency between the two resources."""
     farm.cluster.command("res", FARM, "/priv", "DrainSeconds=60")
     downloads = farm.drip(30, 40)
     farm.cluster.command("group", FARM, "/offline", "/node:NODE2", "/wait:60")
@@ -151,7 +153,7 @@ def test_a_rule_follows_its_renamed_resource_which_cannot_be_deleted(farm: Farm)
     assert set(HOSTS) == set(farm.answers())
 
 
-def test_applying_an_export_leaves_the_commanded_states_alone(farm: Farm, tmp_path: Path) -> None:
+def test_applying_an_export_keeps_the_desired_host_states(farm: Farm, tmp_path: Path) -> None:
     farm.nlb("stop", f"{VIP}:NODE3")
     saved = tmp_path / "cluster.yaml"
     saved.write_text(farm.cluster.command("/export"))
@@ -163,8 +165,8 @@ def test_applying_an_export_leaves_the_commanded_states_alone(farm: Farm, tmp_pa
     farm.nlb("start", f"{VIP}:NODE2")
 
 
-def test_a_failover_address_that_is_removed_comes_back_without_a_restart(farm: Farm) -> None:
-    """The program that depends on it keeps running, and the removal is an event."""
+def test_a_removed_failover_address_is_restored_without_a_restart(farm: Farm) -> None:
+    """The dependent program keeps running, and the removal is recorded as an event."""
     address, command, owner = f"{NETWORK}.220", farm.cluster.command, farm.lab[2]
     command("group", "DB", "/create")
     command("res", "IP", "/create", "/group:DB", "/type:IP Address", "/priv", f"Address={address}", "SubnetMask=24")

@@ -1,5 +1,8 @@
-"""Load balancing at its bounds on three machines: 960 buckets, as many virtual addresses and rules as there may be, and
-two load-balanced clusters on two adapters of the same hosts."""
+"""Load balancing at its limits, on three machines.
+
+Covers 960 buckets, the maximum number of virtual addresses and rules, and two load-balanced clusters on two interfaces
+of the same hosts.
+"""
 
 from __future__ import annotations
 
@@ -18,21 +21,21 @@ from tests.lab.nlb_farm import FARM, MANY_ADDRESSES, VIP, Farm, open_farm
 HOSTS: Final = ("NODE1", "NODE2", "NODE3")
 FURTHER: Final = tuple(f"{NETWORK}.{number}" for number in range(120, 120 + VIPS_MAX))
 SITES: Final = FURTHER[: RULES_MAX - 1]
-"""The addresses with a rule of their own; the others have that for all addresses."""
+"""The addresses that have their own rule. The rest use the rule for all addresses."""
 SIDE: Final = "SIDE"
 SIDE_VIP: Final = f"{OTHER_NETWORK}.210"
 SIDE_CLIENT: Final = f"{OTHER_NETWORK}.100"
 SIDE_FIRST: Final = 32_000
-"""The number of the first of its clients; their addresses begin with 10.79.128.0."""
+"""Number of the second cluster's first client. Its clients' addresses start at 10.79.128.0."""
 
 
 def site_rule(number: int, address: str) -> str:
-    """Every third site has one host, which is not the same for all; every third is shared evenly, or by weights."""
+    """Return the rule of a site. Sites alternate between a single host, equal shares and weights."""
     return f"{address} 80 TCP {('Single', 'Multiple None', 'Multiple Single 30')[number % 3]}"
 
 
 def host_text(number: int) -> str:
-    """In a site with one host, the host with the number of the site, counted round, comes first."""
+    """Return the parameters of a host. The first handling priority rotates among the hosts across single-host sites."""
     args = [f"NODE{number} priority={number}"]
     for site, address in enumerate(SITES):
         if site % 3 == 0:
@@ -41,13 +44,13 @@ def host_text(number: int) -> str:
 
 
 def first_host(site: int) -> str:
-    """Who serves a site with one host."""
+    """Return the host that serves a single-host site."""
     return HOSTS[site // 3 % 3]
 
 
 @pytest.fixture(scope="module")
 def formed(directory: Path) -> Iterator[tuple[Farm, Holder]]:
-    """Three hosts with two adapters, and a further client on the second network."""
+    """Three hosts with two interfaces each, and another client machine on the second network."""
     with Lab(directory=directory, nodes=3, networks=2) as lab:
         farm = open_farm(lab, "loopback", HOSTS)
         client = lab.add_machine("side")
@@ -58,13 +61,13 @@ def formed(directory: Path) -> Iterator[tuple[Farm, Holder]]:
 
 @pytest.fixture
 def farm(formed: tuple[Farm, Holder]) -> Farm:
-    """Three hosts that have converged."""
+    """The farm with its three hosts converged."""
     formed[0].wait_converged(*HOSTS)
     return formed[0]
 
 
 def shares(farm: Farm, name: str = FARM) -> dict[str, dict[str, int]]:
-    """How many buckets each host has in each rule, as NODE1 sees it."""
+    """Return each host's number of buckets per rule, as seen from NODE1."""
     found: dict[str, dict[str, int]] = {}
     answer: list[dict[str, Any]] = json.loads(farm.nlb("queryport", "80", name, "--output", "json"))
     for rule in answer[0]["rules"]:
@@ -73,7 +76,7 @@ def shares(farm: Farm, name: str = FARM) -> dict[str, dict[str, int]]:
 
 
 def test_all_addresses_and_rules_with_960_buckets(farm: Farm) -> None:
-    """Taken over while the cluster runs: each site follows its own rule, and the shares are exact."""
+    """The change is applied online. Each site follows its own rule, and the shares are exact."""
     rules = [*(site_rule(number, address) for number, address in enumerate(SITES)), "All 80 TCP Multiple None"]
     farm.cluster.command(
         *("res", FARM, "/priv", "BucketCount=960"),
@@ -95,8 +98,8 @@ def test_all_addresses_and_rules_with_960_buckets(farm: Farm) -> None:
         assert set(HOSTS) == set(farm.answers(60, address=address)), address
 
 
-def test_one_more_is_refused(farm: Farm) -> None:
-    """Of addresses, and of rules; nothing is changed."""
+def test_exceeding_the_address_or_rule_limit_is_refused(farm: Farm) -> None:
+    """The refused change has no effect."""
     one_more = f"{NETWORK}.{120 + VIPS_MAX}/24"
     addresses = ",".join([*(f"{address}/24" for address in FURTHER), one_more])
     refused = farm.lab[1].cluster("res", FARM, "/priv", f"VirtualIPAddresses={addresses}")
@@ -109,7 +112,9 @@ def test_one_more_is_refused(farm: Farm) -> None:
 
 
 def test_a_host_dies_and_960_buckets_move_exactly(farm: Farm) -> None:
-    """Those of the others stay where they are; its sites with one host go to the next; it gets all back."""
+    """The survivors split its buckets evenly, its single-host sites go to the next host, and it gets them back on
+    return.
+    """
     farm.lab[3].crash()
     eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "the others take all")
     found = shares(farm)
@@ -121,8 +126,8 @@ def test_a_host_dies_and_960_buckets_move_exactly(farm: Farm) -> None:
     assert {"NODE3"} == set(farm.answers(20, address=SITES[6]))
 
 
-def test_addresses_go_with_their_rules(farm: Farm) -> None:
-    """In one change, while the hosts still decide by the former rules; no host is lost over it."""
+def test_addresses_and_their_rules_are_removed_in_one_change(farm: Farm) -> None:
+    """No host process restarts, although the hosts still use the old rules when the change arrives."""
     before = [farm.host_process(node) for node in farm.lab.nodes]
     few = SITES[:4]
     farm.cluster.command(
@@ -136,8 +141,10 @@ def test_addresses_go_with_their_rules(farm: Farm) -> None:
     assert before == [farm.host_process(node) for node in farm.lab.nodes]
 
 
-def test_a_host_that_the_switch_lets_nothing_through_to_leaves(farm: Farm) -> None:
-    """It is up, sends, and is heard, but hears neither hosts nor clients: the others serve all until it hears again."""
+def test_a_host_that_receives_no_frames_leaves(farm: Farm) -> None:
+    """The host still sends, but receives nothing from hosts or clients. The others serve all clients until it
+    recovers.
+    """
 
     def let_through(word: str) -> None:
         flags = (part for kind in ("flood", "mcast_flood", "bcast_flood") for part in (kind, word))
@@ -157,8 +164,8 @@ def test_a_host_that_the_switch_lets_nothing_through_to_leaves(farm: Farm) -> No
     assert before == farm.host_process(farm.lab[3])
 
 
-def test_another_cluster_on_another_adapter(formed: tuple[Farm, Holder], farm: Farm) -> None:
-    """With its own hosts, rules and mode; what is commanded to one does not concern the other."""
+def test_a_second_cluster_on_another_interface(formed: tuple[Farm, Holder], farm: Farm) -> None:
+    """The second cluster has its own hosts, rules and mode. Commands for it do not affect the first."""
     farm.nlb(
         *("create", SIDE, f"/ip:{SIDE_VIP}", "/mask:24", "/mode:multicast", "/hosts:NODE1,NODE2,NODE3"),
         "/rule:All 80 TCP Multiple None",

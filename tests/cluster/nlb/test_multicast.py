@@ -1,4 +1,4 @@
-"""Heartbeats by multicast, chosen and given up by the nodes themselves."""
+"""Multicast heartbeats: nodes switch between multicast and unicast automatically."""
 
 from __future__ import annotations
 
@@ -10,22 +10,22 @@ MANY = 30
 
 
 def heartbeats_sent(node: Node) -> tuple[int, int]:
-    """Heartbeats that its service has sent by unicast and by multicast."""
+    """Return the numbers of unicast and multicast heartbeats that the node has sent."""
     with connect(socket_path=str(node.socket)) as client:
         counts = client.call("Cluster", "statistics")
     return counts["heartbeats_sent"], counts["heartbeats_sent.multicast"]
 
 
 def heartbeat_increase(node: Node) -> tuple[int, int]:
-    """By how much each has risen when MANY more heartbeats were sent by multicast."""
+    """Wait for MANY more multicast heartbeats, and return the increase of the unicast and multicast counters."""
     before = heartbeats_sent(node)
     eventually(lambda: heartbeats_sent(node)[1] >= before[1] + MANY, "heartbeats go on")
     after = heartbeats_sent(node)
     return after[0] - before[0], after[1] - before[1]
 
 
-def test_multicast_replaces_unicast_where_it_arrives_and_only_there(cluster: Cluster) -> None:
-    """A switch that forwards none any more harms nobody: unicast is used again before anybody is missed."""
+def test_multicast_replaces_unicast_only_while_it_is_delivered(cluster: Cluster) -> None:
+    """When the switch stops forwarding multicast, nodes return to unicast before any of them is declared down."""
     cluster.wait_all_up()
     first = cluster.lab[1]
     eventually(lambda: heartbeat_increase(first)[0] <= MANY // 3, "unicast is hardly used")

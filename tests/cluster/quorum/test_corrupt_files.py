@@ -1,4 +1,4 @@
-"""A damaged file on one node: that node says what to do, doing it brings the node back, and the others go on."""
+"""Corrupt files on one node: the node reports the remedy, the remedy works, and the other nodes keep serving."""
 
 from __future__ import annotations
 
@@ -20,12 +20,12 @@ from cluster_cli.lab.lab import Node
 from cluster_cli.lab.probe import longest_gap
 
 GAP_S_MAX = 5.0
-"""A client that waited longer than this was not served without interruption, however busy the machine is."""
+"""A longer gap counts as an interruption of service, however busy the host is."""
 
 
 @contextmanager
 def others_keep_serving(cluster: Cluster) -> Iterator[None]:
-    """While this lasts the group is online on NODE1 for a client that never stops asking, and updates are made."""
+    """Assert that NODE1 serves a client throughout the block, and that updates succeed before and after it."""
     first, second, _ = cluster.lab.nodes
     probe = cluster.lab.probe()
     start_s = time.monotonic()
@@ -45,13 +45,13 @@ def others_keep_serving(cluster: Cluster) -> Iterator[None]:
 
 
 def update(cluster: Cluster, name: str, *, on: Node) -> None:
-    """Change the configuration there and back."""
+    """Create and delete a group."""
     cluster.command("group", name, "/create", on=on)
     cluster.command("group", name, "/delete", on=on)
 
 
 def stopped(cluster: Cluster) -> Node:
-    """The third node, its service stopped in order."""
+    """Stop the third node's service cleanly, and return the node."""
     node = cluster.lab[3]
     node.stop_service()
     node.wait_service_exit()
@@ -60,7 +60,7 @@ def stopped(cluster: Cluster) -> Node:
 
 
 def refusal(node: Node) -> str:
-    """What a service says that ends because it cannot start."""
+    """Start a service that is expected to refuse to start, and return its output."""
     before = node.log.read_text() if node.log.exists() else ""
     node.start_service()
     node.wait_service_exit()
@@ -68,7 +68,7 @@ def refusal(node: Node) -> str:
 
 
 def flip(path: str, node: Node, *, share: float) -> None:
-    """Change one byte of a file of the node's data folder."""
+    """Flip one byte of a file in the node's data directory."""
     file = node.data / path
     data = bytearray(file.read_bytes())
     data[int(len(data) * share)] ^= 0xFF
@@ -76,7 +76,7 @@ def flip(path: str, node: Node, *, share: float) -> None:
 
 
 def evict_and_rejoin(cluster: Cluster, node: Node) -> None:
-    """What the message says, word by word."""
+    """Follow the steps of the error message exactly."""
     cluster.command("node", node.name, "/evict", on=cluster.lab[1])
     cleaned = node.cluster("node", node.name, "/forcecleanup")
     assert cleaned.returncode == 0, cleaned.stderr
@@ -88,13 +88,15 @@ def evict_and_rejoin(cluster: Cluster, node: Node) -> None:
 
 
 def names_rejoin_steps(output: str, node: Node) -> bool:
-    """Whether each step of the way out is named."""
+    """Return whether the output names every step of the remedy."""
     steps = ("evict the node from the cluster", "/evict", "cluster node /forcecleanup", "add it again")
     return str(node.data) in output and all(step in output for step in steps)
 
 
-def test_a_damaged_journal(cluster: Cluster) -> None:
-    """One byte in the middle: the node refuses, since it may have forgotten a promise; it comes back as a new one."""
+def test_a_node_with_a_damaged_journal_must_rejoin(cluster: Cluster) -> None:
+    """One changed byte makes the node refuse to start, because it may have forgotten a vote. It rejoins as a
+    new node.
+    """
     with others_keep_serving(cluster):
         node = stopped(cluster)
         flip(f"log/{JOURNAL_NAME}", node, share=0.5)
@@ -105,8 +107,8 @@ def test_a_damaged_journal(cluster: Cluster) -> None:
         evict_and_rejoin(cluster, node)
 
 
-def test_a_lost_journal(cluster: Cluster) -> None:
-    """The node does not begin as if it had never voted."""
+def test_a_node_with_a_missing_journal_refuses_to_start(cluster: Cluster) -> None:
+    """The node must not start as if it had never voted."""
     with others_keep_serving(cluster):
         node = stopped(cluster)
         journal = node.data / "log" / JOURNAL_NAME
@@ -120,7 +122,7 @@ def test_a_lost_journal(cluster: Cluster) -> None:
 
 
 def test_an_evicted_node_cleans_itself_up(cluster: Cluster) -> None:
-    """It was away when it was evicted, learns it from the first node that it calls, and can join again."""
+    """A node evicted while it was down learns of it from the first peer that it contacts, and can join again."""
     with others_keep_serving(cluster):
         node = stopped(cluster)
         cluster.command("node", node.name, "/evict", on=cluster.lab[1])
@@ -135,7 +137,7 @@ def test_an_evicted_node_cleans_itself_up(cluster: Cluster) -> None:
 
 
 def make_snapshot(node: Node) -> None:
-    """Write the snapshot that the node would have written by itself after some thousand changes, from its journal."""
+    """Build from the journal the snapshot that the node would write after a few thousand updates."""
     file = read_node_config(node.config)
     directory = node.data / "log"
     identity = JournalIdentity(cluster_id=file.cluster_id, node_id=file.node_id, members=(file.node_id,), joining=True)
@@ -163,8 +165,8 @@ def make_snapshot(node: Node) -> None:
     (directory / SNAPSHOT_NAME).write_bytes(encode_snapshot(snapshot))
 
 
-def test_a_damaged_snapshot(cluster: Cluster) -> None:
-    """With the snapshot as it should be the node starts; with one byte changed it refuses."""
+def test_a_node_with_a_damaged_snapshot_refuses_to_start(cluster: Cluster) -> None:
+    """The node starts with an intact snapshot, and refuses when one byte is changed."""
     with others_keep_serving(cluster):
         node = stopped(cluster)
         make_snapshot(node)
@@ -180,13 +182,13 @@ def test_a_damaged_snapshot(cluster: Cluster) -> None:
         cluster.wait_all_up()
 
 
-def test_a_damaged_database(cluster: Cluster) -> None:
-    """It is a copy: moved away, as the message says, it is made again from the log."""
+def test_a_damaged_database_is_rebuilt_from_the_log(cluster: Cluster) -> None:
+    """The database is only a copy. After it is moved away, as the message advises, the node rebuilds it."""
     with others_keep_serving(cluster):
         node = stopped(cluster)
         database = node.data / "cluster.db"
         before = cluster.query("group", on=cluster.lab[1])
-        # A page in the middle: all of it, since one byte may fall where nothing is stored.
+        # Overwrite a whole page in the middle, because a single byte may hit unused space.
         data = bytearray(database.read_bytes())
         page = len(data) // 4096 // 2 * 4096
         data[page : page + 4096] = b"\xa5" * 4096
@@ -204,7 +206,7 @@ def test_a_damaged_database(cluster: Cluster) -> None:
 
 
 def test_a_copy_of_another_nodes_log_is_refused(cluster: Cluster) -> None:
-    """A backup restored on the wrong machine would vote twice; the message says whose it is."""
+    """A node restored from another node's backup would vote twice. The message names the log's owner."""
     with others_keep_serving(cluster):
         node = stopped(cluster)
         own = node.data / "log" / JOURNAL_NAME

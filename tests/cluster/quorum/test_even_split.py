@@ -1,4 +1,4 @@
-"""Four nodes and a quorum disk, two against two: the two that have the owner of the disk go on, the others let go."""
+"""Even split of four nodes with a quorum disk: the half with the disk's owner continues, and the other half stops."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from cluster_cli.lab.lab import Lab
 
 @pytest.fixture(scope="module")
 def formed(directory: Path) -> Iterator[Cluster]:
-    """Four nodes with the group of the web server; the disk is a file, which everybody reaches all the time."""
+    """Four nodes with the web group. The disk is a file that all nodes can always reach."""
     with Lab(directory=directory, nodes=4) as lab:
         cluster = Cluster(lab)
         cluster.form("loopback", quorum=str(directory / "quorum.disk"))
@@ -21,7 +21,7 @@ def formed(directory: Path) -> Iterator[Cluster]:
         yield cluster
 
 
-def test_the_half_with_the_owner_of_the_disk_goes_on(cluster: Cluster) -> None:
+def test_the_half_with_the_disk_owner_continues(cluster: Cluster) -> None:
     nodes = cluster.lab.nodes
     owner = cluster.lab.named(str(cluster.coordinator(nodes[0])))
     peer, *isolated = [node for node in nodes if node is not owner]

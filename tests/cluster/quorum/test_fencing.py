@@ -1,7 +1,7 @@
-"""Nodes that cannot let go, and what ends them: fence agents that switch real (namespace) machines off.
+"""Fencing (STONITH) of nodes that cannot stop their resources, with fence agents that power off lab machines.
 
-The agents run on the nodes and reach the *power strip* through files in a folder, as a real one would be reached by a
-network of its own: an agent asks for something, and the strip, a thread of the test, does it.
+The agents run on the nodes and reach the *power strip* through files in a directory, which stands for a separate
+management network. An agent writes a request, and the strip, a thread of the test, executes it.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ esac
 
 
 class PowerStrip:
-    """Switches machines of the lab off when an agent asks."""
+    """Powers off lab machines at the request of a fence agent."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.directory = Path(tempfile.mkdtemp(prefix="strip-", dir=cluster.lab.directory))
@@ -76,18 +76,18 @@ class PowerStrip:
                 (self.directory / f"{node.name}.state").write_text("off\n")
 
     def breaks(self) -> None:
-        """No agent gets an answer from now on."""
+        """Make all further agent calls fail."""
         (self.directory / "broken").touch()
 
     def close(self) -> None:
-        """Pull its own plug."""
+        """Stop the strip's thread."""
         self._over.set()
         self._thread.join()
 
 
 @pytest.fixture
 def strip(cluster: Cluster) -> Iterator[PowerStrip]:
-    """Every node is plugged in, and has to be fenced when it is silent."""
+    """A power strip with a fence device for every node, and with fencing required."""
     made = PowerStrip(cluster)
     for node in cluster.lab.nodes:
         cluster.command(
@@ -104,16 +104,14 @@ def strip(cluster: Cluster) -> Iterator[PowerStrip]:
 
 
 def stop_processes(node: Node) -> None:
-    """Service and monitors are stopped; what they started runs on, and nobody on the machine can end it."""
+    """Pause the service and its monitors. Their resources keep running, and nothing on the machine can stop them."""
     node.freeze_service()
     for monitor in node.monitors():
         os.kill(monitor, signal.SIGSTOP)
 
 
-def test_what_nobody_on_its_machine_can_end_is_ended_before_it_runs_elsewhere(
-    cluster: Cluster, strip: PowerStrip
-) -> None:
-    """The application counts on without its monitor; the fixture looks afterwards whether two ever counted at once."""
+def test_a_node_with_paused_monitors_is_fenced_before_failover(cluster: Cluster, strip: PowerStrip) -> None:
+    """The application keeps running without its monitor. The fixture verifies that it never ran twice."""
     first, second, _ = cluster.lab.nodes
     stop_processes(first)
     cluster.wait_group(second.name, on=second)
@@ -121,8 +119,8 @@ def test_what_nobody_on_its_machine_can_end_is_ended_before_it_runs_elsewhere(
     assert "fence device STRIP NODE1 powered it off" in cluster.command("events", on=second)
 
 
-def test_fencing_by_hand(cluster: Cluster, strip: PowerStrip) -> None:
-    """The node is healthy; its groups move at once."""
+def test_manual_fencing(cluster: Cluster, strip: PowerStrip) -> None:
+    """A healthy node is fenced by command, and its groups move immediately."""
     first, second, _ = cluster.lab.nodes
     assert "responds to node 'NODE2'" in cluster.command("fence", "STRIP NODE1", "/test", on=second)
     cluster.command("node", first.name, "/fence", on=second)
@@ -132,8 +130,8 @@ def test_fencing_by_hand(cluster: Cluster, strip: PowerStrip) -> None:
     eventually(lambda: all(each in cluster.command("events", on=second) for each in wanted), "the switches are events")
 
 
-def test_a_node_without_quorum_switches_nothing(cluster: Cluster, strip: PowerStrip) -> None:
-    """Neither at once, while its lease still runs, nor later. Its own device is miswired, so it is left running."""
+def test_a_node_without_quorum_cannot_fence(cluster: Cluster, strip: PowerStrip) -> None:
+    """Fencing is refused both during its lease and afterwards. Its own device is miswired, so that it keeps running."""
     first, second, third = cluster.lab.nodes
     cluster.command("fence", "STRIP NODE3", "/priv", "ip=nothing")
     cluster.command("/prop", "FencingRequired=0")
@@ -144,8 +142,8 @@ def test_a_node_without_quorum_switches_nothing(cluster: Cluster, strip: PowerSt
     assert strip.switched == []
 
 
-def test_when_no_device_works_it_is_said_and_a_word_ends_the_wait(cluster: Cluster, strip: PowerStrip) -> None:
-    """Required fencing fails: nothing moves until an administrator confirms."""
+def test_failed_fencing_is_reported_and_confirmdown_ends_the_wait(cluster: Cluster, strip: PowerStrip) -> None:
+    """When required fencing fails, nothing moves until an administrator confirms that the node is down."""
     first, second, third = cluster.lab.nodes
     strip.breaks()
     first.crash()
@@ -164,8 +162,8 @@ def test_when_no_device_works_it_is_said_and_a_word_ends_the_wait(cluster: Clust
     (strip.directory / "broken").unlink()
 
 
-def test_a_node_that_cannot_open_its_watchdog_says_so(cluster: Cluster) -> None:
-    """At its start and in the list of nodes; the service runs all the same."""
+def test_a_node_reports_a_watchdog_that_it_cannot_open(cluster: Cluster) -> None:
+    """The node list shows the warning, and the service runs anyway."""
     third = cluster.lab[3]
     written = third.config.read_text()
     third.config.write_text(written.replace("self_fence = []", 'self_fence = ["watchdog:/dev/no-watchdog", "sysrq"]'))
@@ -195,8 +193,8 @@ def terminate(resource):
 """
 
 
-def test_a_node_says_why_it_has_reset_itself(cluster: Cluster) -> None:
-    """It is cut off, and a resource does not end."""
+def test_a_node_reports_why_it_self_fenced(cluster: Cluster) -> None:
+    """The node is isolated, and one of its resources fails to stop."""
     third, strip = cluster.lab[3], PowerStrip(cluster)
     written, script = third.config.read_text(), strip.directory / "stuck.py"
     try:

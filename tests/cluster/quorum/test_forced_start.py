@@ -1,4 +1,4 @@
-"""Starts that go on without what was promised, because an administrator says so: forcequorum and resetquorumlog."""
+"""Forced starts, in which an administrator overrides the safety guarantees: forcequorum and resetquorumlog."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.cluster.conftest import three_nodes
 
 @pytest.fixture(scope="module")
 def formed(directory: Path) -> Iterator[Cluster]:
-    """A cluster whose log may be lost."""
+    """A separate cluster, because these tests destroy its log."""
     with three_nodes(directory) as made:
         yield made
 
@@ -23,8 +23,10 @@ def group_names(cluster: Cluster, on: Node) -> set[str]:
     return {group["name"] for group in cluster.query("group", on=on) or ()}
 
 
-def test_a_node_without_its_part_of_the_log_waits_for_another_one(cluster: Cluster) -> None:
-    """It votes for nothing meanwhile, and nobody takes it for a member; then it has everything, and its vote counts."""
+def test_a_node_that_lost_its_journal_waits_for_a_renewed_log(cluster: Cluster) -> None:
+    """Until the log is renewed, the node neither votes nor is a member. Afterwards it is up to date and its vote
+    counts.
+    """
     first, second, third = cluster.lab.nodes
     third.crash()
     cluster.command("group", "MEANWHILE", "/create", on=first)
@@ -41,14 +43,15 @@ def test_a_node_without_its_part_of_the_log_waits_for_another_one(cluster: Clust
     cluster.wait_all_up()
     assert "MEANWHILE" in group_names(cluster, third)
     assert cluster.process(first, WORKER) == worker, "nobody else has noticed"
-    # Its vote is worth something again.
+    # Its vote counts again.
     second.crash()
     cluster.command("group", "AGAIN", "/create", on=third)
 
 
-def test_two_listed_nodes_go_on_with_the_newest_log_of_both(cluster: Cluster) -> None:
-    """NODE1 is gone. NODE2 lacks what was changed last, NODE3 has it: nothing of that is lost, whichever of them is
-    started first. When NODE1 comes back, it follows."""
+def test_forced_quorum_uses_the_newest_log_of_the_listed_nodes(cluster: Cluster) -> None:
+    """NODE1 is gone, and only NODE3 has the last change. The change survives even though NODE2 starts first. NODE1
+    adopts the new log when it returns.
+    """
     first, second, third = cluster.lab.nodes
     second.crash()
     cluster.wait_nodes({"NODE1": "Up", "NODE2": "Down", "NODE3": "Up"}, on=first)
@@ -70,7 +73,7 @@ def test_two_listed_nodes_go_on_with_the_newest_log_of_both(cluster: Cluster) ->
         eventually(lambda node=node: cluster.is_active_member(node), f"{node.name} takes part\n{node.tail()}")  # type: ignore[misc]
     quorum = cluster.query("/quorum", on=second)
     assert (quorum["type"], quorum["voters"]) == ("Majority Node Set", ["NODE2", "NODE3"])
-    # NODE1 may act by slower times than it does; so long its group is not started elsewhere.
+    # NODE1 might be using a slower timing profile, so its group is not started elsewhere until that has elapsed.
     eventually(lambda: cluster.group(on=third) != gone, "NODE1 is declared down")
     assert cluster.owner(on=third) is not first
     assert "LATE" in group_names(cluster, second)
@@ -86,8 +89,8 @@ def test_two_listed_nodes_go_on_with_the_newest_log_of_both(cluster: Cluster) ->
     )
 
 
-def test_one_node_goes_on_when_the_quorum_disk_is_lost(directory: Path) -> None:
-    """With what it has stored, as a majority node set of its own; the other node follows when it is back."""
+def test_forced_quorum_on_one_node_after_losing_the_quorum_disk(directory: Path) -> None:
+    """The node continues from its stored configuration as a majority node set. The other node rejoins later."""
     with Lab(directory=directory / "disk", nodes=2) as lab:
         cluster = Cluster(lab)
         disk = lab.directory / "quorum.disk"
@@ -96,8 +99,8 @@ def test_one_node_goes_on_when_the_quorum_disk_is_lost(directory: Path) -> None:
         first, second = lab.nodes
         cluster.command("group", "KNOWN", "/create", on=first)
         eventually(lambda: "KNOWN" in group_names(cluster, second), "NODE2 has read of it")
-        # What was read last is written down within a fifth of a second, and at once in an orderly stop. NODE2 knows
-        # then that NODE1 has stopped, and need not wait for its silence.
+        # A node stores what it has read within 0.2 s, and immediately on a clean stop. NODE2 then also knows that NODE1
+        # has stopped, and need not wait for it to time out.
         for node in (first, second):
             node.stop_service()
             node.wait_service_exit()
@@ -107,7 +110,7 @@ def test_one_node_goes_on_when_the_quorum_disk_is_lost(directory: Path) -> None:
         cluster.wait_group("NODE2", on=second)
         assert "KNOWN" in group_names(cluster, second)
         assert cluster.query("/quorum", on=second)["type"] == "Majority Node Set"
-        # The switch may stay: it has been done, and does nothing any more.
+        # The switch may stay in place: once applied, it has no further effect.
         second.stop_service()
         second.wait_service_exit()
         second.start_service("/forcequorum:NODE2")
@@ -119,8 +122,8 @@ def test_one_node_goes_on_when_the_quorum_disk_is_lost(directory: Path) -> None:
         cluster.check_worker()
 
 
-def test_the_damaged_log_of_a_cluster_of_one_node_is_made_anew(directory: Path) -> None:
-    """From the copy of the configuration; without the switch the node says what is damaged and does not start."""
+def test_resetquorumlog_rebuilds_the_damaged_log_of_a_single_node(directory: Path) -> None:
+    """The log is rebuilt from the stored configuration. Without the switch, the node reports the damage and exits."""
     with Lab(directory=directory / "one", nodes=1) as lab:
         cluster = Cluster(lab)
         (node,) = lab.nodes
@@ -138,7 +141,7 @@ def test_the_damaged_log_of_a_cluster_of_one_node_is_made_anew(directory: Path) 
         node.wait_service_exit()
         assert "journal-damaged" in node.log.read_text()
         for _ in range(2):
-            # The second time it is good, and nothing happens.
+            # The second time, the log is intact and is not reset.
             node.start_service("/resetquorumlog")
             eventually(lambda: cluster.is_active_member(node), f"it takes part\n{node.tail()}")
             assert {f"G{number}" for number in range(5)} <= group_names(cluster, node)

@@ -1,4 +1,4 @@
-"""Nodes that live but cannot take part: cut off, frozen, in the minority. Nothing may run twice."""
+"""Isolated nodes: disconnected, frozen or in the minority. No resource may run twice (split brain)."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ needs_nft = pytest.mark.skipif(
 )
 
 
-def test_an_owner_that_is_cut_off_lets_go(cluster: Cluster) -> None:
-    """It terminates its resources by itself while the others take them over, and rejoins when the network is back."""
+def test_a_disconnected_owner_stops_its_resources(cluster: Cluster) -> None:
+    """The owner terminates its resources by itself, the others take over, and it rejoins when the network is back."""
     first, second, _ = cluster.lab.nodes
     first.cut()
     cluster.wait_group(second.name, on=second)
 
-    # The others waited until it must have let go, so there is nothing to wait for here.
+    # No wait is needed: the others took over only after the owner must have stopped everything.
     assert [] == cluster.group_footprint(first)
     assert cluster.group_footprint(second)
     assert cluster.node_states(second)[first.name] == "Down"
@@ -36,8 +36,8 @@ def test_an_owner_that_is_cut_off_lets_go(cluster: Cluster) -> None:
     assert [] == cluster.group_footprint(second)
 
 
-def test_a_cut_between_the_other_two_moves_nothing(cluster: Cluster) -> None:
-    """A node without groups is cut off: the owner stays in the majority."""
+def test_disconnecting_a_node_without_groups_moves_nothing(cluster: Cluster) -> None:
+    """The owner stays in the majority."""
     first, _, third = cluster.lab.nodes
     before = cluster.process(first, WORKER)
     third.cut()
@@ -50,7 +50,7 @@ def test_a_cut_between_the_other_two_moves_nothing(cluster: Cluster) -> None:
 
 
 def test_a_node_without_quorum_refuses_commands(cluster: Cluster) -> None:
-    """It says why, with a non-zero status, and nothing of the command is done later."""
+    """The command fails with the reason, and is not executed later."""
     third = cluster.lab[3]
     third.cut()
     cluster.wait_nodes({"NODE1": "Up", "NODE2": "Up", "NODE3": "Down"}, on=cluster.lab[1])
@@ -65,8 +65,8 @@ def test_a_node_without_quorum_refuses_commands(cluster: Cluster) -> None:
     assert "LATER" not in groups
 
 
-def test_without_any_majority_everything_stops_and_comes_back(cluster: Cluster) -> None:
-    """Three nodes that cannot see each other: none may run the group, until two meet again."""
+def test_without_a_majority_everything_stops_until_two_nodes_reconnect(cluster: Cluster) -> None:
+    """While all three nodes are isolated, none may run the group."""
     first, second, third = cluster.lab.nodes
     for node in (first, second, third):
         node.mute()
@@ -76,14 +76,14 @@ def test_without_any_majority_everything_stops_and_comes_back(cluster: Cluster) 
 
     second.heal()
     third.heal()
-    # Until the two have met, each shows what it knew last: the group on NODE1.
+    # Until the two have reconnected, each still reports the group on NODE1.
     eventually(lambda: cluster.owner(on=second) is not first, "the group runs on one of the two that met")
     assert cluster.group_footprint(cluster.owner(on=second))
     assert [] == cluster.group_footprint(first)
 
 
 def test_a_frozen_service_is_replaced(cluster: Cluster) -> None:
-    """Its monitor ends the resources though nobody tells it to; thawed, the service finds itself out and rejoins."""
+    """The monitor terminates the resources without being told to. The thawed service detects this and rejoins."""
     first, second, _ = cluster.lab.nodes
     first.freeze_service()
     cluster.wait_group(second.name, on=second)
@@ -95,9 +95,10 @@ def test_a_frozen_service_is_replaced(cluster: Cluster) -> None:
     cluster.wait_group(first.name, on=second)
 
 
-def test_a_machine_that_is_frozen_wakes_up_into_another_world(cluster: Cluster) -> None:
-    """All its processes stand still while its kernel goes on to answer for the address, until that runs out. Its
-    resources end when it goes on."""
+def test_a_frozen_machine_loses_its_address_and_stops_its_resources_on_thaw(cluster: Cluster) -> None:
+    """While all processes are paused, the kernel answers for the address only until its lifetime expires. The resources
+    are terminated when the machine resumes.
+    """
     first, second, _ = cluster.lab.nodes
     first.freeze()
     cluster.wait_group(second.name, on=second)
@@ -112,7 +113,7 @@ def test_a_machine_that_is_frozen_wakes_up_into_another_world(cluster: Cluster) 
 
 
 def test_a_service_that_dies_with_its_monitor_does_not_keep_the_address(cluster: Cluster) -> None:
-    """Nobody is left who could remove it."""
+    """The address disappears although no process is left to remove it."""
     first, second, _ = cluster.lab.nodes
     first.kill_monitor()
     first.kill_service()
@@ -123,7 +124,7 @@ def test_a_service_that_dies_with_its_monitor_does_not_keep_the_address(cluster:
 
 @contextmanager
 def blocked(node: Node, protocol: str) -> Iterator[None]:
-    """A firewall on the machine drops what comes to the cluster's port by that protocol, and what leaves for it."""
+    """Drop incoming and outgoing traffic to the cluster port for one protocol, with a firewall on the node."""
     drop = f"{protocol} dport {PORT} drop"
     rules = (
         f"table inet wall {{ chain i {{ type filter hook input priority 0; {drop}; }};\n"
@@ -138,14 +139,16 @@ def blocked(node: Node, protocol: str) -> Iterator[None]:
 
 
 def command_output(node: Node, *words: str) -> str:
-    """All that a command prints, remarks included."""
+    """Return the standard output and standard error of a command."""
     completed = node.cluster(*words)
     return completed.stdout + completed.stderr
 
 
 @needs_nft
-def test_a_group_does_not_stay_with_a_node_that_the_log_does_not_reach(cluster: Cluster) -> None:
-    """It was moved there before anybody could know; it is online elsewhere soon, and the history names the port."""
+def test_a_group_leaves_a_node_that_the_raft_log_cannot_reach(cluster: Cluster) -> None:
+    """The group is moved there before the fault is detected. It soon runs elsewhere, and an event names the
+    TCP port.
+    """
     first, second, third = cluster.lab.nodes
     with blocked(second, "tcp"):
         first.cluster("group", GROUP, f"/moveto:{second.name}")
@@ -163,8 +166,8 @@ def test_a_group_does_not_stay_with_a_node_that_the_log_does_not_reach(cluster: 
 
 
 @needs_nft
-def test_a_node_whose_heartbeats_are_dropped_is_told_so_with_the_port(cluster: Cluster) -> None:
-    """On both sides: it is connected to the others, and nobody hears it."""
+def test_dropped_heartbeats_are_reported_with_the_udp_port(cluster: Cluster) -> None:
+    """Both sides report that the node is connected but that its heartbeats do not arrive."""
     first, second, _ = cluster.lab.nodes
     with blocked(second, "udp"):
         eventually(lambda: f"UDP port {PORT}" in command_output(first, "node"), "the others say which port is closed")

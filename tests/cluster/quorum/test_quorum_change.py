@@ -1,4 +1,4 @@
-"""A cluster of three nodes changes its quorum, there and back and on, while a client asks its web server."""
+"""Online quorum changes: a three-node cluster switches its quorum several times while a client uses its web server."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ from tests.lab.iscsi_target import IscsiTarget, iscsi_available
 
 @pytest.fixture(scope="module")
 def formed(directory: Path) -> Iterator[Cluster]:
-    """A cluster whose quorum nobody has changed yet."""
+    """A separate cluster with its initial quorum."""
     with three_nodes(directory) as made:
         yield made
 
 
 @pytest.fixture(scope="module")
 def storage(formed: Cluster) -> Iterator[IscsiTarget | None]:
-    """A machine with an iSCSI disk, where that can be had."""
+    """An iSCSI target, or None if tgt is not available."""
     if not iscsi_available():
         yield None
         return
@@ -34,7 +34,7 @@ def storage(formed: Cluster) -> Iterator[IscsiTarget | None]:
 
 
 def wait_generation(cluster: Cluster, generation: int, *nodes: Node) -> None:
-    """Until these nodes act by that quorum, and the log takes changes."""
+    """Wait until these nodes (default: all) use this quorum generation and have a coordinator."""
     for node in nodes or cluster.lab.nodes:
 
         def there(node: Node = node) -> bool:
@@ -45,7 +45,7 @@ def wait_generation(cluster: Cluster, generation: int, *nodes: Node) -> None:
 
 
 def change(cluster: Cluster, *words: str, on: Node) -> None:
-    """Another quorum, as soon as the last change is finished."""
+    """Change the quorum, retrying until the previous change has finished."""
 
     def done() -> bool:
         return on.cluster(*words).returncode == 0
@@ -54,26 +54,27 @@ def change(cluster: Cluster, *words: str, on: Node) -> None:
 
 
 def left(lab: Lab, name: str) -> bool:
-    """Whether the cluster has left this disk."""
+    """Return whether the disk is marked as abandoned by the cluster."""
     block = decode_superblock((lab.directory / name).read_bytes()[:SECTOR_BYTES])
     return block is not None and block.left
 
 
 def membership_losses(cluster: Cluster) -> list[str]:
-    """What the nodes are by the log of the first one."""
+    """Return the lines of NODE1's service log that record a lost lease or a node going down."""
     lines = cluster.lab[1].data.joinpath("service.log").read_text().splitlines()
     return [line for line in lines if "node.releasing" in line or "node.down" in line]
 
 
 def test_the_quorum_changes_while_a_client_is_served(cluster: Cluster, storage: IscsiTarget | None) -> None:
-    """Majority, a file, majority, another disk: by commands on all nodes, and the group stays what it is. Then a node
-    is lost in the middle of a change; it comes back and finds the quorum of that time."""
+    """The quorum alternates between majority and disks, by commands on each node, without disturbing the group. A node
+    that crashes during a change finds the current quorum when it returns.
+    """
     lab = cluster.lab
     first, second, third = lab.nodes
     worker = cluster.process(first, WORKER)
     assert worker is not None
     losses = membership_losses(cluster)
-    # A client that waits for a busy machine is served; one that is refused, or not heard, is not.
+    # Use a long timeout: a response delayed by a busy host counts as served, but a refused or lost request does not.
     probe = lab.probe(limit_ms=5_000)
     other_disk = storage.url if storage else str(lab.directory / "b.disk")
     file = str(lab.directory / "a.disk")
@@ -94,7 +95,7 @@ def test_the_quorum_changes_while_a_client_is_served(cluster: Cluster, storage: 
     assert cluster.process(first, WORKER) == worker
     assert all(attempt.answer for attempt in attempts), [each for each in attempts if not each.answer][:5]
 
-    # The last change: a node loses its power as soon as it was told.
+    # A node loses power right after the last change is accepted.
     change(cluster, "/quorum:majority", on=second)
     third.crash()
     wait_generation(cluster, 5, first, second)
@@ -113,8 +114,8 @@ def test_the_quorum_changes_while_a_client_is_served(cluster: Cluster, storage: 
     )
 
 
-def test_a_node_finds_the_quorum_alone_in_the_log_that_was_left(cluster: Cluster) -> None:
-    """Two of three are told of another disk and lose their power; the third has nothing but the disk that was left."""
+def test_a_lone_node_finds_the_new_quorum_through_the_old_disk(cluster: Cluster) -> None:
+    """Two of three nodes switch to another disk and lose power. The third knows only the old disk."""
     lab = cluster.lab
     first, second, third = lab.nodes
     generation = cluster.query("/quorum", on=first)["generation"]
@@ -137,8 +138,8 @@ def test_a_node_finds_the_quorum_alone_in_the_log_that_was_left(cluster: Cluster
     cluster.wait_all_up()
 
 
-def test_what_is_refused_names_the_way_out(cluster: Cluster, tmp_path: Path) -> None:
-    """Nothing is written on a disk for a change that would be refused, and no living quorum disk is taken."""
+def test_refused_quorum_changes_name_the_remedy(cluster: Cluster, tmp_path: Path) -> None:
+    """A refused change writes nothing to the disk, and a quorum disk in use is never overwritten."""
     first = cluster.lab[1]
     present = cluster.query("/quorum", on=first)
     assert present["type"] == "Physical Disk"

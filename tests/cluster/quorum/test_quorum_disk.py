@@ -1,7 +1,7 @@
-"""Two nodes and a quorum disk: one of the two is enough, and never both.
+"""Two nodes with a quorum disk: either node can run alone, but never both separately.
 
-What depends on the disk is tried on a file on shared storage, with the on-disk lease, and on a real iSCSI disk with
-reservations; the rest on the file.
+Behaviour that depends on the disk is tested on a shared file with the on-disk lease, and on a real iSCSI disk with
+reservations. Everything else is tested on the file only.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ ISCSI = pytest.param("iscsi", marks=pytest.mark.skipif(not iscsi_available(), re
 
 @pytest.fixture(scope="module", params=[FILE, ISCSI])
 def disk(request: pytest.FixtureRequest) -> str:
-    """What the quorum disk is."""
+    """The kind of quorum disk."""
     return str(request.param)
 
 
@@ -45,7 +45,7 @@ def lab(disk: str, directory: Path) -> Iterator[Lab]:
 
 @pytest.fixture(scope="module")
 def storage(disk: str, lab: Lab) -> Iterator[IscsiTarget | None]:
-    """The machine with the iSCSI disk; none for a file."""
+    """The iSCSI target, or None for a file."""
     if disk == FILE:
         yield None
         return
@@ -56,7 +56,7 @@ def storage(disk: str, lab: Lab) -> Iterator[IscsiTarget | None]:
 
 @pytest.fixture(scope="module")
 def formed(lab: Lab, storage: IscsiTarget | None) -> Cluster:
-    """Two nodes with the group of the web server on NODE1."""
+    """Two nodes with the web group on NODE1."""
     cluster = Cluster(lab)
     cluster.form("loopback", quorum=storage.url if storage else str(lab.directory / "quorum.disk"))
     cluster.create_web_group(failback=False)
@@ -65,13 +65,13 @@ def formed(lab: Lab, storage: IscsiTarget | None) -> Cluster:
 
 @pytest.fixture
 def any_disk(disk: str) -> None:
-    """For what is the same with every kind of disk."""
+    """Run the test on the file only, because it does not depend on the kind of disk."""
     if disk != FILE:
         pytest.skip("it is tried with a file")
 
 
 def disk_owner(cluster: Cluster) -> tuple[Node, Node]:
-    """Who owns the quorum disk, and the other one."""
+    """Return the owner of the quorum disk and the other node."""
     first, second = cluster.lab.nodes
     found: list[str] = []
 
@@ -85,7 +85,7 @@ def disk_owner(cluster: Cluster) -> tuple[Node, Node]:
 
 
 def stored_groups(node: Node) -> set[str]:
-    """The groups in the node's own copy of the configuration."""
+    """Return the groups in the node's local configuration database."""
     with contextlib.closing(sqlite3.connect(f"file:{node.data / 'cluster.db'}?mode=ro", uri=True)) as database:
         return {name for (name,) in database.execute("select name from groups")}
 
@@ -96,12 +96,12 @@ def test_the_quorum_is_shown(cluster: Cluster, disk: str) -> None:
     assert reported["coordinator"] in ("NODE1", "NODE2")
 
 
-def test_the_one_that_is_left_goes_on(cluster: Cluster) -> None:
-    """Its owner dies: the other one has everything, and all that was acknowledged."""
+def test_the_surviving_node_continues(cluster: Cluster) -> None:
+    """When the disk's owner dies, the other node takes over all groups with every acknowledged change."""
     first, second = disk_owner(cluster)
     cluster.command("group", "BEFORE", "/create", on=first)
     first.crash()
-    # A node that was started a moment ago waits before it writes on the disk, and may lose its lease over that.
+    # A node that has just started delays its first write to the disk, and may lose its lease as a result.
     eventually(
         lambda: cluster.coordinator(second) == second.name and cluster.is_active_member(second),
         f"{second.name} goes on alone",
@@ -116,8 +116,8 @@ def test_the_one_that_is_left_goes_on(cluster: Cluster) -> None:
     assert "ALONE" in {group["name"] for group in cluster.query("group", on=first)}
 
 
-def test_of_two_that_do_not_hear_each_other_one_goes_on(cluster: Cluster) -> None:
-    """The link between them is cut, both reach the disk: its owner stays, and the other one has let go."""
+def test_the_disk_owner_wins_a_network_partition(cluster: Cluster) -> None:
+    """Both nodes still reach the disk. Its owner continues, and the other node stops its resources."""
     owner, other = disk_owner(cluster)
     cluster.command("group", "WEB", f"/moveto:{other.name}", "/wait:60", on=owner)
     before = cluster.process(other, WORKER)
@@ -130,9 +130,10 @@ def test_of_two_that_do_not_hear_each_other_one_goes_on(cluster: Cluster) -> Non
     cluster.wait_all_up()
 
 
-def test_an_owner_that_reaches_no_clients_gives_way(cluster: Cluster, storage: IscsiTarget | None) -> None:
-    """The cable is pulled at the owner, who still reaches the disk: the better connected node goes on with everything,
-    and the owner has let go before."""
+def test_a_disk_owner_without_a_client_network_yields(cluster: Cluster, storage: IscsiTarget | None) -> None:
+    """The owner is unplugged but still reaches the disk. It stops its resources, and then the connected node takes
+    over.
+    """
     if storage is not None:
         pytest.skip("an iSCSI disk is lost with the cable")
     owner, other = disk_owner(cluster)
@@ -148,8 +149,8 @@ def test_an_owner_that_reaches_no_clients_gives_way(cluster: Cluster, storage: I
 
 
 @pytest.mark.usefixtures("any_disk")
-def test_a_cluster_that_was_switched_off_as_a_whole_comes_back(cluster: Cluster) -> None:
-    """Either node alone can form the cluster, with all that the last owner knew."""
+def test_the_cluster_recovers_after_all_nodes_lose_power(cluster: Cluster) -> None:
+    """Either node alone can form the cluster, with every change of the last owner."""
     first, second = cluster.lab.nodes
     first.crash()
     cluster.wait_group(second.name, on=second)
@@ -157,7 +158,7 @@ def test_a_cluster_that_was_switched_off_as_a_whole_comes_back(cluster: Cluster)
     second.crash()
     first.boot()
     first.start_service()
-    # Until it has read the log, a node shows what it knew last.
+    # Until it has read the log, a node reports its old state.
     eventually(
         lambda: "LATEST" in {group["name"] for group in cluster.query("group", on=first) or ()},
         "NODE1, which was down when it was made, reads of the newest group on the disk",
@@ -168,8 +169,8 @@ def test_a_cluster_that_was_switched_off_as_a_whole_comes_back(cluster: Cluster)
     cluster.wait_all_up()
 
 
-def test_an_owner_without_the_disk_hands_everything_over(cluster: Cluster, storage: IscsiTarget | None) -> None:
-    """It alone has lost its way to the storage; the other node takes the disk and the groups."""
+def test_an_owner_that_loses_the_disk_hands_it_over(cluster: Cluster, storage: IscsiTarget | None) -> None:
+    """Only the owner loses its path to the storage, and the other node takes over."""
     if storage is None:
         pytest.skip("a file cannot be kept from one machine here")
     owner, other = disk_owner(cluster)
@@ -179,16 +180,14 @@ def test_an_owner_without_the_disk_hands_everything_over(cluster: Cluster, stora
         eventually(lambda: disk_owner(cluster)[0] is other, "the other node owns the disk")
         cluster.wait_all_up()
         assert cluster.owner(on=other)
-        # Without the disk a node is a member like any other, as long as it hears the owner.
+        # A node without the disk is an ordinary member as long as it reaches the owner.
         cluster.command("group", "SEEN", "/create", on=owner)
     finally:
         storage.restore_access(owner)
 
 
-def test_a_disk_that_stands_still_stops_everybody_and_loses_nothing(
-    cluster: Cluster, storage: IscsiTarget | None
-) -> None:
-    """For longer than a hold and a lease nobody can show that it owns the disk: nothing runs anywhere meanwhile."""
+def test_a_stalled_disk_stops_all_nodes_and_loses_nothing(cluster: Cluster, storage: IscsiTarget | None) -> None:
+    """The stall outlasts the disk lease and the node lease. No node can prove ownership, so nothing runs meanwhile."""
     if storage is None:
         pytest.skip("a file does not stand still here")
     owner, other = disk_owner(cluster)
@@ -204,8 +203,8 @@ def test_a_disk_that_stands_still_stops_everybody_and_loses_nothing(
     assert "KEPT" in {group["name"] for group in cluster.query("group", on=owner)}
 
 
-def test_a_disk_that_is_lost_by_all_and_comes_back(cluster: Cluster, storage: IscsiTarget | None) -> None:
-    """Nobody goes on without it; whoever reaches it again first goes on with everything."""
+def test_the_cluster_recovers_after_all_nodes_lose_the_disk(cluster: Cluster, storage: IscsiTarget | None) -> None:
+    """No node continues without the disk. The first node to reach it again continues with every change."""
     if storage is None:
         pytest.skip("a file cannot be kept from one machine here")
     owner, other = disk_owner(cluster)
@@ -220,7 +219,7 @@ def test_a_disk_that_is_lost_by_all_and_comes_back(cluster: Cluster, storage: Is
     eventually(lambda: "quorum disk" in owner.tail() and "does not respond" in owner.tail(), "its log says why")
     storage.restore_access(other)
     eventually(lambda: cluster.coordinator(other) == other.name, "who reaches the disk owns it")
-    # The one without the disk is a member again as well, and may have been quicker to take its group back.
+    # The node without the disk is a member again too, and may have taken its group back first.
     assert cluster.owner(on=other)
     assert "FOUND" in {group["name"] for group in cluster.query("group", on=other)}
     storage.restore_access(owner)
@@ -228,8 +227,8 @@ def test_a_disk_that_is_lost_by_all_and_comes_back(cluster: Cluster, storage: Is
 
 
 @pytest.mark.usefixtures("any_disk")
-def test_the_hold_is_set_on_the_running_cluster(cluster: Cluster) -> None:
-    """Longer, for a disk with pauses, and back; groups stay where they are."""
+def test_the_disk_lease_is_changed_online(cluster: Cluster) -> None:
+    """The lease is lengthened, as for a disk with pauses, and then reset. No group moves."""
     first, second = cluster.lab.nodes
     worker = cluster.process(first, WORKER)
     assert (1120, False) == disk_lease(cluster)
@@ -245,13 +244,13 @@ def test_the_hold_is_set_on_the_running_cluster(cluster: Cluster) -> None:
 
 
 def disk_lease(cluster: Cluster) -> tuple[int, bool]:
-    """How long the owner holds the disk at a time, and whether that was set."""
+    """Return the duration of the disk lease, and whether it was set explicitly."""
     reported = cluster.query("/quorum", on=cluster.lab[1])
     return reported["hold_ms"], reported["hold_is_set"]
 
 
-def test_a_session_that_breaks_costs_nothing(cluster: Cluster, storage: IscsiTarget | None) -> None:
-    """The real target takes each session for another initiator; the owner gets its registration back in time."""
+def test_a_broken_iscsi_session_does_not_cost_ownership(cluster: Cluster, storage: IscsiTarget | None) -> None:
+    """The real target treats each session as a new initiator. The owner registers again in time."""
     if storage is None:
         pytest.skip("a file has no sessions")
     owner, other = disk_owner(cluster)
@@ -265,8 +264,8 @@ def test_a_session_that_breaks_costs_nothing(cluster: Cluster, storage: IscsiTar
 
 
 @pytest.mark.usefixtures("any_disk")
-def test_a_node_started_with_fixquorum_shows_and_takes_no_part(cluster: Cluster) -> None:
-    """The others see it down, and nothing of it is done; started as always it is a member again."""
+def test_a_node_started_with_fixquorum_is_read_only_and_not_a_member(cluster: Cluster) -> None:
+    """The others see the node as down, and it refuses changes. After a normal start it is a member again."""
     first, second = cluster.lab.nodes
     second.stop_service()
     second.wait_service_exit()
@@ -276,7 +275,7 @@ def test_a_node_started_with_fixquorum_shows_and_takes_no_part(cluster: Cluster)
     for args in (("group", "NEVER", "/create"), ("/addnodes:NODE9",), ("group", "WEB", "/online", "/wait:1")):
         assert second.cluster(*args).returncode != 0
     assert "fixquorum" in second.cluster("node").stderr
-    # It runs nothing, and nobody can join by it: it does not even listen.
+    # It runs nothing and does not listen on the cluster port, so no node can join through it.
     assert cluster.group_footprint(second) == []
     assert ":3343" not in second.run("ss", "-Hlnt").stdout + second.run("ss", "-Hlnu").stdout
     assert cluster.node_states(first)[second.name] == "Down"
@@ -287,9 +286,10 @@ def test_a_node_started_with_fixquorum_shows_and_takes_no_part(cluster: Cluster)
 
 
 @pytest.mark.usefixtures("any_disk")
-def test_an_evicted_node_that_takes_the_disk_gives_it_back(cluster: Cluster) -> None:
-    """It reads of its eviction on the disk, as its owner or just before, ends, and cleans itself up. The other one
-    finds the disk free, and the machine can join again."""
+def test_an_evicted_node_that_takes_the_disk_releases_it(cluster: Cluster) -> None:
+    """The node reads of its eviction on the disk, as its owner or just before, then exits and cleans itself up. The
+    other node finds the disk free, and the machine can join again.
+    """
     first, second = cluster.lab.nodes
     cluster.command("group", "WEB", f"/moveto:{first.name}", "/wait:60", on=first)
     second.stop_service()
@@ -315,14 +315,14 @@ def test_an_evicted_node_that_takes_the_disk_gives_it_back(cluster: Cluster) -> 
 
 
 @pytest.mark.usefixtures("any_disk")
-def test_a_damaged_log_stops_everybody_until_it_is_given_up(cluster: Cluster) -> None:
-    """A sector in the middle of the log is lost while nobody runs. Nobody goes on by itself."""
+def test_a_damaged_disk_log_stops_all_nodes_until_it_is_reset(cluster: Cluster) -> None:
+    """A sector in the middle of the log is lost while both nodes are down. No node continues automatically."""
     first, second = cluster.lab.nodes
     for number in range(8):
         cluster.command("group", f"G{number}", "/create", on=first)
     second.crash()
     cluster.wait_group(first.name, on=first)
-    # What is given up below is the log; the node goes on with the copy that it has stored, a moment behind the log.
+    # The log is discarded below, and the node continues from its database, which lags slightly behind the log.
     eventually(lambda: "G7" in stored_groups(first), "the node has stored the newest group")
     first.crash()
     file = cluster.lab.directory / "quorum.disk"
@@ -357,7 +357,7 @@ def test_a_damaged_log_stops_everybody_until_it_is_given_up(cluster: Cluster) ->
 
 
 def _damage_the_superblock(file: Path) -> None:
-    """The slots still show whose disk it is."""
+    """Damage the superblock. The slots still identify the disk's cluster."""
     with file.open("r+b") as disk:
         disk.seek(60)
         disk.write(b"?")

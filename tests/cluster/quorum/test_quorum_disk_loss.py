@@ -1,6 +1,7 @@
-"""A quorum file that is missing on one node, replaced, duplicated or deleted, on real nodes.
+"""Loss of the quorum disk on real nodes: a file that is missing on one node, replaced, duplicated or deleted.
 
-The tests continue each other in one laboratory. The file is in a directory that a node can hide with a mount.
+The tests run in order in one lab and depend on each other. The file is in a directory that a node can hide with a
+mount.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ def shell(node: Node, line: str) -> None:
 
 
 def output(node: Node, *words: str) -> str:
-    """Both streams of a command, on one line."""
+    """Return the standard output and standard error of a command, on one line."""
     completed = node.cluster(*words)
     return " ".join((completed.stdout + completed.stderr).split())
 
@@ -100,7 +101,7 @@ def test_a_file_replaced_by_a_copy_keeps_one_owner_and_every_change(formed: Clus
 
 
 def test_one_of_two_owners_stops_when_they_meet_and_rejoins_with_the_other_history(formed: Cluster, disk: Path) -> None:
-    """A node that starts in isolation and finds a copy of the disk cannot know that it is one."""
+    """A node that starts in isolation cannot know that the disk it finds is a copy."""
     owner, rival = owner_and_standby(formed)
     formed.command("group", "WEB", "/offline", "/wait:60", on=owner)
     rival.stop_service()

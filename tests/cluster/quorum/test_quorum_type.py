@@ -1,4 +1,4 @@
-"""Two nodes whose quorum is of a third-party type: the locked file of the page on writing resources."""
+"""Third-party quorum type on two nodes: the locked file example from the documentation on writing resources."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ TYPE_PROCESS = "clussvc.service.quorum_type_main"
 
 @pytest.fixture(scope="module")
 def file(directory: Path) -> Path:
-    """What only its winner can read."""
+    """The quorum file, which only the winner of the arbitration can read."""
     return directory / "payroll.quorum"
 
 
 @pytest.fixture(scope="module")
 def formed(directory: Path, file: Path) -> Iterator[Cluster]:
-    """Two nodes with the group of the web server; the type's package is installed on both."""
+    """Two nodes with the web group, and with the type's package installed on both."""
     install_locked_file(directory / "site")
     install_marker_file(directory / "site")
     patch = pytest.MonkeyPatch()
@@ -38,7 +38,7 @@ def formed(directory: Path, file: Path) -> Iterator[Cluster]:
 
 
 def owner_of(cluster: Cluster) -> tuple[Node, Node]:
-    """Who has won the quorum, and the other one."""
+    """Return the owner of the quorum and the other node."""
     first, second = cluster.lab.nodes
     found: list[str] = []
 
@@ -52,7 +52,7 @@ def owner_of(cluster: Cluster) -> tuple[Node, Node]:
 
 
 def type_process(node: Node) -> int:
-    """The process of the type on that node."""
+    """Return the id of the quorum type's process on a node."""
     service = node.service()
     assert service is not None
     found = [pid for pid in children_of(service) if TYPE_PROCESS.encode() in _words(pid)]
@@ -71,14 +71,14 @@ def log_since(node: Node, before: int) -> str:
     return node.log.read_text(errors="replace")[before:]
 
 
-def test_it_is_shown_as_what_it_is(cluster: Cluster) -> None:
+def test_the_quorum_is_shown_with_its_type(cluster: Cluster) -> None:
     reported = cluster.command("/quorum", on=cluster.lab[2])
     assert "locked-file" in reported.splitlines()[2]
     assert "the arbitration of locked-file" in reported
 
 
-def test_the_one_that_is_left_goes_on(cluster: Cluster) -> None:
-    """The lock goes with the machine that had it."""
+def test_the_surviving_node_continues(cluster: Cluster) -> None:
+    """The lock is released when the machine that holds it dies."""
     owner, other = owner_of(cluster)
     cluster.command("group", "BEFORE", "/create", on=other)
     owner.crash()
@@ -91,7 +91,7 @@ def test_the_one_that_is_left_goes_on(cluster: Cluster) -> None:
     assert "ALONE" in {group["name"] for group in cluster.query("group", on=owner)}
 
 
-def test_of_two_that_do_not_hear_each_other_the_winner_goes_on(cluster: Cluster) -> None:
+def test_the_quorum_owner_wins_a_network_partition(cluster: Cluster) -> None:
     owner, other = owner_of(cluster)
     cluster.command("group", "WEB", f"/moveto:{other.name}", "/wait:60", on=owner)
     assert cluster.process(other, WORKER) is not None
@@ -102,8 +102,10 @@ def test_of_two_that_do_not_hear_each_other_the_winner_goes_on(cluster: Cluster)
     cluster.wait_all_up()
 
 
-def test_a_process_of_the_type_that_fails_costs_the_quorum_at_most(cluster: Cluster) -> None:
-    """It is a disk that does not answer: the owner lets go, and one of the two goes on with everything."""
+def test_a_crash_of_the_type_process_only_costs_quorum_ownership(cluster: Cluster) -> None:
+    """The crash is handled like an unresponsive disk: the owner gives up the quorum, and one node continues with every
+    change.
+    """
     owner, other = owner_of(cluster)
     cluster.command("group", "KEPT", "/create", on=other)
     before = len(owner.log.read_text(errors="replace"))
@@ -116,8 +118,8 @@ def test_a_process_of_the_type_that_fails_costs_the_quorum_at_most(cluster: Clus
     cluster.command("group", "AFTER", "/create", on=owner)
 
 
-def test_the_owner_gives_up_what_the_type_says_is_lost(cluster: Cluster, file: Path) -> None:
-    """Somebody takes the file away below its lock, and puts it back: nothing is lost with it."""
+def test_the_owner_gives_up_a_quorum_that_the_type_reports_lost(cluster: Cluster, file: Path) -> None:
+    """The locked file is moved away and back. No change is lost."""
     owner, other = owner_of(cluster)
     cluster.command("group", "SEEN", "/create", on=other)
     before = len(owner.log.read_text(errors="replace"))
@@ -129,8 +131,8 @@ def test_the_owner_gives_up_what_the_type_says_is_lost(cluster: Cluster, file: P
     cluster.command("group", "FOUND", "/create", on=other)
 
 
-def test_it_is_changed_on_the_running_cluster_and_back(cluster: Cluster, file: Path) -> None:
-    """To a majority, and to the same file again, which was given free; the group stays where it is."""
+def test_the_quorum_is_changed_online_and_back(cluster: Cluster, file: Path) -> None:
+    """The quorum changes to a majority and back to the same, released file. The group does not move."""
     first, second = cluster.lab.nodes
     owner = cluster.owner(on=first)
     worker = cluster.process(owner, WORKER)
@@ -138,7 +140,7 @@ def test_it_is_changed_on_the_running_cluster_and_back(cluster: Cluster, file: P
     eventually(lambda: cluster.is_active_member(first) and cluster.is_active_member(second), "both act by the majority")
     cluster.command("group", "BETWEEN", "/create", on=second)
     change = ["/quorum:disk", f"/path:locked-file://{file}?SizeMB=64"]
-    # Refused for as long as not every node acts by the majority.
+    # Refused until every node uses the majority quorum.
     eventually(lambda: second.cluster(*change).returncode == 0, "the locked file is the quorum again")
     assert cluster.query("/quorum", on=first)["type"] == "locked-file"
     owner_of(cluster)
@@ -147,8 +149,8 @@ def test_it_is_changed_on_the_running_cluster_and_back(cluster: Cluster, file: P
     cluster.wait_all_up()
 
 
-def test_a_type_of_a_package_runs_like_any_other(cluster: Cluster, directory: Path) -> None:
-    """From the command line to the running resource, and to the other node."""
+def test_a_resource_type_from_a_package_works_like_a_built_in_one(cluster: Cluster, directory: Path) -> None:
+    """The type is registered by command, and its resource starts, moves and stops."""
     owner, other = owner_of(cluster)
     mark = directory / "mark"
     cluster.command("restype", "Marker File", "/create", on=owner)

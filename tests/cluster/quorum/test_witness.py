@@ -1,6 +1,6 @@
-"""Two nodes and a file share witness: one of the two is enough, and never both.
+"""Two nodes with a file share witness: either node can run alone, but never both separately.
 
-The share is a folder that both nodes see; on one machine that is a plain one, which has to be forced.
+The share is a directory that both nodes see. On one host it is a local directory, which needs /force.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ def share(lab: Lab) -> Path:
 
 @pytest.fixture(scope="module")
 def formed(lab: Lab, share: Path) -> Cluster:
-    """Two nodes with the group of the web server on NODE1, and a witness that may break a tie."""
+    """Two nodes with the web group on NODE1, and a witness that is ready to break a tie."""
     cluster = Cluster(lab)
     cluster.form("loopback")
     refused = lab[1].cluster("/quorum", f"/witness:{share}")
@@ -42,7 +42,7 @@ def formed(lab: Lab, share: Path) -> Cluster:
 
 
 def wait_open(cluster: Cluster) -> None:
-    """The witness may decide, and each node sees the share."""
+    """Wait until the witness is ready to decide and both nodes reach the share."""
 
     def is_open(node: Node) -> bool:
         quorum = cluster.query("/quorum", on=node)
@@ -52,8 +52,8 @@ def wait_open(cluster: Cluster) -> None:
         eventually(lambda node=node: is_open(node), f"{node.name} sees an open witness")  # type: ignore[misc]
 
 
-def test_the_one_that_is_left_goes_on(cluster: Cluster) -> None:
-    """It has everything, and all that was acknowledged."""
+def test_the_surviving_node_continues(cluster: Cluster) -> None:
+    """The survivor takes over all groups with every acknowledged change."""
     first, second = cluster.lab.nodes
     cluster.command("group", "BEFORE", "/create", on=first)
     first.crash()
@@ -69,8 +69,8 @@ def test_the_one_that_is_left_goes_on(cluster: Cluster) -> None:
     wait_open(cluster)
 
 
-def test_of_two_that_do_not_hear_each_other_one_goes_on(cluster: Cluster) -> None:
-    """The link is cut, both reach the share: one has let go of everything before the other one takes it."""
+def test_exactly_one_node_continues_after_a_partition(cluster: Cluster) -> None:
+    """Both nodes still reach the share. The loser stops its resources before the winner takes them over."""
     leader = cluster.lab.named(cluster.query("/quorum", on=cluster.lab[1])["coordinator"])
     other = next(node for node in cluster.lab.nodes if node is not leader)
     cluster.command("group", "WEB", f"/moveto:{other.name}", "/wait:60", on=leader)
@@ -93,8 +93,8 @@ def test_of_two_that_do_not_hear_each_other_one_goes_on(cluster: Cluster) -> Non
     wait_open(cluster)
 
 
-def test_without_the_share_nothing_happens_until_half_is_lost(cluster: Cluster, share: Path) -> None:
-    """A witness that cannot be reached is told of, and costs nothing; it is missed when a node is lost as well."""
+def test_a_lost_witness_matters_only_when_a_node_fails_too(cluster: Cluster, share: Path) -> None:
+    """An unreachable witness is reported, and has no other effect until a node is lost."""
     away = share.with_name("away")
     share.rename(away)
     eventually(

@@ -1,4 +1,4 @@
-"""Settings outside the disk of a group are the same wherever it runs."""
+"""Checkpoints: files outside a group's shared disk follow the group to every node."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from cluster_cli.lab.lab import Node, eventually
 
 
 def test_files_follow_a_resource(cluster: Cluster) -> None:
-    """In a move with what was written last, in a crash with what was written before."""
+    """A move carries the latest contents, and a crash the last saved contents."""
     lab = cluster.lab
     first, second, _ = lab.nodes
     directory = lab.directory / "etc"
@@ -20,7 +20,7 @@ def test_files_follow_a_resource(cluster: Cluster) -> None:
     def write(node: Node, text: str) -> None:
         assert node.run("sh", "-c", f"printf {text} > {conf}; printf '(key)' > {key}").returncode == 0
 
-    # All machines here share the disk below; each gets this folder for itself.
+    # All lab machines share the host's disk, so give each a private mount of this directory.
     for node in lab.nodes:
         assert node.run("mount", "-t", "tmpfs", "tmpfs", str(directory)).returncode == 0
     write(first, "one")
@@ -46,7 +46,7 @@ def test_files_follow_a_resource(cluster: Cluster) -> None:
         return all(each["node"] == first.name for shown in found for each in shown)
 
     eventually(saved, "both are saved")
-    # Without its version, the unchanged file must be saved again.
+    # Removing the checkpoint drops its version, so the unchanged file must be saved again.
     cluster.command("res", "Conf", f"/removecheckpoints:{conf}")
     cluster.command("res", "Conf", f"/addcheckpoints:{conf}")
     eventually(saved, "it is saved again")

@@ -1,4 +1,4 @@
-"""A script's checker, a failed reload and warnings, on real nodes."""
+"""Configuration checks on real nodes: a script's checker, a failed reload, and warnings."""
 
 import pytest
 
@@ -36,7 +36,7 @@ looks_alive = is_alive
 
 @pytest.fixture
 def server(cluster, tmp_path):
-    """The resource SRV, online on NODE2 in a group of its own. It writes its mode to a file named after its node."""
+    """The resource SRV, online on NODE2 in its own group. It writes its mode to a file named after its node."""
     (tmp_path / "server.py").write_text(SCRIPT)
     cluster.command("group", "CHECKED", "/create")
     made = ("/group:CHECKED", "/type:Generic Script", "/priv", f"ScriptFilepath={tmp_path}/server.py", "Mode=good")

@@ -1,4 +1,4 @@
-"""A client knows nothing of a group but its name, and reaches it wherever it is."""
+"""DNS names: a client that knows only a group's name reaches it on any node."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ pytestmark = pytest.mark.skipif(NameServer.missing(), reason="needs the packages
 
 
 def test_a_name_leads_to_the_group_before_and_after_a_failover(cluster: Cluster) -> None:
-    """By both versions of IP. The program behind it has the name for that of its machine, on every node."""
+    """Works over IPv4 and IPv6. On every node, the program sees the network name as its host name."""
     lab = cluster.lab
     first, second, _ = lab.nodes
     program = lab.directory / "named_server.py"
@@ -35,7 +35,7 @@ def test_a_name_leads_to_the_group_before_and_after_a_failover(cluster: Cluster)
     lab.client_ip("address replace fd77:77::100/64 dev eth0 nodad")
 
     def asked(kind: str) -> str:
-        """What a client is told that knows only the name."""
+        """Resolve the name, connect to it, and return the response."""
         for address in dns.query("fs1.corp.test", kind):
             args = lab.enter_client(sys.executable, "-c", CLIENT, address, PORT)
             return subprocess.run(args, capture_output=True, text=True, timeout=20).stdout.strip()

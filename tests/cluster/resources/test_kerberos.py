@@ -1,4 +1,4 @@
-"""A client logs in to a virtual server by one ticket of a real KDC, before and after a failover."""
+"""Kerberos: a client logs in to a virtual server with one ticket from a real KDC, before and after a failover."""
 
 import os
 import shutil

@@ -1,4 +1,4 @@
-"""A group on a promoted clone of Pacemaker runs here: imported, brought online, moved, taken from a dead machine."""
+"""OCF agents: a Pacemaker group on a promoted clone is imported, brought online, moved and failed over."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""PostgreSQL on a disk that three machines share, made by one command: no commit is lost when its machine is."""
+"""PostgreSQL on a shared disk, created from its template: no commit is lost when the owner fails."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ DISK_BYTES = 512 << 20
 
 @pytest.fixture
 def owner(cluster: Cluster) -> Iterator[Node]:
-    """NODE1, which runs a new database; the group is gone afterwards."""
+    """NODE1, running a new database. The group is deleted afterwards."""
     disk, first = cluster.lab.directory / "sql.img", cluster.lab[1]
     with disk.open("wb") as file:
         file.truncate(DISK_BYTES)
@@ -46,7 +46,7 @@ def owner(cluster: Cluster) -> Iterator[Node]:
 
 
 def test_no_commit_is_lost(cluster: Cluster, owner: Node) -> None:
-    """Neither in a planned move, nor when the owner is killed or comes back; a new database is made only once."""
+    """Covers a planned move, a crash of the owner and a failback. The database is initialised only once."""
     second = cluster.lab[2]
     client = CommitClient(cluster.lab, ADDRESS)
     try:

@@ -1,4 +1,4 @@
-"""The life of a replicated database on three machines: whatever happens, every acknowledged commit stays."""
+"""PostgreSQL replication on three machines: every acknowledged commit survives every fault."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def create_manually(node, table):
 
 @pytest.fixture(scope="module")
 def grown(directory):
-    """It begins as a database that an administrator has on one machine; two more machines join."""
+    """A database that was created manually on one machine, after which two more machines joined."""
     with Lab(directory=directory) as lab:
         database = Database(lab, small_disks=True)
         create_manually(lab[1], "old")
@@ -87,14 +87,14 @@ def restart(database):
         database.command("group", "SQL", word, "/wait:60")
 
 
-def test_new_machines_get_the_old_data(database):
+def test_new_replicas_get_the_existing_data(database):
     wait_for_result(database, database.lab.nodes, "table old", "7")
     wait_for_status(database, "The replica on NODE3 streams timeline")
 
 
 @pytest.mark.parametrize("fault", FAULTS)
 def test_no_acknowledged_commit_is_lost(database, fault):
-    """And afterwards all copies are in step again by themselves."""
+    """All replicas also return to being in sync without intervention."""
     load = PgbenchLoad(database.lab, ADDRESS, rate_hz=20)
     try:
         seen = database.run_fault(fault)
@@ -103,7 +103,7 @@ def test_no_acknowledged_commit_is_lost(database, fault):
     assert seen.lost == 0 and seen.acknowledged >= 40
 
 
-def test_settings_reach_the_copies_before_the_leader(database):
+def test_settings_are_applied_to_replicas_before_the_primary(database):
     primary, *replicas = roles(database)
     for value in ("Settings=work_mem=lots", "Access=host shop shop 10.0.0.0/8 scram-sha256"):
         refused = primary.cluster("res", "SQL Copy", "/priv", value)
@@ -117,14 +117,14 @@ def test_settings_reach_the_copies_before_the_leader(database):
     database.move(primary)
     wait_for_result(database, database.lab.nodes, "show max_connections", "120")
 
-    # With less than the leader a copy could not run.
+    # A replica cannot run with a lower limit than the primary.
     database.command("res", "SQL Copy", "/priv", "Settings=max_connections=90,work_mem=8MB")
     wait_for_result(database, database.lab.nodes, "show work_mem", "8MB")
     restart(database)
     wait_for_result(database, database.lab.nodes, "show max_connections", "90")
 
 
-def test_a_copy_that_was_written_to_is_kept_and_loses_its_readers(database):
+def test_a_replica_that_was_written_to_is_kept_and_loses_its_readers(database):
     primary, replica, _ = roles(database)
     database.command("group", "SQL Read", f"/online:{replica.name}", "/wait:60")
     assert client(database, READERS, "select pg_is_in_recovery(), * from old") == "t|7"
@@ -160,8 +160,8 @@ def test_readers_are_spread_by_load_balancing(database):
     database.command("group", "ALL", "/offline", "/wait:60")
 
 
-def test_a_forgotten_slot_is_named(database):
-    primary = database.lab[2]  # It began when KeepMB was set.
+def test_an_unused_replication_slot_is_reported(database):
+    primary = database.lab[2]  # Its server started after KeepMB was set.
     database.move(database.lab[1])
     database.query(primary, "select pg_create_physical_replication_slot('forgotten', true)")
     for _ in range(KEEP_MB // 16):
@@ -170,7 +170,7 @@ def test_a_forgotten_slot_is_named(database):
     database.query(primary, "select pg_drop_replication_slot('forgotten')")
 
 
-def test_asynchronous_commits_wait_for_nobody(database):
+def test_asynchronous_commits_do_not_wait_for_replicas(database):
     database.command("res", "SQL Leader", "/priv", "Asynchronous=1")
     restart(database)
     wait_for_status(database, "commits wait for no replica")
@@ -182,8 +182,8 @@ def test_asynchronous_commits_wait_for_nobody(database):
     assert database.run_fault("move").lost == 0, "a planned move loses nothing all the same"
 
 
-def test_when_nobody_in_step_is_left(database):
-    """The group waits; the administrator is told what he gives up, and that is all that is lost."""
+def test_the_group_waits_when_no_replica_is_in_sync(database):
+    """A forced promotion first reports what would be lost, and loses nothing more."""
     primary, successor, other = roles(database)
     for each in database.cluster.query("group", "SQL Copies", on=primary)[0]["instances"]:
         if each["node"] != primary.name:
@@ -257,8 +257,8 @@ def test_a_primary_whose_disk_hangs_is_failed_over(database):
     assert "has not completed a write" in primary.log.read_text()
 
 
-def test_a_node_whose_disk_went_back_is_not_promoted(database):
-    """The Raft log still lists it as in step, and the primary comes back last."""
+def test_a_node_whose_disk_was_reverted_is_not_promoted(database):
+    """The Raft log still lists the node as in sync, and the primary returns last."""
     primary, stale, other = roles(database)
     groups(database, "/offline", replica_group(database, stale), replica_group(database, other))
     stale.run("cp", "-a", DATA, f"{MOUNT_POINT}/snapshot")
@@ -287,7 +287,7 @@ def test_a_node_whose_disk_went_back_is_not_promoted(database):
 
 
 def test_a_replica_follows_across_a_skipped_timeline(database):
-    """The forced primary has missed a timeline. A replica that was only behind needs no new copy."""
+    """The forced primary has missed a timeline. A replica that merely lagged needs no new base backup."""
     primary, forced, behind = roles(database)
     groups(database, "/offline", replica_group(database, behind), replica_group(database, forced))
     restart(database)
@@ -336,7 +336,7 @@ def test_a_point_in_time_recovery_survives_a_move(database):
     assert "recovery_target" not in successor.run("cat", f"{DATA}/postgresql.auto.conf").stdout
 
 
-def test_foreign_data_with_commits_of_their_own_are_kept_until_discarded(database):
+def test_foreign_data_with_its_own_commits_is_kept_until_discarded(database):
     _, node, other = roles(database)
     groups(database, "/offline", replica_group(database, node))
     elsewhere = f"""
@@ -358,7 +358,7 @@ def test_foreign_data_with_commits_of_their_own_are_kept_until_discarded(databas
 
 
 def test_a_stale_replica_is_not_promoted_after_a_forced_quorum(database):
-    """Its old configuration lists it as in step. The group waits, and goes to a current node once all are back."""
+    """Its old configuration lists it as in sync. The group waits, and goes to a current node once all are back."""
     primary, other, stale = roles(database)
     database.query(primary, "drop table if exists rows")
     stale.crash()

@@ -1,4 +1,4 @@
-"""Print jobs, leases and sessions on a disk that three machines share: they are there when their machine is not."""
+"""Print jobs, DHCP leases and sessions on a shared disk survive the failure of their node."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ FURTHER = {
 
 
 @needs(cupsd="cups", kea_dhcp4="kea-dhcp4-server", busybox="busybox-static", curl="curl")
-def test_they_follow_their_group(cluster):
+def test_print_jobs_leases_and_sessions_survive_a_failover(cluster):
     first, second, _ = cluster.lab.nodes
     disk = cluster.lab.directory / "office.img"
     subprocess.run(["mkfs.ext4", "-qF", disk, "64M"], check=True, capture_output=True)

@@ -1,4 +1,4 @@
-"""A service that is active outside the cluster is not started a second time, however the start is requested."""
+"""Probes: a service that is active outside the cluster is not started a second time, however the start is requested."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def shell(node: Node, line: str) -> None:
 
 @contextlib.contextmanager
 def group(cluster: Cluster, resources: dict[str, tuple[str, ...]]) -> Iterator[None]:
-    """The group OLD, offline on NODE3. Each resource is given as its type and its properties."""
+    """Create the temporary group OLD, offline on NODE3. Each resource is given as its type and its properties."""
     cluster.command("group", "OLD", "/create", "/node:NODE3")
     for name, (kind, *values) in resources.items():
         cluster.command("res", name, "/create", "/group:OLD", f"/type:{kind}", "/priv", *values)
@@ -64,7 +64,9 @@ def group(cluster: Cluster, resources: dict[str, tuple[str, ...]]) -> Iterator[N
     not os.path.exists("/dev/loop-control") or not os.path.exists("/usr/lib/ocf/resource.d/heartbeat/Dummy"),
     reason="needs loop devices and the package resource-agents",
 )
-def test_what_another_node_runs_is_refused_with_the_name_of_that_node(cluster: Cluster, tmp_path: Path) -> None:
+def test_starting_a_service_active_on_another_node_is_refused_and_names_the_node(
+    cluster: Cluster, tmp_path: Path
+) -> None:
     second, disk = cluster.lab[2], tmp_path / "disk"
     subprocess.run(["mkfs.ext4", "-q", str(disk), "16M"], check=True, capture_output=True)
     (tmp_path / "script.py").write_text(SCRIPT)
@@ -104,12 +106,12 @@ def test_what_another_node_runs_is_refused_with_the_name_of_that_node(cluster: C
         assert "is mounted at /run/old" in run(cluster, "group", "OLD", "/online:NODE2").stderr
         assert cluster.command("/export") == exported
 
-        # The services that the cluster can stop do not keep the group from starting on that node.
+        # Services that the cluster can stop do not prevent the group from starting on that node.
         shell(second, f"umount /run/old; ip address delete {ADDRESS}/32 dev lo; kill $(cat /run/old.pid)")
         started = run(cluster, "group", "OLD", "/online:NODE2", "/wait:60")
         assert (started.returncode, "The cluster stops it first" in started.stderr) == (0, True), started
 
-        # What the cluster runs itself is no conflict, but a second instance on a standby is.
+        # An instance that the cluster runs is not a conflict, but a second instance on a standby is.
         shell(cluster.lab[1], "touch /run/probed.state")
         shown = " ".join(run(cluster, "validate", "OLD").stdout.split())
         assert (shown.count("already active"), "'AGENT' is already active on NODE1" in shown) == (1, True), shown

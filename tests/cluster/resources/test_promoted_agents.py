@@ -1,4 +1,6 @@
-"""Redis and MariaDB under the agents of the distribution: one copy takes writes, and the others follow it."""
+"""Promotable OCF agents of the distribution for Redis and MariaDB: one primary takes writes, and the others
+replicate.
+"""
 
 from __future__ import annotations
 
@@ -74,7 +76,7 @@ class MariaDB:
         pytest.param(MariaDB(), id="mariadb", marks=needs("mariadbd", "bc")),
     ],
 )
-def test_one_leads_through_a_move_and_a_crash(cluster, service):
+def test_exactly_one_primary_through_a_move_and_a_crash(cluster, service):
     first, second, _ = nodes = cluster.lab.nodes
     written = []
 

@@ -1,4 +1,6 @@
-"""A promotable agent with stale data in a real cluster: it is promoted only when an administrator forces that."""
+"""Promotion scores on real nodes: a promotable agent with stale data is promoted only when an administrator
+forces it.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A task on three machines: no moment is run twice, and it goes on wherever its group is."""
+"""Scheduled tasks on three machines: a task follows its group, and never runs twice for the same scheduled time."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a script learns of the cluster around it: the address below it, changed properties, and why it is to change."""
+"""Script context: a script sees its provider's address, changed properties, and the reason for each call."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from cluster_cli.lab.cluster import GROUP, Cluster
 from cluster_cli.lab.lab import VIP, eventually
 
 
-def test_a_script_knows_where_it_stands(cluster: Cluster) -> None:
-    """It takes a change over while it runs, and goes with its group to the next node."""
+def test_a_script_sees_its_provider_node_and_reason(cluster: Cluster) -> None:
+    """The script reloads a changed property while online, and moves with its group."""
     first, second, _ = cluster.lab.nodes
     diary, script = cluster.lab.directory / "diary.txt", cluster.lab.directory / "diary.py"
     script.write_text(

@@ -1,4 +1,4 @@
-"""A disk that all nodes reach follows its group: a file on the caller's disk, which every machine of the lab sees."""
+"""Shared disks: a disk follows its group. The disk is a file on the host, which every lab machine can see."""
 
 from __future__ import annotations
 
@@ -30,11 +30,11 @@ while True:
     os.fsync(file.fileno())
     print(number, file=told, flush=True)
 """
-"""Counts on in a file on the disk, and says elsewhere what the disk has acknowledged."""
+"""Program that appends numbers to a file on the disk, and records each synced number in a file outside it."""
 
 
 class Data:
-    """The group, its disk and its program."""
+    """A group with a disk and a program that writes to it."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
@@ -58,28 +58,27 @@ class Data:
             cluster.command(*args)
 
     def acknowledged(self) -> int:
-        """The last number that the program has told."""
+        """Return the last number that the program has synced."""
         lines = self.acks.read_text().splitlines()
         return int(lines[-1]) if lines else 0
 
     def wait_for_more(self) -> None:
-        """Until the program has counted on."""
+        """Wait until the program has written more numbers."""
         before = self.acknowledged()
         eventually(lambda: self.acknowledged() > before + 10, "the file grows")
 
     def lines(self, node: Node) -> list[str]:
-        """The file as that node has it."""
+        """Return the lines of the file as read on a node."""
         return node.run("cat", f"{self.point}/file").stdout.splitlines()
 
     def is_mounted(self, node: Node) -> bool:
-        """Whether the disk is mounted on that machine."""
         assert node.holder is not None
         return f" {self.point} " in Path(f"/proc/{node.holder.pid}/mountinfo").read_text()
 
 
 @pytest.fixture
 def data(cluster: Cluster) -> Iterator[Data]:
-    """Online on NODE1; afterwards nothing of it is left anywhere."""
+    """The group, online on NODE1. Teardown checks that the disk is unmounted everywhere."""
     made = Data(cluster)
     yield made
     other = cluster.lab[2]
@@ -91,7 +90,7 @@ def data(cluster: Cluster) -> Iterator[Data]:
 
 
 def test_the_disk_follows_when_its_node_is_killed(data: Data) -> None:
-    """Everything that was acknowledged is there on the next node, where the file grows on, each number once."""
+    """The next owner has every acknowledged number and continues the file, with each number once."""
     cluster = data.cluster
     first, second, _ = cluster.lab.nodes
     data.wait_for_more()
@@ -108,7 +107,7 @@ def test_the_disk_follows_when_its_node_is_killed(data: Data) -> None:
 
 
 def test_a_planned_move_leaves_nothing_behind(data: Data) -> None:
-    """Unmounted here before it is mounted there."""
+    """The disk is unmounted on the old owner and mounted on the new one."""
     cluster = data.cluster
     first, second, _ = cluster.lab.nodes
     data.wait_for_more()

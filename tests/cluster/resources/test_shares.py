@@ -1,6 +1,6 @@
-"""A file server on two machines: its clients read on after a planned move and after the loss of a machine.
+"""File shares: SMB and NFS clients keep reading after a planned move and after a node failure.
 
-The outage that a client sees is printed: ``pytest -s``.
+Run with ``pytest -s`` to see the outage that a client measures.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ pytestmark = [
 
 ADDRESS = f"{NETWORK}.210"
 USER = "games"
-"""An account that every machine has."""
+"""An account that exists on every machine."""
 READING = """
 import socket, subprocess, sys, time
 address, *words = sys.argv[1:]
@@ -46,11 +46,11 @@ while True:
         time.sleep(0.02)
     print(begun_s, time.monotonic(), int(read), flush=True)
 """
-"""A client that reads a file again and again, each time with a connection of its own."""
+"""Client program that reads a file repeatedly, with a new connection each time."""
 
 
 class Reader:
-    """That client, and what it has seen: each attempt with its begin, its end and whether the file was read."""
+    """Handle of the READING program, which records the start, end and success of each attempt."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._path = cluster.lab.directory / f"reader-{time.monotonic_ns()}"
@@ -63,26 +63,27 @@ class Reader:
             )
 
     def reads(self) -> list[float]:
-        """When it had read the file."""
+        """Return the times at which reads succeeded."""
         rows = [line.split() for line in self._path.read_text().splitlines() if line.count(" ") == 2]
         return [float(ended) for _, ended, read in rows if read == "1"]
 
     def outage_s(self, since_s: float) -> tuple[float, float]:
-        """Wait until it reads again after that moment: how long it could not, and since when it can."""
-        # One that was under way at that moment may still have been served.
+        """Wait until reads succeed after ``since_s``. Return the length of the outage and the time at which
+        it ended.
+        """
+        # A read that was in progress at that moment may still have succeeded.
         eventually(lambda: len([at for at in self.reads() if at > since_s]) > 5, "the client reads on", timeout_s=60)
         reads = self.reads()
         gaps = [(after - before, after) for before, after in itertools.pairwise(reads) if after > since_s]
         return max(gaps)
 
     def end(self) -> None:
-        """Stop."""
         self._process.kill()
         self._process.wait()
 
 
 class Mounted(threading.Thread):
-    """Notes when a disk is mounted on a machine."""
+    """Thread that records when a disk is mounted on a machine."""
 
     def __init__(self, node: Node, point: Path) -> None:
         super().__init__(daemon=True)
@@ -92,7 +93,6 @@ class Mounted(threading.Thread):
         self.start()
 
     def run(self) -> None:
-        """Look until it is."""
         deadline_s = time.monotonic() + 60
         while time.monotonic() < deadline_s:
             if self._point in self._node.run("cat", "/proc/self/mountinfo").stdout:
@@ -103,9 +103,9 @@ class Mounted(threading.Thread):
 
 @pytest.fixture
 def point(cluster: Cluster) -> Iterator[Path]:
-    """The mount point of a file server that was made by its template, online on NODE1, with a file and a user."""
+    """The mount point of a file server created from its template, online on NODE1, with one file and one user."""
     disk = cluster.lab.directory / "files.img"
-    # Users have to get there, and the folder of the laboratory is closed to them.
+    # Users must be able to reach the path, and they have no access to the lab's directory.
     point = Path(tempfile.mkdtemp(prefix="clussvc-files-"))
     point.chmod(0o755)
     first, second, _ = cluster.lab.nodes
@@ -132,8 +132,8 @@ def point(cluster: Cluster) -> Iterator[Path]:
     point.rmdir()
 
 
-def test_a_file_server_on_two_machines(cluster: Cluster, point: Path) -> None:
-    """The user and the password are the same everywhere; nothing of the server stays behind."""
+def test_an_smb_client_follows_the_group(cluster: Cluster, point: Path) -> None:
+    """The account works on every node, and the old owner keeps no process or mount."""
     first, second, third = cluster.lab.nodes
     reader = Reader(cluster)
     try:
@@ -146,7 +146,7 @@ def test_a_file_server_on_two_machines(cluster: Cluster, point: Path) -> None:
         assert f" {point} " not in first.run("cat", "/proc/self/mountinfo").stdout
         assert outage_s < 10
 
-        # NODE1 is preferred to NODE2, and so the group goes on down the list.
+        # NODE1 precedes NODE2 in the preferred owners, so the group moves further down the list.
         mounted = Mounted(third, point)
         killed_s = time.monotonic()
         second.crash()
@@ -171,7 +171,7 @@ def test_a_file_server_on_two_machines(cluster: Cluster, point: Path) -> None:
     reason="needs the packages nfs-ganesha-vfs and libnfs-utils",
 )
 def test_an_nfs_client_follows_the_group(cluster: Cluster, point: Path) -> None:
-    """Wherever the group is, it reads what it has written before."""
+    """On every owner, the client can read what it wrote earlier."""
     second, written = cluster.lab[2], []
     source = cluster.lab.directory / "for-nfs"
     source.write_text("kept")

@@ -1,4 +1,6 @@
-"""A guest on three machines: it runs on through every planned move, and is started anew when its machine is lost."""
+"""Virtual machine on three nodes: the guest keeps running through planned moves, and is rebooted after a node
+failure.
+"""
 
 from cluster_cli.lab.lab import eventually
 from tests.adapters.resources.types.vm.test_virtual_machine import needs_qemu
@@ -6,7 +8,7 @@ from tests.lab.vm_guest import Guest
 
 
 @needs_qemu
-def test_it_is_moved_while_it_runs(cluster):
+def test_live_migration_and_restart_after_a_crash(cluster):
     lab, guest = cluster.lab, Guest(cluster.lab.directory)
     first, second, third = lab.nodes
     for node in lab.nodes:
