@@ -1,8 +1,8 @@
-"""Which OCF agents of the distribution work: ``python -m benchmarks.agents [AGENT ...]`` prints a table of all.
+"""OCF agent compatibility: ``python -m benchmarks.agents [AGENT ...]`` prints which agents of the distribution work.
 
-Each that has settings in ``agents.toml`` lives its whole life as a resource of the type OCF Agent, as ``cluster restype
-/check`` does it: start, monitor, stop, and again. It does so in namespaces of its own, without a network beyond one
-unplugged cable and without the sockets of this machine, so nobody else is talked to. Needs root.
+Each agent with settings in ``agents.toml`` goes through a full lifecycle as an OCF Agent resource, as in ``cluster
+restype /check``: start, monitor, stop, and again. It runs in private namespaces, with one unconnected interface and
+without the host's sockets, so it cannot contact anything. Needs root.
 """
 
 from __future__ import annotations
@@ -35,13 +35,13 @@ ip link set lo up && ip link add eth0 type veth peer name eth1 && ip link set et
 ip address add 10.77.0.1/24 dev eth0 && ip address add 10.77.0.2/24 dev eth0 &&
 ip address add fd77::1/64 dev eth0 nodad && ip route add default via 10.77.0.254 && exec "$@"
 """
-WORKS, FAILS, MISSING, BROKEN = "works", "fails", "something missing", "broken itself"
+WORKS, FAILS, MISSING, BROKEN = "works", "fails", "missing dependency", "agent is broken"
 
 
 def classify(agent: str) -> tuple[str, str]:
-    """What becomes of one agent, in a word and in a sentence."""
+    """Return the verdict for one agent, and a short explanation."""
     if agent in KNOWN["never"]["agents"]:
-        return "not tried", "it belongs to a cloud"
+        return "not tried", "it needs a cloud provider"
     known = Agent(provider="heartbeat", type=agent)
     if refused := known.refusal({}) or ("it needs a Leadership" if known.needs_promotion else ""):
         return "refused", refused.split(": ", 1)[-1]
@@ -55,7 +55,7 @@ def classify(agent: str) -> tuple[str, str]:
 
 
 def run_sandboxed(agent: str) -> tuple[str, str]:
-    """Run this module for the one agent where it can harm nobody."""
+    """Test one agent in private namespaces, by running this module there."""
     unshare = [
         "unshare",
         "--mount",
@@ -72,12 +72,12 @@ def run_sandboxed(agent: str) -> tuple[str, str]:
     try:
         word, why = json.loads(completed.stdout.splitlines()[-1])
     except (IndexError, ValueError):
-        return FAILS, (completed.stderr.strip().splitlines() or ["it says nothing"])[-1]
+        return FAILS, (completed.stderr.strip().splitlines() or ["no output"])[-1]
     return word, why
 
 
 def run_lifecycle(agent: str) -> tuple[str, str]:
-    """Its life, inside."""
+    """Run the lifecycle of an agent. Call it only inside the sandbox."""
     given = {name: value for name, value in KNOWN["tried"][agent].items() if name != "needs"}
     directory = Path(tempfile.mkdtemp(dir="/run/trial"))
     directory.chmod(0o755)
@@ -88,7 +88,7 @@ def run_lifecycle(agent: str) -> tuple[str, str]:
     resource_tester.POLLS_S = 1.5
     values = {name: expand_placeholders(text, directory) for name, text in given.items()}
     outcome = resource_tester.run_resource_test("OCF Agent", agent, values)
-    # What comes after its processes were killed is more than Pacemaker asks of an agent.
+    # Ignore the steps after the agent's processes were killed, because Pacemaker does not require them of an agent.
     steps = [step for step in outcome.steps if step.name not in ("terminate at last", "end of the monitor")]
     problems = [f"{step.name}: {step.trouble}" for step in steps if step.trouble]
     if not problems:
@@ -100,7 +100,7 @@ def run_lifecycle(agent: str) -> tuple[str, str]:
 
 
 def starts_from_shell(agent: str, values: dict[str, str]) -> bool:
-    """Whether the agent starts its service when nobody but a shell calls it, with what the standard asks for."""
+    """Return whether the agent starts its service when called directly, with only the standard OCF environment."""
     known = Agent(provider="heartbeat", type=agent)
     environment = known.environment("by-hand", values, "", Path("/usr/sbin"))
     args = ["timeout", "20", str(known.path), "start"]
@@ -108,7 +108,7 @@ def starts_from_shell(agent: str, values: dict[str, str]) -> bool:
 
 
 def expand_placeholders(text: Any, directory: Path) -> str:
-    """Settings hold braces of their own."""
+    """Expand the placeholders of a setting. ``str.format`` cannot be used, because settings contain other braces."""
     return str(text).replace("{folder}", str(directory)).replace("{postgresql}", str(POSTGRESQL))
 
 
@@ -119,7 +119,7 @@ def main() -> None:
     options = parser.parse_args()
     if options.inside:
         print(json.dumps(run_lifecycle(options.inside)), flush=True)
-        # Whatever is left ends with the world.
+        # Remaining processes are killed with the sandbox.
         os._exit(0)
     if not AGENT_DIRECTORY.is_dir() or os.geteuid():
         sys.exit("benchmarks.agents: needs root, and the package resource-agents")
@@ -132,7 +132,7 @@ def main() -> None:
         counted[word] += 1
         print(f"| {agent} | {word} | {' '.join(why.replace('|', '/').split())[:160]} |", flush=True)
     started = counted[WORKS] + counted[FAILS] + counted[BROKEN]
-    print(f"\n{counted[WORKS]} of the {started} that were tried and have their programs work; {dict(counted)}")
+    print(f"\n{counted[WORKS]} of the {started} tested agents whose programs are installed work; {dict(counted)}")
 
 
 if __name__ == "__main__":

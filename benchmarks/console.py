@@ -1,7 +1,7 @@
-"""How quick the console and explanations are, and what they cost: ``python -m benchmarks.console``. Needs root.
+"""Console benchmark: latency and cost of the web console and of explanations. Run ``python -m benchmarks.console``.
 
-First on three real nodes. Then the page and the service's part for 64 nodes with 1,000 groups,
-which are a configuration only, and for an outage in a real database of 100,000 events.
+It first measures three real nodes. It then measures the page and the service's handlers with a synthetic configuration
+of 64 nodes and 1,000 groups, and the explanation of an outage in a real database of 100,000 events. Needs root.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ NOTE_CHANGES = """() => new MutationObserver(() => {
 
 
 def idle(node: Node) -> tuple[float, float]:
-    """Per cent of a core, and MiB."""
+    """Return a node's idle CPU usage, in per cent of a core, and its memory in MiB."""
     time.sleep(2)
     before = usage_of(node)
     time.sleep(IDLE_S)
@@ -67,7 +67,7 @@ def on_real_nodes() -> None:
 
 
 def measure_large_cluster(page) -> None:
-    """The same console, with a service behind it that only has a configuration."""
+    """Measure the same console against a service that only holds a large configuration."""
     steps = {
         "the page Now is loaded": (page.reload, "Group 1"),
         "a group is found": (lambda: page.get_by_label("Find a group").fill("Group 999"), "Group 999"),
@@ -91,7 +91,7 @@ def large() -> FakeAccess:
 
 
 def long_history(directory: Path, access: FakeAccess) -> SqliteConfigStore:
-    """In turn each resource fails and comes back."""
+    """Create an event history in which each resource in turn fails and recovers."""
     store, record = (
         SqliteConfigStore(directory / "db"),
         Record(name="", message="x" * 80, kind="resource", object="", node="NODE1"),
@@ -119,7 +119,7 @@ def main() -> None:
             "the page Now": lambda: objects["Cluster"].next_page(-1, False),
             "whether any node may fail": lambda: objects["Cluster"].any_node_may_fail(),
             "the last outage": lambda: objects["Insight"].explain("Group 7", "outage"),
-            "one of the first": lambda: objects["Insight"].explain("Group 7", "", 15_000),
+            "one of the first outages": lambda: objects["Insight"].explain("Group 7", "", 15_000),
         }.items():
             start_s = time.monotonic()
             assert "ok" in ask()

@@ -1,8 +1,8 @@
-"""How much one node's core thinks while everything comes online: ``python -m benchmarks.core [--resources 500]``.
+"""Core benchmark: processor time of one node's core while all resources come online.
 
-One core, a cluster of one node, a log that takes every proposal at once, monitors that do at once what they are told.
-What is counted is processor time: for each event, and in all. A core whose work for one event grows with the number of
-resources shows here as a figure for each event that does.
+Run ``python -m benchmarks.core [--resources 500]``. It uses a one-node cluster, a log that commits every proposal
+immediately, and monitors that complete every command immediately. It reports processor time per event and in total. If
+the work for one event grows with the number of resources, the time per event shows it.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ NODE = NodeId(1)
 
 
 class Bench:
-    """The core and what stands for all around it."""
+    """A node core with a minimal simulated environment."""
 
     def __init__(self) -> None:
         found = CreateCluster(
@@ -78,14 +78,14 @@ class Bench:
         self.spent_ns = 0
 
     def run(self) -> None:
-        """Handle events until nothing follows from them any more."""
+        """Handle events until none are left."""
         while self.events or self.core.deadline_ms <= self.now_ms:
             waiting = [self.events.popleft() for _ in range(min(len(self.events), EVENTS_PER_TURN_MAX))]
             for event in coalesce_reports(waiting or [Tick()]):
                 self.turn(event)
 
     def turn(self, event: Event) -> None:
-        """Handle one event, and do what the core wants."""
+        """Handle one event and perform the resulting actions."""
         start_ns = time.process_time_ns()
         actions = self.core.handle(event, now_ms=self.now_ms, wall_ms=WALL_MS + self.now_ms)
         self.core.view(self.now_ms)
@@ -121,20 +121,20 @@ class Bench:
                     self.events.append(MonitorReported(monitor=action.monitor, report=report))
 
     def tick(self, count: int = 1) -> None:
-        """Time passes."""
+        """Advance the time by 100 ms per tick."""
         for _ in range(count):
             self.now_ms += 100
             self.events.append(Tick())
             self.run()
 
     def submit(self, name: str, *changes: Update) -> None:
-        """An administrator wants this."""
+        """Submit a batch of updates as an administrator's command."""
         self.events.append(CommandArrived(request=RequestId(name), update=Batch(updates=changes)))
         self.run()
 
 
 def measure(groups: int, resources: int) -> tuple[int, float]:
-    """Bring them online; events handled, and processor milliseconds for all of them together."""
+    """Bring all resources online. Return the number of events handled and their total processor time in ms."""
     bench = created(groups, resources)
     bench.handled = bench.spent_ns = 0
     bring_online(bench, groups, resources)
@@ -142,7 +142,7 @@ def measure(groups: int, resources: int) -> tuple[int, float]:
 
 
 def created(groups: int, resources: int) -> Bench:
-    """A cluster of one node that owns these groups, all offline."""
+    """Return a one-node cluster that owns these groups, all offline."""
     bench = Bench()
     bench.events += [Tick(), LeadershipChanged(leader=NODE, leads=True, members=frozenset({NODE}))]
     bench.run()
@@ -160,7 +160,7 @@ def created(groups: int, resources: int) -> Bench:
         for number in range(resources)
     ]
     assert bench.config is not None
-    # All at once: to create thousands by changes takes longer than what is measured.
+    # Install them all at once, because creating thousands through updates takes longer than the measurement.
     bench.config = replace(bench.config, resources={each.id: each for each in made})
     bench.index += 1
     bench.events.append(ConfigInstalled(index=bench.index, config=bench.config))
@@ -169,7 +169,7 @@ def created(groups: int, resources: int) -> Bench:
 
 
 def bring_online(bench: Bench, groups: int, resources: int) -> None:
-    """All of them, in one request."""
+    """Bring all groups online with one request."""
     bench.submit("online", *(OnlineGroup(group=GroupId(f"g{number}")) for number in range(groups)))
     bench.tick(5)
     assert bench.config is not None
@@ -178,8 +178,10 @@ def bring_online(bench: Bench, groups: int, resources: int) -> None:
 
 
 def main() -> int:
-    """Measure with a quarter, a half and all of the resources, so that growth is seen."""
-    parser = argparse.ArgumentParser(prog="core", description="What the core does while everything comes online.")
+    """Measure with a quarter, half and all of the resources, to show the growth."""
+    parser = argparse.ArgumentParser(
+        prog="core", description="Measure the processor time of the core while all resources come online."
+    )
     parser.add_argument("--resources", type=int, default=1_000)
     parser.add_argument("--profile", action="store_true", help="show where the time goes")
     arguments = parser.parse_args()

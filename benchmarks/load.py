@@ -1,9 +1,8 @@
-"""False deaths under full load: ``python -m benchmarks.load --profile fast --minutes 10``.
+"""False failure detections under full CPU load. Run ``python -m benchmarks.load --profile fast --minutes 10``.
 
-Three nodes on machines made of namespaces, a group online, and as many busy processes as this machine has cores, at
-ordinary priority. Nobody fails, so every lost lease and every node that was declared down is a mistake; both are
-counted from the nodes' own logs. A lease ends rightly when the machine itself stands still for so long, as virtual ones
-do; that is measured beside. Needs root.
+Three lab nodes run a group, together with one busy process per core at normal priority. No node fails, so every lost
+lease and every node declared down is a false positive. Both are counted from the service logs. A lease rightly expires
+if the host itself stalls for that long, as virtual machines do, so stalls are measured too. Needs root.
 """
 
 from __future__ import annotations
@@ -40,13 +39,13 @@ while True:
         print(f"{{stamp}} processor {{sys.argv[1]}} did not run for {{(now - last) * 1000:.0f}} ms", flush=True)
     last = now
 """
-"""Sees when a processor of a virtual machine is taken away: nothing else holds up the highest real-time priority."""
+"""Program that detects stalls of a virtual CPU. Nothing else can delay the highest real-time priority."""
 MISTAKES_KEPT: Final = 50
 
 
 def main() -> int:
-    """Measure, print, write."""
-    parser = argparse.ArgumentParser(prog="load", description="False deaths under full load.")
+    """Run the benchmark, print the results and save them."""
+    parser = argparse.ArgumentParser(prog="load", description="Count false failure detections under full CPU load.")
     parser.add_argument("--profile", choices=sorted(PROFILES), default="lan")
     parser.add_argument("--minutes", type=float, default=10.0)
     parser.add_argument("--output", type=Path)

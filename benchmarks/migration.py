@@ -1,8 +1,8 @@
-"""What a client misses of a virtual machine that is moved: ``python -m benchmarks.migration [--rounds 10]``.
+"""Live migration benchmark: the outage that a client sees. Run ``python -m benchmarks.migration [--rounds 10]``.
 
-The guest is Debian's kernel, as ``script/test-kernels`` keeps it, with busybox; it is emulated. The client pings it
-every 5 ms through a bridge of its node. Beside the longest gap stands for how long QEMU says that it stopped the guest.
-At the end the guest is shut down by its power button. Needs root.
+The emulated guest runs Debian's kernel, as cached by ``script/test-kernels``, with busybox. The client pings it every 5
+ms through a bridge on its node. The longest gap is reported together with the downtime that QEMU reports. Finally the
+guest is shut down with its power button. Needs root.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ for each in /*.ko; do /busybox insmod $each; done
 
 
 def linux(directory: Path) -> str:
-    """Options of QEMU that boot it."""
+    """Build the guest's initrd, and return the QEMU options that boot it."""
     kernel = max(REPOSITORY.glob(".venv/kernels/*"), default=None)
     if kernel is None:
         raise SystemExit("there is no kernel for the guest: run script/test-kernels once")
@@ -48,7 +48,7 @@ def linux(directory: Path) -> str:
 
 
 def bring_up(cluster: Cluster) -> None:
-    """On machines whose cards are in bridges."""
+    """Put each node's interface into a bridge, form the cluster, and start the guest."""
     lab = cluster.lab
     for node in lab.nodes:
         bridge = (f"link add br0 address 02:78:00:00:00:0{node.number} up type bridge", "link set eth0 master br0")
@@ -62,7 +62,7 @@ def bring_up(cluster: Cluster) -> None:
 
 
 def move(cluster: Cluster, number: int) -> tuple[float, float]:
-    """The client's gap and QEMU's pause, in seconds."""
+    """Migrate the guest once. Return the client's gap and QEMU's downtime, in seconds."""
     lab = cluster.lab
     old, new = lab.nodes[number % 3], lab.nodes[(number + 1) % 3]
     with tempfile.TemporaryFile("w+") as answers:
@@ -74,7 +74,7 @@ def move(cluster: Cluster, number: int) -> tuple[float, float]:
             ping.terminate()
         answers.seek(0)
         times = [float(each) for each in re.findall(r"\[([\d.]+)\] 64 bytes", answers.read())]
-    assert times[-1] > moved_s, "the client has not found the guest again"
+    assert times[-1] > moved_s, "the client did not reach the guest after the move"
     pause_ms = re.findall(r"with a downtime of (\d+) ms", old.log.read_text())[number // 3]
     return max(later - first for first, later in itertools.pairwise(times)), int(pause_ms) / 1000
 

@@ -1,15 +1,14 @@
-"""PostgreSQL on a shared disk loses its machine again and again: ``python -m benchmarks.postgresql [--rounds 20]``.
+"""PostgreSQL failover on a shared disk. Run ``python -m benchmarks.postgresql [--rounds 20]``.
 
-Each contender has the same three machines made of namespaces, the same disk (an ext4 file system on a loop device), the
-same address, and on the disk the same database, which goes from one contender to the next. ``pgbench`` keeps it busy
-with four clients, and one more client commits a number a hundred times a second and notes which were acknowledged. The
-owner's cable is pulled and everything on it killed, at a random phase of all timers; the outage is the longest time
-between two acknowledged numbers. Then every number that was acknowledged, and as many transactions as pgbench counted,
-must be in the database.
+Each contender gets three lab machines and the same address, disk (ext4 on a loop device) and database, which is passed
+from one contender to the next. ``pgbench`` loads it with four clients. Another client commits a hundred numbers a
+second and records which were acknowledged. The owner is unplugged and all its processes are killed, at a random phase
+of all timers. The outage is the longest gap between two acknowledgements. Afterwards the database must contain every
+acknowledged number and at least as many transactions as pgbench counted.
 
-Pacemaker runs the resource agents that come with it (Filesystem, IPaddr2, pgsql), without fencing, as these machines
-have no devices. Needs root, and the Debian packages postgresql, pacemaker, corosync, resource-agents, kmod and
-pacemaker-cli-utils; who is not installed is skipped.
+Pacemaker uses its stock resource agents (Filesystem, IPaddr2, pgsql), without fencing because the machines have no
+fence device. Needs root and the Debian packages postgresql, pacemaker, corosync, resource-agents, kmod and
+pacemaker-cli-utils. Contenders that are not installed are skipped.
 """
 
 from __future__ import annotations
@@ -41,7 +40,7 @@ MOUNT: Final = "/run/SQL"
 DATA: Final = f"{MOUNT}/data"
 DISK_BYTES: Final = 2 << 30
 SCALE: Final = 10
-"""A million accounts, 150 MB."""
+"""pgbench scale factor: a million accounts, 150 MB."""
 SETTLE_TIMEOUT_S: Final = 180.0
 PHASE_S: Final = 2.0
 NUMBERS_PER_ROUND: Final = 1_000_000
@@ -49,7 +48,7 @@ AS_POSTGRES: Final = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "
 
 
 class OurService:
-    """The group that the template makes."""
+    """clussvc with the group from the postgresql template."""
 
     def __init__(self, lab: Lab, profile: str, disk: str) -> None:
         self.name = f"clussvc {profile}"
@@ -64,14 +63,14 @@ class OurService:
         self._cluster.command("group", "SQL", "/online:NODE1", "/wait:60")
 
     def ready(self) -> bool:
-        """Every node up, by the word of each."""
+        """Return whether every node reports that it is an active member, and the group is online."""
         return (
             all(node.up and self._cluster.is_active_member(node) for node in self._lab.nodes)
             and self.active() is not None
         )
 
     def active(self) -> Node | None:
-        """The owner of the group, if it is online."""
+        """Return the owner of the group if it is online."""
         for node in self._lab.nodes:
             if node.up and self._cluster.is_active_member(node):
                 group = self._cluster.group("SQL", on=node)
@@ -83,18 +82,18 @@ class OurService:
         node.start_service()
 
     def after(self, node: Node) -> None:
-        """As if it had never failed."""
+        """Clear the failure counts."""
         self._cluster.command("group", "SQL", "/clearfailures", on=node)
 
     def end(self) -> None:
-        """Let go of the disk."""
+        """Stop the group, to release the disk."""
         owner = self.active()
         if owner is not None:
             self._cluster.command("group", "SQL", "/offline", "/wait:60", on=owner)
 
 
 class WithPacemaker(Pacemaker):
-    """A group of Filesystem, IPaddr2 and pgsql."""
+    """Pacemaker with a group of Filesystem, IPaddr2 and pgsql."""
 
     served = "sql"
 
@@ -129,12 +128,12 @@ class WithPacemaker(Pacemaker):
         )
 
     def restart(self, node: Node) -> None:
-        """The mount point as well."""
+        """Create the mount point, and start the daemons."""
         node.run("mkdir", "-p", MOUNT)
         super().restart(node)
 
     def end(self) -> None:
-        """Let go of the disk."""
+        """Stop the group, to release the disk."""
         node = self._lab[1]
         node.run("crm_resource", "--meta", "-r", "g", "-p", "target-role", "-v", "Stopped")
         eventually(
@@ -155,7 +154,7 @@ CONTENDERS: Final[dict[str, Callable[[Lab, str], Any]]] = {
 
 @contextlib.contextmanager
 def shared_disk(directory: Path) -> Iterator[str]:
-    """The device with a new database on it."""
+    """Yield a loop device that contains a new database."""
     image = directory / "disk.img"
     with image.open("wb") as file:
         file.truncate(DISK_BYTES)
@@ -171,7 +170,7 @@ def shared_disk(directory: Path) -> Iterator[str]:
 
 
 def make_database(node: Node, device: str) -> None:
-    """With the tables of pgbench, and open to the client."""
+    """Create a database that has the pgbench tables and accepts the client."""
 
     def must(*args: str) -> None:
         completed = node.run(*args, timeout_s=240)
@@ -190,7 +189,7 @@ def make_database(node: Node, device: str) -> None:
 
 
 def one_round(lab: Lab, contender: Any, first: int, chance: random.Random) -> dict[str, Any]:
-    """Kill the owner once, and bring it back; the figures."""
+    """Crash the owner once, bring it back, and return the results."""
     eventually(contender.ready, f"{contender.name} is ready", timeout_s=SETTLE_TIMEOUT_S)
     owner = contender.active()
     client = CommitClient(lab, VIP, first=first)
@@ -208,7 +207,7 @@ def one_round(lab: Lab, contender: Any, first: int, chance: random.Random) -> di
     lost = client.lost(successor, DATA)
     owner.boot()
     contender.restart(owner)
-    eventually(contender.ready, f"{contender.name} is whole again", timeout_s=SETTLE_TIMEOUT_S)
+    eventually(contender.ready, f"{contender.name} has recovered", timeout_s=SETTLE_TIMEOUT_S)
     contender.after(successor)
     return {
         "contender": contender.name,
@@ -224,7 +223,7 @@ def one_round(lab: Lab, contender: Any, first: int, chance: random.Random) -> di
 def measure(
     tag: str, disk: str, directory: Path, rounds: int, start: int, chance: random.Random
 ) -> Iterator[dict[str, Any]]:
-    """All rounds of one contender."""
+    """Run all rounds of one contender."""
     with Lab(directory=directory) as lab:
         contender = CONTENDERS[tag](lab, disk)
         contender.begin()
@@ -237,15 +236,13 @@ def measure(
         finally:
             busy.stop()
         stored = int(run_query(contender.active(), DATA, "select count(*) from pgbench_history")) - before
-        assert busy.counted() <= stored, f"pgbench has counted {busy.counted()} transactions, and {stored} are there"
-        print(
-            f"{contender.name}: pgbench has counted {busy.counted()} transactions, and {stored} are there", flush=True
-        )
+        assert busy.counted() <= stored, f"pgbench counted {busy.counted()} transactions, but only {stored} are stored"
+        print(f"{contender.name}: pgbench counted {busy.counted()} transactions, and {stored} are stored", flush=True)
         contender.end()
 
 
 def table(found: list[dict[str, Any]]) -> str:
-    """A line for each contender."""
+    """Return a Markdown table with one row per contender."""
     lines = [
         "| contender | n | min s | median s | max s | commits acknowledged | lost |",
         "|---|---|---|---|---|---|---|",
@@ -260,12 +257,14 @@ def table(found: list[dict[str, Any]]) -> str:
 
 
 def main() -> int:
-    """Measure, print, write."""
-    parser = argparse.ArgumentParser(prog="postgresql", description="How long a database is away, and what it loses.")
+    """Run the benchmark, print the results and save them."""
+    parser = argparse.ArgumentParser(
+        prog="postgresql", description="Measure the outage and the lost commits of a PostgreSQL failover."
+    )
     parser.add_argument("--rounds", type=int, default=20)
     parser.add_argument("--contenders", type=lambda text: text.split(","), default=["clussvc-lan", "pacemaker-default"])
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--add", type=Path, help="a file of earlier results, to which these are added")
+    parser.add_argument("--add", type=Path, help="append to this file of earlier results")
     arguments = parser.parse_args()
     if unknown := [tag for tag in arguments.contenders if tag not in CONTENDERS]:
         parser.error(f"unknown contender {', '.join(unknown)}; there are {', '.join(CONTENDERS)}")
@@ -291,7 +290,7 @@ def main() -> int:
     print(f"\n{table(found)}")
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(json.dumps({"machine": machine(), "rounds": found}, indent=2) + "\n")
-    print(f"\nEvery round: {path}")
+    print(f"\nResults saved to {path}")
     return 1 if any(one["lost"] for one in found) else 0
 
 

@@ -38,12 +38,12 @@ from tests.lab.replicated_database import FAULTS, Database
 
 PEERS = {"patroni": {}, "patroni-tuned": TUNED}
 RATE_HZ = 200
-"""Of pgbench during faults: a load that leaves the three machines something of the cores that they share."""
+"""pgbench rate during faults. It leaves some processor time for the three machines, which share the cores."""
 
 
 @contextmanager
 def running(contender: str, *, small_disks: bool = False) -> Iterator[Database]:
-    """A peer, or ours with that timing profile."""
+    """Yield a running database, managed by Patroni or by clussvc with this timing profile."""
     with (
         tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as name,
         Lab(directory=Path(name)) as lab,
@@ -77,7 +77,9 @@ def outages(contender: str, faults: list[str], rounds: int, rng: random.Random) 
 
 
 def cost(profile: str, pairs: int) -> None:
-    """In short turns within one run of pgbench, since a machine's speed changes by more than is to be measured."""
+    """Measure the throughput cost in short turns within one pgbench run, since host speed varies more than
+    the effect.
+    """
     with running(profile) as database:
         lab, client = database.lab, database.client()
         client.wait_for(500, since_s=0)
@@ -91,16 +93,16 @@ def cost(profile: str, pairs: int) -> None:
                 signal_all(monitors, signal.SIGSTOP if turn % 2 else signal.SIGCONT)
         assert not busy.returncode
         lines = next(lab.directory.glob("pgbench_log.*")).read_text().splitlines()
-        assert "commits no longer wait" not in lab[1].log.read_text(), "a copy fell out of step"
+        assert "commits no longer wait" not in lab[1].log.read_text(), "a replica fell out of sync"
     completed = Counter(int(line.split()[4]) - first_s for line in lines)
     ours, alone = ([completed[2 * pair + odd] for pair in range(pairs)] for odd in (0, 1))
     costs = [100 * (theirs - mine) / statistics.mean(alone) for mine, theirs in zip(ours, alone, strict=True)]
-    print(f"{statistics.mean(ours):.0f} beside {statistics.mean(alone):.0f} transactions a second")
+    print(f"{statistics.mean(ours):.0f} transactions per second, {statistics.mean(alone):.0f} without the monitors")
     print(f"cost {statistics.mean(costs):.1f} %, standard error {statistics.stdev(costs) / pairs**0.5:.1f}")
 
 
 def main() -> int:
-    """1: one of ours has lost a commit."""
+    """Run the benchmark. Return 1 if clussvc lost a commit."""
     parser = argparse.ArgumentParser(description="Measure failovers of a replicated database.")
     parser.add_argument("--contenders", default="lan", type=lambda text: text.split(","))
     parser.add_argument("--rounds", type=int, default=5)

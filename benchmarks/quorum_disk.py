@@ -1,15 +1,16 @@
-"""Two nodes and a quorum disk: ``python -m benchmarks.quorum_disk [--disks file,iscsi,iscsi-sync] [--rounds 5]``.
+"""Quorum disk benchmark on two nodes. Run ``python -m benchmarks.quorum_disk [--disks file,iscsi,iscsi-sync] [--rounds
+5]``.
 
-For a file on shared storage (the on-disk lease), for an iSCSI disk of ``tgt`` (persistent reservations), and for one
-whose target writes synchronously through to this machine's disk, with the default settings:
+It uses the default settings with a shared file (on-disk lease), an iSCSI disk from ``tgt`` (persistent reservations),
+and an iSCSI disk whose target writes through to the host's disk. For each it measures:
 
-* how long one synchronous write of 4096 bytes takes by the product's own adapter, and a committed entry at the log
-  itself, in turn (``benchmarks.disk_log``); how long a committed update takes for one client of the administration on
-  the node that owns the disk, and on the other one;
-* how long clients see nothing when the node with their group dies, which owns the disk or does not, and when the link
-  between the nodes is cut at that node. ``--rounds 0`` leaves that out.
+* The latency of a synchronous 4096-byte write through the product's adapter, alternating with that of a committed log
+  entry (``benchmarks.disk_log``), and the latency of an update for one client, on the disk's owner and on the other
+  node.
+* The client-visible outage when the group's node crashes or is disconnected from its peer, both when it owns the disk
+  and when it does not. ``--rounds 0`` skips this.
 
-Needs root; iSCSI is skipped if ``tgt`` is not installed.
+Needs root. iSCSI is skipped if ``tgt`` is not installed.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ FAULTS: Final = ("crash", "cut")
 
 
 def measure_disk_log(node: Node, place: str) -> dict[str, Any]:
-    """What the disk and the log on it take, on a place of its own of the same kind: see benchmarks.disk_log."""
+    """Run benchmarks.disk_log on a node, against a scratch disk of the same kind."""
     args = (sys.executable, "-m", "benchmarks.disk_log", place, "--entries", str(ENTRIES))
     completed = subprocess.run(
         node.enter("env", f"PYTHONPATH={REPOSITORY}", *args),
@@ -55,7 +56,7 @@ def measure_disk_log(node: Node, place: str) -> dict[str, Any]:
 
 
 def measure(disk: str, rounds: int, chance: random.Random) -> dict[str, Any]:
-    """Everything for one kind of disk."""
+    """Run all measurements for one kind of disk."""
     with (
         tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as name,
         Lab(directory=Path(name), nodes=2) as lab,
@@ -83,7 +84,7 @@ def _measure(lab: Lab, disk: str, storage: IscsiTarget | None, rounds: int, rng:
     }
     print(f"{disk}: {json.dumps(found)}", flush=True)
     cluster.create_web_group(failback=True)
-    # Nobody is to find that the group has failed over too often.
+    # Keep the group from reaching its failover threshold.
     cluster.command("group", GROUP, "/prop", "FailoverThreshold=1000")
     found["rounds"] = []
     for number in range(rounds):
@@ -100,7 +101,7 @@ def _measure(lab: Lab, disk: str, storage: IscsiTarget | None, rounds: int, rng:
 
 
 def _give_disk(cluster: Cluster, owns: bool) -> None:
-    """Have NODE1, which runs the group, own the disk or not: the other one's service is started anew if need be."""
+    """Make NODE1, which runs the group, own the disk or not, by restarting the service of the unwanted owner."""
     first, second = cluster.lab.nodes
     wanted, unwanted = (first, second) if owns else (second, first)
     if str(cluster.coordinator(wanted)) == wanted.name:
@@ -109,15 +110,15 @@ def _give_disk(cluster: Cluster, owns: bool) -> None:
     unwanted.wait_service_exit()
     unwanted.start_service()
     cluster.wait_all_up()
-    # A node that was started a moment ago waits before it writes on the disk; that is not what is measured here.
+    # A node that has just started delays its first write to the disk. Exclude that from the measurement.
     time.sleep(PREVIOUS_BOOT_WRITE_MS / 1000)
     if cluster.owner(on=first) is not first:
         cluster.command("group", GROUP, f"/moveto:{first.name}", "/wait:60")
 
 
 def main() -> int:
-    """Measure, print, write."""
-    parser = argparse.ArgumentParser(prog="quorum_disk", description="Two nodes and a quorum disk.")
+    """Run the benchmark, print the results and save them."""
+    parser = argparse.ArgumentParser(prog="quorum_disk", description="Measure two nodes with a quorum disk.")
     parser.add_argument("--disks", type=lambda text: text.split(","), default=list(DISKS))
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seed", type=int, default=1)
@@ -134,7 +135,7 @@ def main() -> int:
                 mine = [one["outage_s"] for one in results["rounds"] if (one["fault"], one["owns"]) == (fault, owns)]
                 what = f"{disk} {fault} {'of the owner' if owns else 'of the other node'}"
                 print(f"{what}: {min(mine):.3f} / {statistics.median(mine):.3f} / {max(mine):.3f} s")
-    print(f"Every round: {path}")
+    print(f"\nResults saved to {path}")
     return 0
 
 

@@ -1,8 +1,7 @@
-"""Tables and plots of what was measured last: ``python -m benchmarks.report``.
+"""Performance report: tables and plots of the latest results. Run ``python -m benchmarks.report``.
 
-Reads the newest results of each benchmark in ``benchmarks/results/`` and writes them into ``docs/performance.md``,
-between the lines that mark each part, with plots beside it. What a part means, and what limits it, is written by hand
-around the marks and stays.
+It reads the newest results of each benchmark from ``benchmarks/results/``, writes them between the marker lines in
+``docs/performance.md``, and saves the plots next to it. The explanatory text outside the markers is not changed.
 """
 
 from __future__ import annotations
@@ -41,14 +40,13 @@ Table = list[list[str]]
 
 
 def newest(kind: str) -> dict[str, Any] | None:
-    """The newest results of one benchmark; None if there are none."""
+    """Return the newest results of one benchmark, or None if there are none."""
     files = sorted(RESULTS.glob(f"{kind}-2*.json"), key=lambda path: path.stat().st_mtime)
     found: dict[str, Any] | None = json.loads(files[-1].read_text()) if files else None
     return found
 
 
 def markdown_table(header: list[str], rows: Table) -> str:
-    """A table for people."""
     return "\n".join(
         [
             "| " + " | ".join(header) + " |",
@@ -62,7 +60,7 @@ def markdown_table(header: list[str], rows: Table) -> str:
 
 
 def merged(kind: str, tags: list[str]) -> dict[str, Any] | None:
-    """The newest rounds of each of these contenders, which may have been measured one after the other."""
+    """Merge the newest rounds of each of these contenders, which may come from separate runs."""
     rounds: dict[str, list[dict[str, Any]]] = {}
     about: dict[str, Any] = {}
     for path in sorted(RESULTS.glob(f"{kind}-2*.json"), key=lambda path: path.stat().st_mtime):
@@ -89,7 +87,7 @@ def machine() -> str:
 
 
 def outages() -> str:
-    """Outages of all contenders, with a plot."""
+    """Render the outages of the three-node contenders, with a plot."""
     found = merged("peers", THREE_NODES)
     if found is None:
         return ""
@@ -116,7 +114,7 @@ def outages() -> str:
 
 
 def two_nodes() -> str:
-    """Outages of two nodes between which a disk or a third machine decides, without a plot."""
+    """Render the outages of the two-node contenders, which have a disk or a third machine as tie-breaker."""
     found = merged("peers", [tag for tag in CONTENDERS if tag in TWO_NODES])
     if found is None:
         return ""
@@ -137,7 +135,7 @@ def two_nodes() -> str:
 
 
 def updates(found: dict[str, Any]) -> str:
-    """Latency and throughput of committed updates."""
+    """Render the latency and throughput of committed updates."""
     rows = [
         [
             one["contender"],
@@ -171,7 +169,7 @@ def _format_command(name: str) -> str:
 
 
 def startup(found: dict[str, Any]) -> str:
-    """Questions of an administrator."""
+    """Render the response times of status commands."""
     rows = [
         [_format_command(one["program"]), *(str(one[name]) for name in ("median_ms", "min_ms", "max_ms", "cpu_ms"))]
         for one in found["programs"]
@@ -180,7 +178,7 @@ def startup(found: dict[str, Any]) -> str:
 
 
 def planning(found: dict[str, Any]) -> str:
-    """Planning beside crm_simulate."""
+    """Render the comparison with crm_simulate."""
     rows = [
         [one["contender"], one["situation"], *(str(one[name]) for name in ("median_ms", "max_ms", "planned"))]
         for one in found["plans"]
@@ -189,7 +187,7 @@ def planning(found: dict[str, Any]) -> str:
 
 
 def bulk(found: dict[str, Any]) -> str:
-    """Many resources: starting them, losing a node, memory."""
+    """Render the results with many resources: start, node loss and memory."""
     title = (
         f"{found['resources']} resources in {found['groups']} groups on {found['nodes']} nodes, `{found['profile']}`:"
     )
@@ -225,7 +223,7 @@ def bulk(found: dict[str, Any]) -> str:
 
 
 def quorum_disk(found: dict[str, Any]) -> str:
-    """Two nodes with a disk: outages, and updates beside the disk's own writes."""
+    """Render the quorum disk results: outages, and update latency compared with raw writes."""
     outages_of, updates_of = [], []
     for disk, told in found["disks"].items():
         for fault, owns in dict.fromkeys((one["fault"], one["owns"]) for one in told["rounds"]):
@@ -261,7 +259,7 @@ def quorum_disk(found: dict[str, Any]) -> str:
 
 
 def database(found: dict[str, Any]) -> str:
-    """Outages of a database, and what it lost."""
+    """Render the outages and lost commits of the database."""
     about = found["machine"]
     return (
         f"Measured on {about['date']}, while this machine had a load of"
@@ -271,7 +269,7 @@ def database(found: dict[str, Any]) -> str:
 
 
 def load(kind: str) -> Callable[[], str]:
-    """Ten minutes with all cores busy, one profile."""
+    """Return the renderer for the full-load results of one timing profile."""
 
     def told() -> str:
         found = newest(f"load-{kind}")
@@ -288,7 +286,7 @@ def load(kind: str) -> Callable[[], str]:
 
 
 def packet_filter(found: dict[str, Any]) -> str:
-    """What a frame costs in the program, on the whole path, and in the extension; and how even the shares are."""
+    """Render the cost per frame in the program, the receive path and the extension, and the evenness of the shares."""
 
     def figures(values: list[float], form: str = "{:.0f}") -> list[str]:
         return [form.format(min(values)), form.format(statistics.median(values))]
@@ -328,7 +326,7 @@ def packet_filter(found: dict[str, Any]) -> str:
 
 
 def part_of(kind: str, told: Callable[[dict[str, Any]], str]) -> Callable[[], str]:
-    """A part that is left as it is when nothing was measured."""
+    """Return a renderer for the newest results of a benchmark. Without results, its part is left unchanged."""
 
     def part() -> str:
         found = newest(kind)
@@ -364,7 +362,7 @@ def plot(
     *,
     most: str = "most",
 ) -> str:
-    """Bars of medians on a logarithmic scale, with whiskers from the least to the most; an SVG for light and dark."""
+    """Return an SVG for light and dark themes: bars of medians on a logarithmic scale, with whiskers for the range."""
     groups = list(groups)
     values = [value for _, bars in groups for _, figures in bars for value in figures]
     low, high = 10.0 ** math.floor(math.log10(min(values))), 10.0 ** math.ceil(math.log10(max(values)))
@@ -417,15 +415,15 @@ def plot(
 
 
 def main() -> int:
-    """Write the parts for which there is something to say."""
-    parser = argparse.ArgumentParser(prog="report", description="Tables and plots of the newest results.")
+    """Update every part for which there are results."""
+    parser = argparse.ArgumentParser(prog="report", description="Write tables and plots of the newest results.")
     parser.parse_args()
     PLOTS.mkdir(exist_ok=True)
     text = DOCUMENT.read_text()
     for name, told in PARTS.items():
         begin, end = f"<!-- {name} -->\n", f"<!-- end of {name} -->"
         if begin not in text:
-            print(f"{DOCUMENT} has no place for {name}")
+            print(f"{DOCUMENT} has no marker for {name}")
             return 1
         before, rest = text.split(begin)
         _, after = rest.split(end)

@@ -1,7 +1,8 @@
-"""Many scripts in one monitor, each with a process: ``python -m benchmarks.scripts [--resources 500]``.
+"""Script benchmark: many scripts in one monitor, each with a process. Run ``python -m benchmarks.scripts [--resources
+500]``.
 
-A cluster of one node, with the default intervals of polls. An end is noticed when the monitor calls ``terminate`` of
-the script, so after the service has heard of it and has decided. Needs root.
+It uses a one-node cluster with the default polling intervals. The exit of a process counts as detected when the monitor
+calls the script's ``terminate``, so the time includes the service's decision. Needs root.
 """
 
 from __future__ import annotations
@@ -53,7 +54,7 @@ def main() -> None:
             noticed.write_text("")
             killed_s = time.monotonic()
             os.kill(process.pid, signal.SIGKILL)
-            eventually(noticed.read_text, "it is noticed")
+            eventually(noticed.read_text, "the exit is detected")
             delays_ms.append(1000 * (float(noticed.read_text()) - killed_s))
             time.sleep(0.3)
     idle = many.result["idle"][lab[1].name]
@@ -61,7 +62,7 @@ def main() -> None:
     print(
         f"the monitor: {idle['pss_mib_by_kind']['monitor']} MiB, {idle['cpu_percent_by_kind']['monitor']} % of a core"
     )
-    print(f"an end is noticed after {statistics.median(delays_ms):.1f} ms (median), at most {max(delays_ms):.1f} ms")
+    print(f"an exit is detected after {statistics.median(delays_ms):.1f} ms (median), at most {max(delays_ms):.1f} ms")
 
 
 if __name__ == "__main__":

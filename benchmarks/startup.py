@@ -1,8 +1,7 @@
-"""How long a question of an administrator takes: ``python -m benchmarks.startup``.
+"""Command latency benchmark: the run time of status commands. Run ``python -m benchmarks.startup``.
 
-``cluster group`` on a running cluster of three nodes, beside ``crm_mon -1`` and ``pcs status`` on one of Pacemaker, all
-on machines made of namespaces: from the start of the program to its end, twenty times. Programs that are not installed
-are skipped. Needs root.
+It compares ``cluster group`` on a three-node lab cluster with ``crm_mon -1`` and ``pcs status`` on a Pacemaker cluster.
+Each program is timed from start to exit, twenty times. Programs that are not installed are skipped. Needs root.
 """
 
 from __future__ import annotations
@@ -31,7 +30,7 @@ READY_TIMEOUT_S: Final = 120.0
 
 
 def time_command(node: Node, words: tuple[str, ...], times: int) -> dict[str, Any]:
-    """Run a program so often; wall-clock and processor time of each, in milliseconds."""
+    """Run a command ``times`` times, and return its wall-clock and processor times in milliseconds."""
     wall_ms, cpu_ms = [], []
     for _ in range(times + 1):
         before = resource.getrusage(resource.RUSAGE_CHILDREN)
@@ -43,7 +42,7 @@ def time_command(node: Node, words: tuple[str, ...], times: int) -> dict[str, An
         after = resource.getrusage(resource.RUSAGE_CHILDREN)
         cpu_ms.append((after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime) * 1000)
         assert completed.returncode == 0, f"{words}: {completed.stderr.decode()[:500]}"
-    # The first one fills the caches.
+    # Discard the first run, which warms the caches.
     return {
         "program": " ".join((Path(words[0]).name, *words[1:])),
         "median_ms": round(statistics.median(wall_ms[1:]), 1),
@@ -54,7 +53,7 @@ def time_command(node: Node, words: tuple[str, ...], times: int) -> dict[str, An
 
 
 def measure(make: type[Clussvc] | type[Pacemaker], commands: list[tuple[str, ...]], times: int) -> list[dict[str, Any]]:
-    """All questions to one cluster."""
+    """Time all commands against one cluster."""
     temporary = tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True)
     with temporary as directory, Lab(directory=Path(directory)) as lab:
         contender: Contender = Clussvc(lab, "lan") if make is Clussvc else Pacemaker(lab, None, "10s")
@@ -73,8 +72,8 @@ def measure(make: type[Clussvc] | type[Pacemaker], commands: list[tuple[str, ...
 
 
 def main() -> int:
-    """Measure, print, write."""
-    parser = argparse.ArgumentParser(prog="startup", description="How long a question takes.")
+    """Run the benchmark, print the results and save them."""
+    parser = argparse.ArgumentParser(prog="startup", description="Measure the run time of status commands.")
     parser.add_argument("--times", type=int, default=20)
     parser.add_argument("--output", type=Path)
     arguments = parser.parse_args()

@@ -1,9 +1,9 @@
-"""How long a committed update takes, and how many fit into a second: ``python -m benchmarks.updates``.
+"""Update benchmark: latency and throughput of committed updates. Run ``python -m benchmarks.updates``.
 
-Three nodes on machines made of namespaces; each client is a process of its own on the node that leads, which changes
-one property again and again and waits for each answer. An answer means: durable on a majority. Beside it etcd, with
-three members on the same machines, through the JSON gateway of its API on connections that are kept open. (Both write
-to the same disk of this machine, so three nodes share what it can sync.)
+It uses three lab nodes. Each client is a separate process on the leader, which changes one property repeatedly and
+waits for each response. A response means that the change is durable on a majority. For comparison, etcd runs with three
+members on the same machines, and is called through its JSON gateway on persistent connections. In both cases all three
+nodes share the sync capacity of the host's disk.
 
 etcd is skipped if it is not installed (Debian: etcd-server). Needs root.
 """
@@ -37,11 +37,11 @@ CLIENT_PORT: Final = 2379
 PEER_PORT: Final = 2380
 
 
-# --- the clients, each in a process of its own ------------------------------------------------------------------------
+# --- clients, each in its own process ---------------------------------------------------------------------------------
 
 
 def work(kind: str, where: str, name: str, seconds: float) -> None:
-    """Change, wait, change; print the times of all changes in milliseconds."""
+    """Make changes one at a time, and print their latencies in milliseconds."""
     change = clussvc_change(where, name) if kind == "clussvc" else etcd_change(where, name)
     change(0)
     print("ready", flush=True)
@@ -57,7 +57,7 @@ def work(kind: str, where: str, name: str, seconds: float) -> None:
 
 
 def clussvc_change(socket: str, name: str) -> Callable[[int], None]:
-    """A private property of a group, through the Pyro5 interface."""
+    """Return a function that sets a private property of a group through the Pyro5 interface."""
     client = connect(socket_path=socket)
 
     def change(number: int) -> None:
@@ -68,7 +68,7 @@ def clussvc_change(socket: str, name: str) -> Callable[[int], None]:
 
 
 def etcd_change(address: str, name: str) -> Callable[[int], None]:
-    """A key, through the JSON gateway."""
+    """Return a function that sets a key through etcd's JSON gateway."""
     connection = http.client.HTTPConnection(address, CLIENT_PORT, timeout=30)
     key = base64.b64encode(name.encode()).decode()
 
@@ -87,7 +87,7 @@ def etcd_change(address: str, name: str) -> Callable[[int], None]:
 
 @contextlib.contextmanager
 def clussvc_cluster(lab: Lab) -> Iterator[tuple[Node, str]]:
-    """The node that leads, and where its clients connect."""
+    """Form a clussvc cluster. Yield its leader and the socket for clients."""
     cluster = Cluster(lab)
     cluster.form("lan")
     leader = lab.named(str(cluster.coordinator(lab[1])))
@@ -96,7 +96,7 @@ def clussvc_cluster(lab: Lab) -> Iterator[tuple[Node, str]]:
 
 @contextlib.contextmanager
 def etcd_cluster(lab: Lab) -> Iterator[tuple[Node, str]]:
-    """As above."""
+    """Start an etcd cluster. Yield its leader and the address for clients."""
     members = ",".join(f"{node.name}=http://{node.address}:{PEER_PORT}" for node in lab.nodes)
     processes = []
     for node in lab.nodes:
@@ -139,7 +139,7 @@ def etcd_cluster(lab: Lab) -> Iterator[tuple[Node, str]]:
 
 
 def measure(kind: str, node: Node, where: str, clients: int, seconds: float) -> dict[str, Any]:
-    """One step: so many clients at once."""
+    """Measure with this number of concurrent clients."""
     args = (sys.executable, "-m", "benchmarks.updates", "--worker", kind, "--where", where, "--seconds", str(seconds))
     started = [
         subprocess.Popen(
@@ -147,7 +147,7 @@ def measure(kind: str, node: Node, where: str, clients: int, seconds: float) -> 
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             text=True,
-            # The machine has a root folder of its own, and nsenter(1) begins there.
+            # nsenter(1) starts in the machine's root directory, not in the repository.
             env=environment(PYTHONPATH=str(REPOSITORY)),
         )
         for number in range(clients)
@@ -173,7 +173,7 @@ def measure(kind: str, node: Node, where: str, clients: int, seconds: float) -> 
 
 
 def sync_ms(directory: Path, times: int = 200) -> float:
-    """The median time of writing and syncing half a kibibyte, alone on the disk."""
+    """Return the median time to write and sync 512 bytes on the otherwise idle disk."""
     taken = []
     with (directory / "sync").open("wb", buffering=0) as file:
         for _ in range(times):
@@ -185,8 +185,8 @@ def sync_ms(directory: Path, times: int = 200) -> float:
 
 
 def main() -> int:
-    """Measure, print, write."""
-    parser = argparse.ArgumentParser(prog="updates", description="Committed updates, beside etcd.")
+    """Run the benchmark, print the results and save them."""
+    parser = argparse.ArgumentParser(prog="updates", description="Compare committed updates with etcd.")
     parser.add_argument("--clients", type=lambda text: [int(part) for part in text.split(",")], default=[1, 8, 16])
     parser.add_argument("--seconds", type=float, default=5.0)
     parser.add_argument("--worker", choices=["clussvc", "etcd"], help=argparse.SUPPRESS)

@@ -1,8 +1,9 @@
-"""The program ``clussvc`` without the second that loading it takes; the tests start it several hundred times.
+"""Preloaded ``clussvc``: a fork server that saves the second of import time, because the tests start it hundreds of
+times.
 
-One process loads it and does nothing else. For each start that forks a *waiter*, which enters the machine as nsenter(1)
-does, forks the program and tells how it ended. From its first line on the program runs as ever, in a process of its own
-that can be stopped and killed. The start from nothing is left to the tests of commands, systemd and torture.
+One process imports the program and does nothing else. For each start it forks a *waiter*, which enters the machine as
+nsenter(1) does, forks the program, and reports its exit status. The program then runs normally from its first line, in
+its own process that can be stopped and killed. The command, systemd and torture tests still cover a cold start.
 """
 
 from __future__ import annotations
@@ -30,10 +31,10 @@ REQUEST_BYTES_MAX = 1 << 17
 
 
 class Started:
-    """As much of ``subprocess.Popen`` as the tests use. ``pid`` is the waiter; signals go to the ``program``."""
+    """The subset of ``subprocess.Popen`` that the tests use. ``pid`` is the waiter; signals go to ``program``."""
 
     def __init__(self, words, *, output, errors=None, machine=None, environment=None):
-        """``machine``: a process whose namespaces it enters."""
+        """``machine`` is the id of a process whose namespaces the program enters."""
         self.args, self.returncode = words, None
         self._told, telling = os.pipe()
         request = {"words": words, "machine": machine, "environment": environment or dict(os.environ)}
@@ -71,7 +72,7 @@ class Started:
 
 
 def run(*words, timeout):
-    """As ``subprocess.run`` with the output as text."""
+    """Run ``clussvc`` like ``subprocess.run``, capturing its output as text."""
     with tempfile.TemporaryFile("w+") as output, tempfile.TemporaryFile("w+") as errors:
         started = Started(words, output=output, errors=errors)
         try:
@@ -94,7 +95,7 @@ def _loader():
     return ours
 
 
-# --- the process that has loaded it -----------------------------------------------------------------------------------
+# --- the fork server --------------------------------------------------------------------------------------------------
 
 
 def _load():
@@ -112,7 +113,7 @@ def _load():
 
 
 def _serve():
-    """Returns in the process of a program only."""
+    """Serve start requests. Returns only in the forked process of a program."""
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
     with socket.socket(fileno=os.dup(0)) as asked:
         while True:
@@ -137,7 +138,7 @@ def _serve():
 
 
 def _wait_outside(machine, telling):
-    """Returns in a child."""
+    """Enter the machine, fork, and report the child's exit status. Returns only in the child."""
     libc = ctypes.CDLL(None, use_errno=True)
     libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)

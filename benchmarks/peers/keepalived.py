@@ -1,4 +1,4 @@
-"""keepalived (VRRP version 3): the server runs on every machine, the address follows VRRP."""
+"""keepalived (VRRP version 3) as a contender. The server runs on every machine, and VRRP moves the address."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ CHECK = "#!/bin/bash\nexec 3<>/dev/tcp/127.0.0.1/80\n"
 
 
 class Keepalived:
-    """One instance, the address and a script that looks whether the server answers."""
+    """One VRRP instance with the address, and a script that checks the server."""
 
     faults = frozenset({"crash", "cut", "mute", "server", "move"})
     phase_s = 1.5
@@ -92,36 +92,36 @@ class Keepalived:
             )
 
     def ready(self) -> bool:
-        """keepalived and the server on every machine, the address on one."""
+        """Return whether keepalived and the server run on every machine, and one machine has the address."""
         running = all(node.up and processes_named(node, "keepalived") and server_of(node) for node in self._lab.nodes)
         return running and address_owner(self._lab) is not None
 
     def active(self) -> Node | None:
-        """Who has the address."""
+        """Return the machine that has the address."""
         return address_owner(self._lab)
 
     def restart(self, node: Node) -> None:
-        """The server first, then keepalived."""
+        """Start the server, and then keepalived."""
         mount_private_directories(node, ())
         self.after(node)
 
     def move(self, source: Node, target: Node) -> None:
-        """It knows no move; the planned hand-over is an orderly stop."""
+        """Stop keepalived cleanly on the source, because it has no move command."""
         del target
         for pid in processes_named(source, "keepalived"):
             os.kill(pid, signal.SIGTERM)
 
     def after(self, node: Node) -> None:
-        """Start what does not run."""
+        """Start the server and keepalived if they are not running."""
         if server_of(node) is None:
             self._spawn(node, *server_command("WEB"))
         if not processes_named(node, "keepalived"):
             self._spawn(node, "keepalived", "-n", "-l", "-f", str(self._configuration(node)))
 
     def end(self) -> None:
-        """Nothing runs beside the machines."""
+        """Do nothing, because there are no helpers."""
 
     def version(self) -> str:
-        """As it says."""
+        """Return the names and versions of the contender's programs."""
         completed = subprocess.run(["keepalived", "--version"], capture_output=True, text=True, check=False)
         return (completed.stderr or completed.stdout).splitlines()[0]

@@ -1,4 +1,4 @@
-"""Pacemaker on Corosync: a group of an IPaddr2 and the web server under an agent that is as cheap as one can be."""
+"""Pacemaker with Corosync as a contender: a group of an IPaddr2 and the web server under a minimal agent."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ DIRECTORIES: Final = (
 FORM_TIMEOUT_S: Final = 120.0
 QNETD_ADDRESS: Final = f"{NETWORK}.91"
 QNETD = "mount -t tmpfs tmpfs /run && mkdir /run/corosync-qnetd && exec corosync-qnetd -f -s off"
-"""With folders of its own, as it insists on fixed ones."""
+"""Command that starts qnetd with a private /run, because its paths are fixed."""
 
 COROSYNC = """totem {{
     version: 2
@@ -53,7 +53,7 @@ DEVICE = f"""    device {{
         }}
     }}
 """
-"""A third machine has the vote that decides between two halves (corosync-qdevice and corosync-qnetd)."""
+"""Quorum device: a third machine casts the deciding vote (corosync-qdevice and corosync-qnetd)."""
 TIMINGS = """    token: {token_ms}
     token_coefficient: 0
     consensus: {consensus_ms}
@@ -65,7 +65,7 @@ TIMINGS = """    token: {token_ms}
         knet_pong_count: 1
     }}
 """
-"""A low token alone would let knet, which derives its own timeouts from it, declare healthy links down."""
+"""Tuned timings. With only a low token timeout, knet would derive timeouts that declare healthy links down."""
 
 AGENT = """#!/bin/bash
 # The web server for Pacemaker; no library is sourced, and looking whether it runs is one connection.
@@ -105,9 +105,10 @@ RESOURCES = """<resources><group id="g">
 
 
 class Pacemaker:
-    """``token_ms`` None: Corosync's own timings. Fencing is off, as no device of the lab's machines can be reached.
+    """Pacemaker without fencing, because the lab's machines have no fence device.
 
-    ``qdevice``: for two machines; a third one, which runs nothing else, decides between them.
+    ``token_ms=None`` uses Corosync's default timings. ``qdevice`` is for two nodes, with a third machine that is only
+    the tie-breaker.
     """
 
     faults = frozenset({"crash", "cut", "mute", "server", "move"})
@@ -128,7 +129,7 @@ class Pacemaker:
         self._processes: list[subprocess.Popen[bytes]] = []
 
     def begin(self) -> None:
-        """Configure and start; the resources come when all nodes are online."""
+        """Configure and start the cluster, and add the resources once all nodes are online."""
         agents = self._lab.directory / "agents" / "lab"
         agents.mkdir(parents=True)
         agent = agents / "web"
@@ -155,7 +156,7 @@ class Pacemaker:
             )
 
     def end(self) -> None:
-        """The machine beside the others ends."""
+        """Stop qnetd."""
         if self._qnetd is not None:
             self._qnetd.kill()
             self._qnetd.wait(START_TIMEOUT_S)
@@ -166,7 +167,7 @@ class Pacemaker:
         return completed.stdout
 
     def restart(self, node: Node) -> None:
-        """Folders of its own, the agent in its place, Corosync, Pacemaker."""
+        """Mount the private directories and the agent, and start Corosync and Pacemaker."""
         mount_private_directories(node, DIRECTORIES)
         for directory in ("/run/lock", "/run/crm", "/run/resource-agents", "/var/log/pacemaker", "/var/log/corosync"):
             node.run("mkdir", "-p", directory)
@@ -182,7 +183,7 @@ class Pacemaker:
         self._spawn(node, "corosync", "-f")
         eventually(
             lambda: node.run("corosync-cmapctl", "-g", "runtime.votequorum.this_node_id").returncode == 0,
-            f"Corosync of {node.name} answers",
+            f"Corosync on {node.name} responds",
         )
         if self._qdevice:
             node.run("mkdir", "-p", "/run/corosync-qdevice")
@@ -194,7 +195,7 @@ class Pacemaker:
 
     @staticmethod
     def _casts_its_vote(node: Node) -> bool:
-        """Whether there is a vote more than there are nodes, as this one sees it."""
+        """Return whether this node counts one more vote than there are nodes."""
         output = dict(re.findall(r"^(Nodes|Total votes): +(\d+)", node.run("corosync-quorumtool", "-s").stdout, re.M))
         return len(output) == 2 and int(output["Total votes"]) == int(output["Nodes"]) + 1
 
@@ -246,11 +247,11 @@ class Pacemaker:
         return "S_IDLE" in self._lab.named(name).run("crmadmin", "-S", name).stdout
 
     def ready(self) -> bool:
-        """All online, nothing under way, and the address where the server is said to be."""
+        """Return whether all nodes are online and idle, and the address is on the server's node."""
         return self._online() == len(self._lab.nodes) and self._idle() and self.active() is not None
 
     def active(self) -> Node | None:
-        """Where the server is started, if the address is there too."""
+        """Return the node on which the server is started, if it also has the address."""
         status = self._status()
         for resource in status.iter("resource") if status is not None else ():
             if resource.get("id") == self.served and resource.get("role") == "Started":
@@ -261,17 +262,17 @@ class Pacemaker:
         return None
 
     def move(self, source: Node, target: Node) -> None:
-        """The command of an administrator."""
+        """Move the group with the administrator's command."""
         self._must(source, "crm_resource", "--move", "-r", "g", "--node", target.name)
 
     def after(self, node: Node) -> None:
-        """Remove the constraint that a move leaves, and failures."""
+        """Clear the constraint that a move leaves, and the failure counts."""
         node.run("crm_resource", "--clear", "-r", "g")
         node.run("crm_resource", "--cleanup")
         time.sleep(0.5)
 
     def version(self) -> str:
-        """As they say."""
+        """Return the names and versions of the contender's programs."""
         output = [
             subprocess.run([name, option], capture_output=True, text=True, check=False).stdout.splitlines()[0]
             for name, option in (("pacemakerd", "--version"), ("corosync", "-v"))

@@ -1,6 +1,6 @@
-"""Patroni with etcd on the lab's machines, in the place of our replicated database.
+"""Patroni with etcd as a contender for the replicated database benchmark.
 
-It has no address that moves, so its clients try one machine after the other; that spares it the time of a proxy.
+Patroni has no floating address, so its clients try each machine in turn. That spares it the latency of a proxy.
 """
 
 from __future__ import annotations
@@ -13,12 +13,12 @@ from tests.lab.commit_client import PROGRAMS, RULE
 from tests.lab.replicated_database import MOUNT_POINT, SETTLE_TIMEOUT_S, Database
 
 TUNED = {"ttl": 5, "loop_wait": 1, "retry_timeout": 2, "synchronous_mode": True, "primary_start_timeout": 0}
-"""Quicker than later releases allow, whose least ttl is 20."""
+"""Tuned settings. They are faster than later Patroni releases allow, whose minimum ttl is 20."""
 SETTINGS = f"{MOUNT_POINT}/patroni.yml"
 
 
 class Patroni(Database):
-    """With these settings beside its defaults."""
+    """A Patroni cluster whose ``settings`` override the defaults."""
 
     def __init__(self, lab: Lab, settings: dict[str, object]) -> None:
         super().__init__(lab)
@@ -72,7 +72,7 @@ class Patroni(Database):
             self._started.append(subprocess.Popen(args, stdout=log, stderr=log, env=environment(HOME=MOUNT_POINT)))
 
     def _replicas(self, primary: Node) -> list[str]:
-        """Those that follow, the synchronous one first."""
+        """Return the streaming replicas, the synchronous one first."""
         query = "select application_name, sync_state from pg_stat_replication where state = 'streaming' order by 2 desc"
         return self.query(primary, query).split()
 
@@ -86,7 +86,7 @@ class Patroni(Database):
             states = [each["State"] in ("running", "streaming") for each in members]
             return sum(states) == len(self.lab.nodes) and waited_for == bool(self._settings.get("synchronous_mode"))
 
-        eventually(whole, "all copies of Patroni follow", timeout_s=SETTLE_TIMEOUT_S)
+        eventually(whole, "all Patroni replicas are streaming", timeout_s=SETTLE_TIMEOUT_S)
 
     def move(self, primary: Node) -> None:
         successor = self._replicas(primary)[0].partition("|")[0]

@@ -1,4 +1,4 @@
-"""What the tests of whole machines need is needed here, too."""
+"""Lab fixtures and markers for the release tests, shared with the cluster tests."""
 
 from pathlib import Path
 
@@ -10,5 +10,5 @@ __all__ = ["directory"]
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Everything here makes namespaces."""
+    """Mark all tests in this directory as needing namespaces."""
     mark_machines(items, Path(__file__).parent)

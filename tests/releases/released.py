@@ -1,4 +1,4 @@
-"""Commits of the past as programs that run: built from the repository's own history, once for a clone."""
+"""Earlier releases as runnable programs, built from the repository's history once per clone."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ import pytest
 from cluster_cli.lab.lab import REPOSITORY
 
 BUILT = REPOSITORY / ".venv" / "releases"
-"""Beside the programs of today, and as easily made anew."""
+"""Cache of the builds. It is inside the virtual environment, and is as easy to recreate."""
 
 
 class Release(NamedTuple):
@@ -31,9 +31,9 @@ _BUILD = "import setuptools; setuptools.setup()"
 
 
 def released(commit: str) -> Path:
-    """A folder from which the programs of that commit run, with the libraries of today's environment.
+    """Return a directory from which the programs of a commit run, with the current environment's libraries.
 
-    Skips the test where the history is not there, as in a shallow clone.
+    Skips the test if the commit is missing, as in a shallow clone.
     """
     known = subprocess.run(
         ["git", "cat-file", "-e", f"{commit}^{{commit}}"], cwd=REPOSITORY, capture_output=True, check=False

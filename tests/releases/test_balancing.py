@@ -1,4 +1,4 @@
-"""Load-balancing hosts of release 0.2.0 converge with today's during a rolling upgrade."""
+"""Load-balancing hosts of release 0.2.0 converge with current hosts during a rolling upgrade."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A node of the last release and one of this release share a quorum disk, and either can own it."""
+"""A node of the previous release and a current node share a quorum disk, and either can own it."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.releases.released import RELEASES, released
 from tests.releases.test_rolling_upgrade import configurations_match, replace_release
 
 
-def test_each_release_follows_the_other(directory: Path) -> None:
+def test_each_release_works_with_the_other_as_disk_owner(directory: Path) -> None:
     with Lab(directory=directory, nodes=2) as lab:
         old, new = lab.nodes
         old.release = new.release = released(RELEASES[-1].commit)

@@ -1,4 +1,4 @@
-"""A cluster of each earlier release is upgraded node by node, while a client keeps using its service."""
+"""Rolling upgrade: a cluster of each earlier release is upgraded node by node while a client uses its service."""
 
 from __future__ import annotations
 
@@ -16,7 +16,9 @@ from cluster_cli.lab.probe import longest_gap
 from tests.releases.released import RELEASES, Release, released
 
 GAP_S_MAX = 5.0
-"""A planned move takes some tenths of a second, on a busy machine more; waiting for a lease or a person, longer."""
+"""A planned move takes some tenths of a second, or more on a busy host. Waiting for a lease or a person takes
+longer.
+"""
 
 
 @pytest.fixture(scope="module", params=RELEASES, ids=lambda each: each.version)
@@ -26,13 +28,13 @@ def release(request: pytest.FixtureRequest) -> Release:
 
 @pytest.fixture(scope="module")
 def old(release: Release) -> Path:
-    """The programs of the older release."""
+    """The directory of the older release."""
     return released(release.commit)
 
 
 @pytest.fixture(scope="module")
 def cluster(directory: Path, old: Path) -> Iterator[Cluster]:
-    """Three nodes of the older release, formed by its own commands."""
+    """Three nodes of the older release, formed with its own commands."""
     with Lab(directory=directory / old.name) as lab:
         for node in lab.nodes:
             node.release = old
@@ -44,7 +46,7 @@ def cluster(directory: Path, old: Path) -> Iterator[Cluster]:
 
 
 def configurations_match(cluster: Cluster) -> bool:
-    """Whether all nodes have come to one configuration at one index of the log."""
+    """Return whether all nodes have the same configuration at the same log index."""
     found = set()
     for node in cluster.lab.nodes:
         with connect(socket_path=str(node.socket)) as client:
@@ -53,7 +55,7 @@ def configurations_match(cluster: Cluster) -> bool:
 
 
 def replace_release(cluster: Cluster, node: Node, release: Path | None) -> None:
-    """Stop the service in order, and start that of another release on what it has stored."""
+    """Stop a node's service cleanly, and start another release on the same data."""
     node.cluster("node", node.name, "/stop", "/wait:60")
     node.wait_service_exit()
     node.release = release
@@ -62,8 +64,9 @@ def replace_release(cluster: Cluster, node: Node, release: Path | None) -> None:
 
 
 def test_a_rolling_upgrade_under_load(cluster: Cluster, old: Path, release: Release) -> None:
-    """Nothing of the configuration is lost, every node comes to the same one, programs of both releases are understood
-    by nodes of both, and clients miss no more than planned moves take."""
+    """No configuration is lost, all nodes converge, commands of either release work on nodes of either release, and
+    clients see only the outages of planned moves.
+    """
     lab = cluster.lab
     probe = lab.probe()
     start_s = time.monotonic()
@@ -73,7 +76,7 @@ def test_a_rolling_upgrade_under_load(cluster: Cluster, old: Path, release: Rele
         replace_release(cluster, replaced, None)
         eventually(lambda: configurations_match(cluster), "all nodes have one configuration")
         for asked, programs in ((replaced, old), (lab[3], None)):
-            # Commands of the other release, and a change through each node.
+            # Use the other release's commands, and make a change through each node.
             before, asked.release = asked.release, programs
             name = f"{asked.name} {replaced.name}"
             cluster.command("group", name, "/create", on=asked)
@@ -90,8 +93,8 @@ def test_a_rolling_upgrade_under_load(cluster: Cluster, old: Path, release: Rele
     assert dict.fromkeys(WEB_RESOURCES, "Online") == cluster.resource_states(on=lab[1])
 
 
-def test_a_node_may_go_back_until_the_level_is_raised(cluster: Cluster, old: Path) -> None:
-    """What the new release has stored is opened by the old one, whole."""
+def test_a_node_can_be_downgraded_until_the_level_is_raised(cluster: Cluster, old: Path) -> None:
+    """The old release can read everything that the new one stored."""
     node = cluster.lab[3]
     events = len(cluster.command("events", on=node).splitlines())
     replace_release(cluster, node, old)
@@ -101,8 +104,8 @@ def test_a_node_may_go_back_until_the_level_is_raised(cluster: Cluster, old: Pat
     replace_release(cluster, node, None)
 
 
-def test_the_level_is_raised_when_all_are_new(cluster: Cluster, old: Path) -> None:
-    """From then on an older release says that it is too old, and harms nobody."""
+def test_the_level_is_raised_when_all_nodes_are_upgraded(cluster: Cluster, old: Path) -> None:
+    """All nodes apply the new level, and a second upgrade has nothing to do."""
     assert f"level {LEVEL_MAX}" in cluster.command("/upgrade")
     eventually(lambda: configurations_match(cluster), "all nodes have one configuration")
     assert "already" in cluster.command("/upgrade", on=cluster.lab[2])

@@ -1,4 +1,4 @@
-"""Secrets that 0.2.0 wrote into its history and its log, and secrets that programs print, are shown to nobody."""
+"""Secrets that 0.2.0 wrote to its event history and service log, and secrets that scripts print, are never shown."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ terminate = looks_alive = is_alive = offline
 """
 
 
-def test_former_and_printed_secrets(directory, tmp_path):
+def test_stored_and_printed_secrets_are_redacted(directory, tmp_path):
     script, received = directory / "talkative.py", directory / "hook.json"
     script.write_text(TALKATIVE)
     with Lab(directory=directory / "lab", nodes=1) as lab:

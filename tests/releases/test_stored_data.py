@@ -1,4 +1,4 @@
-"""What an earlier release has stored is opened by today's release, and the other way round."""
+"""Stored data: the current release opens the data of each earlier release, and vice versa."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.releases.released import RELEASES, released
 
 @pytest.fixture(scope="module", params=RELEASES, ids=lambda each: each.version)
 def old(directory, request):
-    """The older release, but that it makes a snapshot after ten entries and not after thousands."""
+    """A copy of the older release, patched to take a snapshot after ten entries instead of thousands."""
     copy = directory / request.param.commit
     for package in ("clussvc", "cluster_cli"):
         shutil.copytree(released(request.param.commit) / package, copy / package)
@@ -23,8 +23,8 @@ def old(directory, request):
 
 
 @pytest.mark.parametrize("kind", ["snapshot", "disk"])
-def test_a_lone_node_finds_everything_in_its_log(directory, old, kind):
-    """Nobody else could tell it, and its database is taken away each time."""
+def test_a_single_node_restores_everything_from_its_log(directory, old, kind):
+    """The node has no peer and its database is deleted each time, so the log is the only source."""
     with Lab(directory=old / kind, nodes=1) as lab:
         cluster, node = Cluster(lab), lab[1]
         node.release = old

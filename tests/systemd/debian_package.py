@@ -1,7 +1,7 @@
-"""The Debian package on a real systemd, with a real sshd: installed, made a cluster, upgraded, removed.
+"""Debian package on a real systemd, with a real sshd: install, create a cluster, upgrade and remove.
 
-Building takes minutes, so it runs only when named: ``script/test tests/systemd/debian_package.py``.
-Needs lowdown and openssh-server.
+The build takes minutes, so this runs only when named: ``script/test tests/systemd/debian_package.py``. Needs lowdown
+and openssh-server.
 """
 
 import subprocess
@@ -17,7 +17,7 @@ export CLUSSVC_SSH='ssh -F /dev/null -i /run/key -o UserKnownHostsFile=/run/know
 """
 
 
-def test_its_whole_life(machine):
+def test_install_upgrade_and_purge(machine):
     def sh(line):
         completed = machine.run(
             "env", "-i", "PATH=/usr/sbin:/usr/bin", "HOME=/run", "sh", "-ec", f"cd {machine.directory}; {line}"

@@ -1,11 +1,11 @@
-"""A ``systemctl`` without a systemd, for tests that need no machine.
+"""Fake systemd: an in-memory ``systemctl`` for tests that need no machine.
 
-It knows as much of systemd as Generic Service relies on, with systemd's own exit statuses, words and properties.
-``conversations.py`` holds what was said to it and to a real one, with equal answers.
+It implements as much of systemd as Generic Service relies on, with the real exit statuses, messages and properties.
+``transcripts.py`` has the commands for which it is verified against a real systemd.
 
-Of a unit file it understands Type, RemainAfterExit, KillMode, PartOf, the [Unit] word Wants, and a few programs:
-``sleep`` runs on, ``true`` and ``false`` end at once; ``stubborn`` in the line means that it does not end when asked
-politely, and ``child`` that it leaves another process behind.
+In a unit file it understands Type, RemainAfterExit, KillMode, PartOf, Wants and a few programs. ``sleep`` keeps
+running, and ``true`` and ``false`` exit immediately. A command line that contains ``stubborn`` ignores a stop request,
+and one that contains ``child`` leaves another process behind.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ from clussvc.resources.sdk.finished_command import FinishedCommand
 
 NO_CONNECTION = "Failed to get properties: Transport endpoint is not connected"
 PREFIX_WORDS = 5
-"""``env LC_ALL=C systemctl --no-pager --no-ask-password``"""
+"""Number of arguments in ``env LC_ALL=C systemctl --no-pager --no-ask-password``."""
 
 
 @dataclass
 class FakeUnit:
-    """One unit that was installed."""
+    """An installed unit."""
 
     name: str
     settings: dict[str, str]
@@ -38,9 +38,9 @@ class FakeUnit:
     kills: int = 0
     starts: int = 0
     unloads: bool = False
-    """Nothing refers to it, so systemd reads its files anew whenever it does not run and somebody asks."""
+    """Whether the unit is unreferenced, so that systemd rereads its files at each request while it is inactive."""
     held: bool = False
-    """A stop waits in systemd's queue behind the end of the cluster service."""
+    """Whether a stop job waits in systemd's queue for the cluster service to stop."""
 
     @property
     def program(self) -> str:
@@ -64,25 +64,25 @@ class FakeControlGroup:
     unit: str
 
     def members(self) -> set[int]:
-        """Its processes."""
+        """Return the ids of the group's processes."""
         known = self.systemd.units.get(self.unit)
         return {known.main_pid} if known and known.group else set()
 
     def kill(self) -> bool:
-        """End them."""
+        """Kill the group's processes."""
         self.systemd.die(self.unit)
         return True
 
 
 @dataclass
 class FakeSystemd:
-    """All units of a machine. ``folder`` is where drop-ins are written."""
+    """All units of a machine. Drop-ins are written to ``directory``."""
 
     directory: Path
     units: dict[str, FakeUnit] = field(default_factory=dict)
     masked: set[str] = field(default_factory=set)
     failing_calls: int = 0
-    """So many of the next calls get no connection."""
+    """Number of upcoming calls that fail with a connection error."""
     calls: list[tuple[str, ...]] = field(default_factory=list)
     reloads: int = 0
     _jobs: itertools.count[int] = field(default_factory=lambda: itertools.count(100))
@@ -94,7 +94,7 @@ class FakeSystemd:
             self.units[name] = FakeUnit(name, {key.strip(): value.strip() for key, equals, value in pairs if equals})
 
     def run(self, words: Sequence[str], limit_ms: int) -> FinishedCommand:
-        """What :class:`clussvc.resources.types.service.systemctl.Systemctl` is given to run commands with."""
+        """Run a command, as the runner of :class:`clussvc.resources.types.service.systemctl.Systemctl`."""
         assert limit_ms > 0
         if "journalctl" in words:
             return FinishedCommand(status=0, output="")
@@ -102,7 +102,7 @@ class FakeSystemd:
         return FinishedCommand(status=status, output=output)
 
     def systemctl(self, *words: str) -> tuple[int, str]:
-        """Exit status and output."""
+        """Return the exit status and output of a ``systemctl`` command."""
         self.calls.append(words)
         if self.failing_calls > 0:
             self.failing_calls -= 1
@@ -143,7 +143,7 @@ class FakeSystemd:
             raise ClusterError("command-stuck", "env did not end in time")
         for part in self.units.values():
             if part.settings.get("PartOf") == name:
-                # The stop of a part is not waited for.
+                # systemd does not wait for the stop of a part.
                 self._stop(part)
         return self._stop(unit)
 
@@ -195,11 +195,11 @@ class FakeSystemd:
         return 0, ""
 
     def find_group(self, name: str) -> FakeControlGroup:
-        """In place of :func:`clussvc.linux.process.cgroups.find_group`."""
+        """Replacement for :func:`clussvc.linux.process.cgroups.find_group`."""
         return FakeControlGroup(self, name.rpartition("/")[2])
 
     def die(self, name: str, result: str = "signal") -> None:
-        """The processes of a unit end by themselves."""
+        """Simulate the unexpected exit of a unit's processes."""
         unit = self.units[name]
         unit.active, unit.sub, unit.result = "failed", "failed", result
 

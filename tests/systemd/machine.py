@@ -1,4 +1,4 @@
-"""A machine that a real systemd runs as process 1, for tests; see :mod:`tests.systemd.supervisor`."""
+"""Test machine with a real systemd as PID 1. See :mod:`tests.systemd.supervisor`."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ COMMAND_TIMEOUT_S = 60.0
 
 
 def cgroup_root() -> Path | None:
-    """Where this machine has mounted the second version of control groups."""
+    """Return the host's cgroup v2 mount point."""
     for line in Path("/proc/self/mountinfo").read_text().splitlines():
         before, _, after = line.partition(" - ")
         if after.startswith("cgroup2 "):
@@ -35,7 +35,7 @@ def cgroup_root() -> Path | None:
 
 
 def missing() -> str:
-    """Why no such machine can run here; empty: it can."""
+    """Return why a systemd machine cannot run on this host, or an empty string if it can."""
     if os.geteuid() != 0:
         return "a machine with systemd needs root"
     if absent := [program for program in PROGRAMS if shutil.which(program) is None]:
@@ -54,10 +54,10 @@ def _removed(group: Path) -> bool:
 
 
 class Machine:
-    """Boots when entered; nothing of it is left afterwards."""
+    """A systemd machine. It boots on entering a ``with`` block, and is removed completely on leaving it."""
 
     def __init__(self, directory: Path) -> None:
-        """``folder`` is seen on the machine under the same path."""
+        """``directory`` is visible on the machine under the same path."""
         root = cgroup_root()
         assert root is not None
         self.directory = directory
@@ -66,7 +66,7 @@ class Machine:
         self._log = directory / "machine.log"
         self._supervisor: subprocess.Popen[bytes] | None = None
         self.pid = 0
-        """Of systemd, as it is seen from outside."""
+        """Process id of systemd on the host."""
 
     def __enter__(self) -> Machine:
         directories = [str(self.directory), str(REPOSITORY)]
@@ -100,36 +100,36 @@ class Machine:
         return self.run("systemctl", "is-system-running").stdout.strip() in ("running", "degraded")
 
     def enter_command(self) -> tuple[str, ...]:
-        """The words that make a command run on the machine."""
+        """Return the command prefix that runs a command on the machine."""
         return ("nsenter", f"--target={self.pid}", "--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup")
 
     def run(self, *words: str, check: bool = False) -> subprocess.CompletedProcess[str]:
-        """Run a command there to its end."""
+        """Run a command on the machine and wait for it."""
         return subprocess.run(
             [*self.enter_command(), *words],
             check=check, capture_output=True, text=True, timeout=COMMAND_TIMEOUT_S, env={**os.environ, "LC_ALL": "C"},
         )  # fmt: skip
 
     def show(self, unit: str, *names: str) -> dict[str, str]:
-        """Properties of a unit."""
+        """Return these properties of a unit."""
         lines = self.run("systemctl", "show", f"--property={','.join(names)}", "--", unit, check=True).stdout
         return dict(line.split("=", 1) for line in lines.splitlines())
 
     def write(self, path: str, text: str, *, mode: int = 0o644) -> None:
-        """Write a file there."""
+        """Write a file on the machine."""
         target = Path(f"/proc/{self.pid}/root{path}")
         target.parent.mkdir(parents=True, exist_ok=True)
         target.write_text(text)
         target.chmod(mode)
 
     def install(self, units: dict[str, str]) -> None:
-        """Make units known, each by its name and the text of its file."""
+        """Install units, given as a mapping from name to unit file text."""
         for name, text in units.items():
             self.write(f"{UNITS}/{name}", text)
         self.run("systemctl", "daemon-reload", check=True)
 
     def processes(self, unit: str) -> list[int]:
-        """The processes of a service, by their numbers outside."""
+        """Return the host process ids of a service."""
         directory = self.cgroup / "payload" / "system.slice" / f"{unit}.service"
         return [
             int(pid)
@@ -139,9 +139,9 @@ class Machine:
 
     @contextlib.contextmanager
     def limit_memory(self, pid: int) -> Iterator[None]:
-        """Meanwhile the kernel ends this process, by its number outside, when it takes more than ``LITTLE`` bytes.
+        """Within the block, have the kernel kill the process (by host id) if it exceeds ``MEMORY_LIMIT_BYTES``.
 
-        Needs the first version of control groups: the machine has the second one, where memory may not be limited.
+        Needs cgroup v1, because the machine uses v2, where the memory controller may be unavailable.
         """
         group = MEMORY / self.name
         group.mkdir()
@@ -156,16 +156,16 @@ class Machine:
             eventually(lambda: _removed(group), f"{group} is empty")
 
     def ended(self) -> bool:
-        """Whether the machine has been switched off."""
+        """Return whether the machine has powered off."""
         return self._supervisor is not None and self._supervisor.poll() is not None
 
     def journal(self, *words: str) -> Sequence[str]:
-        """Lines of the journal."""
+        """Return lines of the machine's journal."""
         return self.run("journalctl", "--no-pager", "--output=cat", *words).stdout.splitlines()
 
 
 def read_if_exists(path: Path) -> str:
-    """What the kernel says of a process or a control group; nothing of one that has ended just now."""
+    """Read a file of a process or a control group. Return an empty string if that has just disappeared."""
     try:
         return path.read_text()
     except OSError as error:

@@ -1,6 +1,6 @@
-"""A program that takes ever more memory once the file exists that it is given; up to a bound, if nobody ends it.
+"""Memory hog for out-of-memory tests: allocates memory, up to a bound, while a trigger file exists.
 
-``greedy.py FILE [DIARY]``: asked to end, it takes a second, and then writes that into the diary.
+Started as ``memory_hog.py FILE [LOG]``. With LOG, it takes a second to handle SIGTERM and then appends a line to LOG.
 """
 
 import signal
@@ -13,7 +13,7 @@ TAKEN_MAX = 320 << 20
 
 
 def on_sigterm(number, frame):
-    """Slowly."""
+    """Exit slowly, and record the exit."""
     time.sleep(1)
     with open(sys.argv[2], "a") as diary:
         diary.write("the application\n")

@@ -1,11 +1,11 @@
-"""Keeps one machine that systemd runs, and leaves nothing of it.
+"""Supervisor of one systemd test machine: starts it, and removes every trace of it afterwards.
 
-Started as ``keeper.py NAME CGROUP LOG [FOLDER ...]`` by :mod:`tests.systemd.machine`. Its standard input is the
-lifeline: nothing is ever written there, and its end, which comes however the tests end, is the end of the machine.
+:mod:`tests.systemd.machine` starts it as ``supervisor.py NAME CGROUP LOG [DIRECTORY ...]``. Its standard input is the
+lifeline, to which nothing is ever written. The lifeline closes however the tests exit, and the machine is then killed.
 
-The machine is a container of systemd-nspawn in namespaces of its own, so its mounts are gone with its last process; all
-its processes are in CGROUP, which is killed as a whole and removed. Its root is that of this machine, with a layer in
-memory that takes what is written.
+The machine is a systemd-nspawn container in its own namespaces, so its mounts disappear with its last process. All its
+processes are in CGROUP, which is killed as a whole and removed. Its root is the host's, with an in-memory overlay for
+writes.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ exec systemd-nspawn --quiet --directory=$base/root --register=no --keep-unit --b
 
 
 def main() -> int:
-    """Start it, wait for the end of either, clean up."""
+    """Start the machine, wait until it exits or the lifeline closes, and clean up."""
     name, cgroup, log, *directories = sys.argv[1:]
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     home = Path(cgroup)
@@ -72,7 +72,7 @@ def main() -> int:
 
 
 def remove(home: Path) -> None:
-    """Kill all that is in the control group, and remove it."""
+    """Kill all processes in the control group, and remove it."""
     deadline_s = time.monotonic() + CLEANUP_TIMEOUT_S
     while home.exists() and time.monotonic() < deadline_s:
         with contextlib.suppress(OSError):

@@ -1,4 +1,4 @@
-"""Generic Service with units of a real systemd: a real resource monitor on a machine that systemd runs."""
+"""Generic Service with a real resource monitor and units of a real systemd."""
 
 from __future__ import annotations
 
@@ -40,22 +40,21 @@ def driver(machine: Machine, tmp_path_factory: pytest.TempPathFactory) -> Iterat
 
 @pytest.fixture(scope="module", autouse=True)
 def units(machine: Machine) -> None:
-    """The units of this file."""
     machine.install(UNITS)
 
 
 def service(name: str, **changes: int) -> ResourceSpec:
-    """A resource for a unit."""
+    """Return the specification of a resource for a unit."""
     return spec(f"res {name}", "Generic Service", ServiceName=name, **changes)
 
 
 def main_pid(machine: Machine, name: str) -> int:
-    """The number of its main process, on the machine; 0: none."""
+    """Return the unit's main process id on the machine, or 0 if it has none."""
     return int(machine.show(name, "MainPID")["MainPID"])
 
 
 def test_a_unit_belongs_to_the_cluster_while_it_is_online(machine: Machine, driver: Driver) -> None:
-    """It is started and stopped; meanwhile systemd neither restarts it nor stops it before the cluster."""
+    """While the unit is online, systemd neither restarts it nor stops it before the cluster service."""
     steady = service("steady")
     report = driver.online(steady)
     assert ResourceState.ONLINE is report.state, report
@@ -75,7 +74,7 @@ def test_a_unit_belongs_to_the_cluster_while_it_is_online(machine: Machine, driv
 
 
 def test_units_that_cannot_be_started(machine: Machine, driver: Driver) -> None:
-    """The reason is told, and terminating what never ran is no trouble."""
+    """The cause is reported, and terminating a unit that never ran succeeds."""
     machine.run("systemctl", "mask", "--runtime", "hidden.service")
     for name, reason in {
         "ghost": "systemd knows no unit ghost.service on this node",
@@ -91,8 +90,8 @@ def test_units_that_cannot_be_started(machine: Machine, driver: Driver) -> None:
         assert "" == driver.wait_state(resource, ResourceState.OFFLINE, ResourceState.FAILED).detail
 
 
-def test_an_action_is_done_and_undone(machine: Machine, driver: Driver) -> None:
-    """Type=oneshot without RemainAfterExit would look dead as soon as it has succeeded."""
+def test_a_oneshot_unit_is_started_and_stopped(machine: Machine, driver: Driver) -> None:
+    """With Type=oneshot and no RemainAfterExit, the unit would look dead as soon as it succeeded."""
     once, mark = service("once"), Path(f"/proc/{machine.pid}/root/run/once-did")
     assert ResourceState.ONLINE is driver.online(once).state
     assert mark.exists()
@@ -102,7 +101,7 @@ def test_an_action_is_done_and_undone(machine: Machine, driver: Driver) -> None:
 
 
 def test_a_slow_stop_is_waited_for(machine: Machine, driver: Driver) -> None:
-    """Offline waits as long as the unit needs; terminate does not."""
+    """Offline waits as long as the unit needs. Terminate does not wait."""
     for name, stop, result in (("slow", TakeOffline, "success"), ("stuck", TerminateResource, "signal")):
         resource = service(name)
         assert ResourceState.ONLINE is driver.online(resource).state
@@ -113,16 +112,16 @@ def test_a_slow_stop_is_waited_for(machine: Machine, driver: Driver) -> None:
             assert result == machine.show(name, "Result")["Result"]
 
 
-def test_a_unit_that_runs_already_is_stopped_first(machine: Machine, driver: Driver) -> None:
-    """It may have been started without what it depends on here."""
+def test_a_unit_that_is_already_running_is_restarted(machine: Machine, driver: Driver) -> None:
+    """The unit may have been started without its cluster dependencies."""
     machine.run("systemctl", "start", "steady", check=True)
     before = main_pid(machine, "steady")
     assert ResourceState.ONLINE is driver.online(service("steady")).state
     assert main_pid(machine, "steady") not in (0, before)
 
 
-def test_a_unit_that_runs_already_is_taken_over_if_somebody_says_so(machine: Machine, driver: Driver) -> None:
-    """It runs on, and belongs to the cluster from then on."""
+def test_a_running_unit_is_adopted_with_adoptrunning(machine: Machine, driver: Driver) -> None:
+    """The unit keeps running, and the cluster manages it from then on."""
     machine.run("systemctl", "start", "steady", check=True)
     before = main_pid(machine, "steady")
     steady = service("steady", AdoptRunning=1)
@@ -133,8 +132,8 @@ def test_a_unit_that_runs_already_is_taken_over_if_somebody_says_so(machine: Mac
     assert 0 == main_pid(machine, "steady")
 
 
-def test_a_dead_monitor_leaves_no_unit(machine: Machine) -> None:
-    """However long the unit would take to stop by itself."""
+def test_the_unit_of_a_dead_monitor_is_killed(machine: Machine) -> None:
+    """The next monitor kills the unit, however long a normal stop would take."""
     directory = machine.directory / "dead-monitor"
     command = (*machine.enter_command(), *MONITOR)
     first = Driver(directory, command=command).start()
@@ -145,8 +144,8 @@ def test_a_dead_monitor_leaves_no_unit(machine: Machine) -> None:
     second.finish()
 
 
-def test_a_systemd_that_executes_itself_harms_no_healthy_service(machine: Machine, driver: Driver) -> None:
-    """It answers nobody meanwhile, which says nothing about the service."""
+def test_a_systemd_reexec_does_not_fail_a_healthy_service(machine: Machine, driver: Driver) -> None:
+    """systemd does not respond during a reexec, which implies nothing about the service."""
     steady = service("steady", looks_alive_interval_ms=50, is_alive_interval_ms=50)
     assert ResourceState.ONLINE is driver.online(steady).state
     before = main_pid(machine, "steady")
@@ -157,8 +156,8 @@ def test_a_systemd_that_executes_itself_harms_no_healthy_service(machine: Machin
     assert "was killed by a signal" in driver.wait_state(steady, ResourceState.FAILED).detail
 
 
-def test_nothing_waits_for_a_systemd_that_stands_still(machine: Machine, driver: Driver) -> None:
-    """A healthy service is left alone, and ends all the same when it has to."""
+def test_nothing_waits_for_a_frozen_systemd(machine: Machine, driver: Driver) -> None:
+    """A healthy service keeps running, and can still be terminated."""
     steady = service("steady", looks_alive_interval_ms=50, is_alive_interval_ms=50)
     assert ResourceState.ONLINE is driver.online(steady).state
     (pid,) = machine.processes("steady")
@@ -175,8 +174,8 @@ def test_nothing_waits_for_a_systemd_that_stands_still(machine: Machine, driver:
     eventually(lambda: machine.show("steady", "ActiveState")["ActiveState"] == "failed", "systemd has noticed")
 
 
-def test_a_unit_without_memory_is_started_again_by_the_cluster_alone(machine: Machine, driver: Driver) -> None:
-    """The kernel kills it; systemd would restart it at once."""
+def test_systemd_does_not_restart_an_oom_killed_unit(machine: Machine, driver: Driver) -> None:
+    """The unit has Restart=always, but restarting it is left to the cluster."""
     if not MEMORY.is_dir():
         pytest.skip("memory can be limited from outside only by control groups of version 1")
     machine.install(

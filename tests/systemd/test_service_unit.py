@@ -1,4 +1,4 @@
-"""The cluster service as a unit of a real systemd, from ``packaging/clussvc.service``."""
+"""The cluster service under a real systemd, with the unit file ``packaging/clussvc.service``."""
 
 from __future__ import annotations
 
@@ -16,15 +16,15 @@ PROGRAMS = Path(sys.executable).parent
 
 @pytest.fixture(scope="module")
 def installed(machine: Machine) -> Machine:
-    """A machine with the unit of the product, where the quickstart puts it."""
+    """A machine with the product's unit installed as in the quickstart."""
     machine.run("ln", "--symbolic", str(PROGRAMS.parent), "/opt/clussvc", check=True)
     machine.write(UNIT, (REPOSITORY / "packaging" / "clussvc.service").read_text())
     machine.run("systemctl", "daemon-reload", check=True)
     return machine
 
 
-def test_the_unit_file_is_understood(installed: Machine) -> None:
-    """But for what only newer versions of systemd know. What would hurt a cluster by default is not left to default."""
+def test_systemd_accepts_the_unit_file(installed: Machine) -> None:
+    """Only keys of newer systemd versions may be unknown. Defaults that would harm a cluster are overridden."""
     output = installed.run("systemd-analyze", "verify", UNIT)
     newer = ("RestartSteps", "RestartMaxDelaySec")
     assert [] == [line for line in output.stderr.splitlines() if not any(f"'{key}'" in line for key in newer)]
@@ -32,8 +32,10 @@ def test_the_unit_file_is_understood(installed: Machine) -> None:
     assert wanted == installed.show("clussvc", *wanted)
 
 
-def test_a_passing_refusal_is_not_final(installed: Machine) -> None:
-    """A full disk ends each start at once. systemd would give up after five; the sixth may be the one that succeeds."""
+def test_systemd_keeps_restarting_after_repeated_start_failures(installed: Machine) -> None:
+    """A full disk fails each start immediately. By default systemd gives up after five, but a later start may
+    succeed.
+    """
     starts, room = installed.directory / "starts", installed.directory / "room"
     program = f"sh -c 'echo >>{starts}; test -e {room} && exec sleep 1000'"
     installed.write(f"{UNIT}.d/refusal.conf", f"[Service]\nRestartSec=10ms\nExecStart=\nExecStart={program}\n")
@@ -51,7 +53,7 @@ def test_a_passing_refusal_is_not_final(installed: Machine) -> None:
 
 @pytest.fixture
 def node(installed: Machine) -> Machine:
-    """A cluster of one, with a group: a unit, and an application that depends on it and needs a while to stop."""
+    """A one-node cluster with a group: a unit, and a slow-stopping application that depends on it."""
     directory = installed.directory
     log = directory / "data" / "service.log"
     installed.install(
@@ -77,15 +79,16 @@ def node(installed: Machine) -> Machine:
 
 
 def applications(machine: Machine) -> list[int]:
-    """The processes of the application, by their numbers outside."""
+    """Return the host process ids of the application."""
     return [
         pid for pid in machine.processes("clussvc") if str(MEMORY_HOG) in read_if_exists(Path(f"/proc/{pid}/cmdline"))
     ]
 
 
-def test_memory_and_shutdown(node: Machine) -> None:
-    """What the kernel kills for lack of memory is started again, and nobody else is harmed. At a shutdown the cluster
-    stops what it has, in its order, and not systemd beside it."""
+def test_an_oom_kill_is_contained_and_shutdown_follows_dependencies(node: Machine) -> None:
+    """A resource killed for lack of memory is restarted, and nothing else is affected. At shutdown the cluster, not
+    systemd, stops the resources in dependency order.
+    """
     before = [node.show(unit, "MainPID") for unit in ("clussvc", "db")]
     (pid,) = applications(node)
     if MEMORY.is_dir():

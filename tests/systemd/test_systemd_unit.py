@@ -1,4 +1,4 @@
-"""What the cluster does with a unit, each rule by itself; the stand-in answers as systemd does."""
+"""``SystemdUnit`` against the fake systemd, one rule per test."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ LIMIT_MS = 5_000
 
 @pytest.fixture
 def systemd(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeSystemd:
-    """The units of the conversations."""
+    """A fake systemd with the units of the transcripts."""
     made = FakeSystemd(directory=tmp_path / "units")
     made.directory.mkdir()
     made.install(UNITS)
@@ -33,26 +33,26 @@ def systemd(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeSystemd:
 
 @pytest.fixture
 def warnings() -> list[str]:
-    """What people were told."""
+    """The warnings that were logged."""
     return []
 
 
 @pytest.fixture
 def unit(systemd: FakeSystemd, warnings: list[str]) -> Callable[[str], SystemdUnit]:
-    """Makes a unit by its name."""
+    """Factory that creates a ``SystemdUnit`` from its name."""
     return lambda name: SystemdUnit(name, systemd.run, warnings.append)
 
 
 def refusal(call: Callable[[], object]) -> ClusterError:
-    """The error that it raises."""
+    """Return the error that the call raises."""
     with pytest.raises(ClusterError) as refused:
         call()
     return refused.value
 
 
 @pytest.mark.parametrize("typed", ["ghost", "ghost.service", "masked", "once", "sleeper@", "sleeper@.service"])
-def test_what_does_not_run_is_stopped(typed: str, unit: Callable[[str], SystemdUnit]) -> None:
-    """A unit that nobody knows, that is masked or that cannot be started is no reason to end a machine."""
+def test_stopping_a_unit_that_is_not_running_succeeds(typed: str, unit: Callable[[str], SystemdUnit]) -> None:
+    """An unknown, masked or unstartable unit must not cause a stop failure, which would self-fence the node."""
     made = unit(typed)
     assert not made.runs()
     made.stop(LIMIT_MS)
@@ -68,8 +68,8 @@ def test_what_does_not_run_is_stopped(typed: str, unit: Callable[[str], SystemdU
         ("fails", "service-failed", "fails.service is failed (failed): one of its processes exited with an error"),
     ],
 )
-def test_what_cannot_be_started_says_why(typed: str, code: str, text: str, unit: Callable[[str], SystemdUnit]) -> None:
-    """Each with the way out."""
+def test_a_failed_start_reports_the_cause(typed: str, code: str, text: str, unit: Callable[[str], SystemdUnit]) -> None:
+    """The message includes the remedy where there is one."""
     refused = refusal(lambda: unit(typed).start(LIMIT_MS))
     assert code == refused.code and text in refused.message
 
@@ -85,13 +85,12 @@ def test_what_cannot_be_started_says_why(typed: str, code: str, text: str, unit:
         ("app@v1.service", "app@v1.service"),
     ],
 )
-def test_names_as_people_type_them(typed: str, name: str) -> None:
-    """They mean what they mean to systemctl."""
+def test_unit_names_are_completed_as_systemctl_does(typed: str, name: str) -> None:
     assert name == unit_name(typed)
 
 
 @pytest.mark.parametrize("typed", ["once", "done"])
-def test_an_action_stays_done(typed: str, systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
+def test_a_oneshot_unit_stays_online(typed: str, systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
     """Type=oneshot, with and without RemainAfterExit."""
     made = unit(typed)
     made.start(LIMIT_MS)
@@ -100,8 +99,10 @@ def test_an_action_stays_done(typed: str, systemd: FakeSystemd, unit: Callable[[
     assert not made.runs() and 1 == systemd.units[f"{typed}.service"].starts
 
 
-def test_silence_is_no_death(systemd: FakeSystemd, warnings: list[str], unit: Callable[[str], SystemdUnit]) -> None:
-    """Where systemd does not answer, the processes tell; and nobody says that anything is stopped."""
+def test_an_unresponsive_systemd_is_not_a_resource_failure(
+    systemd: FakeSystemd, warnings: list[str], unit: Callable[[str], SystemdUnit]
+) -> None:
+    """While systemd does not respond, health is judged from the processes, and no unit is reported as stopped."""
     made = unit("runs")
     made.start(LIMIT_MS)
     systemd.failing_calls = 1_000
@@ -114,8 +115,8 @@ def test_silence_is_no_death(systemd: FakeSystemd, warnings: list[str], unit: Ca
     assert "the main process of runs has ended" in refusal(lambda: made.check()).message
 
 
-def test_ending_at_once_needs_no_systemd(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
-    """Where the processes are all that there is: by whoever started it, and by whoever comes after a dead monitor."""
+def test_killing_a_unit_does_not_need_systemd(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
+    """A unit that consists only of processes can be killed by the monitor that started it, or by its successor."""
     for ended_by in ("itself", "the next"):
         made = unit("whole")
         made.start(LIMIT_MS)
@@ -127,8 +128,10 @@ def test_ending_at_once_needs_no_systemd(systemd: FakeSystemd, unit: Callable[[s
         systemd.failing_calls = 0
 
 
-def test_what_has_to_be_undone_needs_systemd(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
-    """A unit without processes that has commands for its stop."""
+def test_killing_a_unit_with_stop_commands_needs_systemd(
+    systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]
+) -> None:
+    """The unit has no processes, so only its ExecStop can undo the start."""
     systemd.install({"mount.service": "[Service]\nType=oneshot\nExecStart=true\nExecStop=true\n"})
     made = unit("mount")
     made.start(LIMIT_MS)
@@ -138,9 +141,7 @@ def test_what_has_to_be_undone_needs_systemd(systemd: FakeSystemd, unit: Callabl
     assert "inactive" == systemd.units["mount.service"].active
 
 
-def test_a_start_survives_a_systemd_that_executes_itself(
-    systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]
-) -> None:
+def test_a_start_survives_a_systemd_reexec(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
     """The connection is lost after the start was accepted."""
 
     def run(args: Sequence[str], limit_ms: int) -> Finished:
@@ -156,8 +157,10 @@ def test_a_start_survives_a_systemd_that_executes_itself(
     assert made.check() and 1 == systemd.units["runs.service"].starts
 
 
-def test_the_cluster_alone_restarts(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
-    """While it has the unit; afterwards all is as it was. systemd reads its units anew only where it must."""
+def test_only_the_cluster_restarts_an_online_unit(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
+    """A drop-in disables restarts while the unit is online, and is removed afterwards. systemd reloads only
+    if needed.
+    """
     made = unit("runs")
     made.start(LIMIT_MS)
     (path,) = systemd.directory.rglob("*.conf")
@@ -172,16 +175,17 @@ def test_the_cluster_alone_restarts(systemd: FakeSystemd, unit: Callable[[str], 
     assert [] == list(systemd.directory.iterdir()) and () == systemd.units["runs.service"].drop_ins
 
 
-def test_death_is_told_with_its_reason(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
-    """What systemd knows of it."""
+def test_a_failure_is_reported_with_the_result_from_systemd(
+    systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]
+) -> None:
     made = unit("runs")
     made.start(LIMIT_MS)
     systemd.die("runs.service", "oom-kill")
     assert "lack of memory" in refusal(lambda: made.check()).message
 
 
-def test_a_restart_by_hand_is_waited_for(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
-    """An upgrade of its package is no failure of a service."""
+def test_a_manual_restart_is_waited_for(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
+    """A restart, such as by a package upgrade, is not a failure."""
     shown = 0
 
     def run(args: Sequence[str], limit_ms: int) -> Finished:
@@ -200,8 +204,10 @@ def test_a_restart_by_hand_is_waited_for(systemd: FakeSystemd, unit: Callable[[s
     assert made.looks_alive()
 
 
-def test_a_stubborn_service(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
-    """It is waited for as long as there is time; then somebody has to end it, which does not wait."""
+def test_a_unit_that_ignores_stop_times_out_and_is_killed(
+    systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]
+) -> None:
+    """A stop waits until its timeout. A kill does not wait."""
     made = unit("stubborn")
     made.start(LIMIT_MS)
     refused = refusal(lambda: made.stop(100))
@@ -212,16 +218,18 @@ def test_a_stubborn_service(systemd: FakeSystemd, unit: Callable[[str], SystemdU
     assert not other.runs() and 1 == systemd.units["stubborn.service"].kills
 
 
-def test_nothing_is_left_behind(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
-    """A unit with KillMode=process counts as stopped for systemd while its children run."""
+def test_stop_kills_leftover_processes(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
+    """With KillMode=process, systemd considers a unit stopped while its children still run."""
     made = unit("leaves")
     made.start(LIMIT_MS)
     made.stop(LIMIT_MS)
     assert 1 == systemd.units["leaves.service"].kills and not made.runs()
 
 
-def test_a_unit_lives_and_dies_with_its_parts(systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]) -> None:
-    """As postgresql.service of Debian, which does nothing itself."""
+def test_a_unit_is_monitored_and_stopped_with_its_parts(
+    systemd: FakeSystemd, unit: Callable[[str], SystemdUnit]
+) -> None:
+    """An example is Debian's postgresql.service, which runs nothing itself."""
     made = unit("whole")
     made.start(LIMIT_MS)
     assert 2 == len(list(systemd.directory.rglob("*.conf")))
@@ -235,10 +243,10 @@ def test_a_unit_lives_and_dies_with_its_parts(systemd: FakeSystemd, unit: Callab
     assert "inactive" == systemd.units["part.service"].active
 
 
-def test_a_shutdown_does_not_wait_for_itself(
+def test_stopping_a_unit_during_shutdown_does_not_deadlock(
     systemd: FakeSystemd, unit: Callable[[str], SystemdUnit], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """systemd has planned to stop the unit after the cluster service, which waits for the unit."""
+    """systemd has queued the unit's stop after that of the cluster service, which is waiting for the unit."""
     made = unit("runs")
     made.start(LIMIT_MS)
     running = systemd.units["runs.service"]
@@ -246,7 +254,7 @@ def test_a_shutdown_does_not_wait_for_itself(
     made.stop(LIMIT_MS)
     assert "inactive" == running.active
 
-    # The plan may also be made between the question and the stop.
+    # The job may also be queued between the status query and the stop.
     made.start(LIMIT_MS)
     running.held = True
     monkeypatch.setattr(systemd_unit, "STOP_ROUND_MS", 10)
@@ -263,10 +271,10 @@ def test_a_shutdown_does_not_wait_for_itself(
     assert "inactive" == running.active and 2 == sum(call[0] == "stop" for call in systemd.calls)
 
 
-def test_a_move_asks_little(
+def test_a_move_needs_few_systemctl_calls(
     systemd: FakeSystemd, unit: Callable[[str], SystemdUnit], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Dozens of groups may move at once, and systemd answers one question after the other."""
+    """Dozens of groups may move at once, and systemd handles requests sequentially."""
     monkeypatch.setattr(systemd_unit, "CACHE_MS", 60_000)
     systemd.units["runs.service"].unloads = True
     made = unit("runs")

@@ -1,4 +1,4 @@
-"""The stand-in for ``systemctl`` answers as the real one does."""
+"""The fake systemd responds to every transcript as the real one does."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ Systemctl = Callable[..., tuple[int | None, str]]
 
 
 def replay(systemctl: Systemctl, name: str) -> None:
-    """Say each line, and compare the answers."""
+    """Run each command of a transcript, and check the result."""
     for args, status, then in TRANSCRIPTS[name]:
         answered, text = systemctl(*args.split())
         assert status == answered, f"{args}: {text}"
@@ -26,17 +26,16 @@ def replay(systemctl: Systemctl, name: str) -> None:
         def as_expected(unit: str = args.split()[-1], expected: dict[str, str] = expected) -> bool:
             _, shown = systemctl("show", f"--property={','.join(expected)}", unit)
             known = dict(line.split("=", 1) for line in shown.splitlines() if line)
-            # Wants has what every unit wants besides.
+            # Wants also lists the default dependencies of every unit.
             return all(value in known[key].split() if key == "Wants" else value == known[key]
                        for key, value in expected.items())  # fmt: skip
 
-        # systemd notes the end of a process a moment after it.
+        # systemd notices the exit of a process with a short delay.
         eventually(as_expected, f"after {args!r}: {then}", timeout_s=5)
 
 
 @pytest.mark.parametrize("name", TRANSCRIPTS)
-def test_the_stand_in_answers_as_written(name: str, tmp_path: Path) -> None:
-    """Every conversation, without a machine."""
+def test_the_fake_matches_the_transcript(name: str, tmp_path: Path) -> None:
     systemd = FakeSystemd(directory=tmp_path / "units")
     systemd.install(UNITS)
     systemd.masked.add(MASKED)
@@ -52,15 +51,14 @@ def test_the_stand_in_answers_as_written(name: str, tmp_path: Path) -> None:
 
 @pytest.fixture(scope="module")
 def real(machine: Machine) -> Machine:
-    """A machine with these units."""
+    """A machine with the units of the transcripts."""
     machine.install(UNITS)
     machine.run("systemctl", "mask", "--runtime", MASKED)
     return machine
 
 
 @pytest.mark.parametrize("name", TRANSCRIPTS)
-def test_systemd_answers_as_written(name: str, real: Machine) -> None:
-    """Every conversation, with a real systemd."""
+def test_real_systemd_matches_the_transcript(name: str, real: Machine) -> None:
 
     def systemctl(*args: str) -> tuple[int | None, str]:
         completed = real.run("timeout", "1", "systemctl", *args)

@@ -1,7 +1,5 @@
-"""What ``systemctl`` answers, as far as the product relies on it. Said to the stand-in, and to a real systemd.
-
-A line is a command, its exit status, and then the properties of the unit that it named. ``None``: it does not end while
-it is waited for.
+"""Transcripts of the ``systemctl`` behaviour that the product relies on, replayed against the fake and a real
+systemd.
 """
 
 from __future__ import annotations
@@ -10,7 +8,7 @@ from typing import NamedTuple
 
 
 class Line(NamedTuple):
-    """See the module's docstring."""
+    """A command, its exit status (None if it does not finish in time), and the unit's properties afterwards."""
 
     words: str
     status: int | None
