@@ -1,4 +1,7 @@
-"""Shell tab completion: ``cluster --complete -- WORD... PREFIX``."""
+"""Shell tab completion: ``cluster --complete -- WORD... PREFIX``.
+
+The shell completion scripts (bash completion, and those for zsh and fish) call it.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Formats configuration changes as a diff."""
+"""Formats configuration changes as a diff.
+
+The config diff shows what applying or restoring a configuration would change.
+"""
 
 from __future__ import annotations
 

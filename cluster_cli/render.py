@@ -3,6 +3,8 @@
 Scripts parse cluster.exe tables by column, so their format is fixed: a title, a blank line, the header, dashes, and the
 rows. A name that is longer than its column is never cut; it pushes the rest of the row to the right. The widths come
 from captured sessions.
+
+The table format is the default output format.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 The console process keeps the browsers' tokens. The service keeps this table and looks the session up for every request,
 so ending a session here takes effect at once.
+
+Session expiry (the session timeout) is therefore decided here.
 """
 
 from __future__ import annotations

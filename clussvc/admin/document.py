@@ -3,6 +3,9 @@
 A document consists of plain values and is meant for a file that people edit. Applying it sets what it specifies.
 Everything else stays unchanged, or is removed if the caller requests ``prune``. None means the default for a common
 property, and absence for a private property.
+
+This is the declarative configuration behind ``cluster /export`` and ``/apply``. Comparing a document with the cluster
+shows configuration drift.
 """
 
 from __future__ import annotations

@@ -12,6 +12,9 @@ socket and a TLS port cannot coexist), and cache their TLS contexts indefinitely
   messages are rejected (the last would start threads without limit).
 
 Clients may be ours, or any Pyro5 proxy with the JSON serializer.
+
+Remote clients authenticate with a client certificate (mTLS), and local ones by their peer credentials. The timeouts and
+limits protect against denial of service. This is an RPC interface; there is no REST API.
 """
 
 from __future__ import annotations

@@ -7,6 +7,8 @@ certificate, so names and addresses can change freely::
     clussvc://CLUSTER-ID/admin/ROLE/NAME
 
 Keys are ECDSA on P-256, which every TLS 1.3 library supports.
+
+The authority's certificate is self-signed. A joining node sends a certificate signing request (CSR).
 """
 
 from __future__ import annotations

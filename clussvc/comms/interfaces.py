@@ -6,6 +6,8 @@ so a stable network costs it nothing. The core and the replicated log decide wha
 
 Loopback addresses, and addresses that are local only through a route, are assumed to work and are judged by heartbeats
 alone. A missing address may appear later (see clussvc/linux/net/freebind.py).
+
+This link monitor is how a node detects a link failure, such as an unplugged cable.
 """
 
 from __future__ import annotations

@@ -4,6 +4,9 @@ It is ``clj1-`` followed by the base64 of a checksum and a small JSON value. The
 of the authority's certificate lets the new machine authenticate the cluster before it sends the secret. The cluster
 stores only a hash of the secret and enforces the expiry itself. The token also carries the expiry time, so that the new
 machine can report an expired token immediately.
+
+Checking the fingerprint is a form of certificate pinning. The members named in the token are the seed nodes; there is
+no other peer discovery.
 """
 
 from __future__ import annotations

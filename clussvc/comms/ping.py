@@ -3,6 +3,8 @@
 A network is silent when none of its targets has replied for some time. One reply from one target is enough. Without
 permission to send ICMP nothing is reported. Targets of another address family than the node's address are skipped, and
 if there are no others, nothing is reported either.
+
+A typical target is the default gateway.
 """
 
 from __future__ import annotations

@@ -12,6 +12,8 @@ milliseconds to authenticate.
 
 An AssertionError, including one in a callback, ends the thread and goes to ``threading.excepthook``. Any other
 unexpected exception closes its connection, and is counted and logged.
+
+Members thus authenticate each other by mutual TLS (mTLS).
 """
 
 from __future__ import annotations

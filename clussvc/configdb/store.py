@@ -11,6 +11,8 @@ configuration that the cluster did not have.
 
 Each save is one transaction. Saving and reading events each have their own connection and lock. Any method may be
 called from any thread, and readers never wait for a save.
+
+History retention is by count: the newest EVENTS_MAX events are kept.
 """
 
 from __future__ import annotations

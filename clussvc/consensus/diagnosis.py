@@ -1,4 +1,7 @@
-"""Offline diagnosis of the replicated log: how far it can be read, and what is damaged."""
+"""Offline diagnosis of the replicated log: how far it can be read, and what is damaged.
+
+It distinguishes a torn write, which is harmless, from data corruption.
+"""
 
 from __future__ import annotations
 

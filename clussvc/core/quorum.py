@@ -1,4 +1,7 @@
-"""Quorum in the core: whether this node has quorum or has lost it, and its use of the quorum disk and the witness."""
+"""Quorum in the core: whether this node has quorum or has lost it, and its use of the quorum disk and the witness.
+
+After a loss of quorum, the node stops all its resources.
+"""
 
 from __future__ import annotations
 

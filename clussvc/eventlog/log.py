@@ -9,6 +9,8 @@ number is logged. A ``critical`` line waits briefly until it is written, since t
 
 When the file would exceed its size, it is renamed to ``NAME.1``, replacing the previous one. That gives two files of 8
 MiB, the size of the MSCS cluster log. Times are UTC.
+
+This structured logging has two log formats, text and JSON.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Reading a time range of this node's service log, for the merged log of all nodes."""
+"""Reading a time range of this node's service log, for the merged log of all nodes.
+
+Log collection (``cluster log``) calls this on every node.
+"""
 
 from __future__ import annotations
 

@@ -10,6 +10,9 @@ The metadata identifies three special kinds of agent:
 * Some can only reset (``reboot``) and not power off. That also stops all resources.
 * Some have no ``status``, so their result cannot be verified.
 * Some leave the machine running and cut off its disks or network (*fabric fencing*; their ``on`` is automatic).
+
+Power fencing reaches a machine through its BMC (IPMI, Redfish, iLO, iDRAC), a switched PDU or its hypervisor. Each has
+its own fencing agent, such as ``fence_ipmilan``, which can power off or power cycle the machine.
 """
 
 from __future__ import annotations

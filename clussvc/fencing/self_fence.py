@@ -6,6 +6,9 @@ known in advance which still work on a machine in that state:
 * ``sysrq`` resets the machine immediately, without syncing (the kernel's sysrq ``b``).
 * ``watchdog[:DEVICE[:SECONDS]]`` stops feeding a watchdog, which also resets a machine whose service hangs.
 * Anything else is a shell command.
+
+Other cluster managers call this node suicide. The watchdog method resembles diskless SBD; there is no poison pill on a
+shared disk.
 """
 
 from __future__ import annotations

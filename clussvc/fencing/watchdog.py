@@ -10,6 +10,8 @@ arms the watchdog. The effect of closing it depends on the driver:
 
 A separate thread feeds the watchdog while the core shows that it is alive. If the service is frozen, hangs or has
 crashed, the machine is reset after the watchdog's timeout, whatever the monitors do.
+
+The device is a hardware watchdog timer, or the kernel's softdog.
 """
 
 from __future__ import annotations

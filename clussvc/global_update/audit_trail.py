@@ -1,4 +1,7 @@
-"""Audit trail: adds the author, the reason and the old and new values to the events of a change."""
+"""Audit trail: adds the author, the reason and the old and new values to the events of a change.
+
+The event history thereby serves as the audit log of configuration changes.
+"""
 
 from __future__ import annotations
 

@@ -6,6 +6,8 @@ from the others. Each functional level allows formats up to a given version (:mo
 
 Fields that were added to the configuration after release 0.1.0 are omitted from its encoding and digests while they
 have their default value. Older releases therefore compute the same digest and can open the stored data.
+
+The functional level takes the place of version negotiation between nodes.
 """
 
 from __future__ import annotations

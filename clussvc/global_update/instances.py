@@ -12,6 +12,8 @@ affect a parallel group, this module restores these invariants:
   highest one, and new instances continue from there.
 
 The name and id of an instance are the parent's, followed by ``#`` and the number. These names are reserved.
+
+Parallel groups are how a service runs active-active.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Replica promotion: chooses the replica to promote to primary, and identifies the primary for the replicas."""
+"""Replica promotion: chooses the replica to promote to primary, and identifies the primary for the replicas.
+
+The failover candidates are the replicas in the synchronous set, and the promotion score ranks them to find the
+best replica.
+"""
 
 from __future__ import annotations
 

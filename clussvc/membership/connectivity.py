@@ -27,6 +27,8 @@ time, and while a whole network goes down or comes back, half of them would look
 
 A network without the internal role carries no heartbeats, so only local faults count there. A node that has not
 reported yet is assumed to work.
+
+The states distinguish a NIC failure on one node from the failure or partial partition of a whole network.
 """
 
 from __future__ import annotations

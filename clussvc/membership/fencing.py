@@ -18,6 +18,9 @@ new one, over and over. A node is therefore not admitted while a device is still
 admission meanwhile runs no resources, so it is declared down and its groups do not wait for the device.
 
 A device's success is not trusted blindly. A node whose heartbeats arrive afterwards is not off.
+
+The sequence of levels is Pacemaker's fencing topology. Only a node with quorum fences, so the two sides of a partition
+cannot enter a fence race, and no fence delay is needed.
 """
 
 from __future__ import annotations

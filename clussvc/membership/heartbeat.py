@@ -31,6 +31,9 @@ Two rules limit where a silence can start:
 With a quorum disk, only the owner grants leases, through heartbeats with the ``grants`` flag, and only the owner's
 silences count; see :mod:`clussvc.membership.failure_quorum`. Both kinds of lease are always tracked, so neither starts
 empty when the quorum changes. :mod:`clussvc.quorum.lease` selects the one that applies.
+
+This failure detector uses fixed timeouts and direct heartbeats between all nodes, not gossip or phi accrual. In a
+network partition, a side without quorum loses its lease before the other side declares it down.
 """
 
 from __future__ import annotations

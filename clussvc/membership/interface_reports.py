@@ -4,6 +4,8 @@ Observations can flap: a heartbeat is late, a link is negotiating, a peer learns
 Each report costs a log entry and may cause an event, so a change is reported only after it has differed from the
 configuration for some time. A link that goes down is reported immediately, because groups may have to move. Its
 recovery can wait.
+
+This hysteresis dampens a flapping link.
 """
 
 from __future__ import annotations

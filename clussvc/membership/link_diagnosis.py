@@ -7,6 +7,8 @@ and what each peer reports about itself. :func:`diagnose_peer` turns that into a
 off is not reported.
 
 :func:`unhealthy_nodes` gives the planner the nodes that are up but must not be assigned groups.
+
+The diagnosis also covers an asymmetric partition, in which packets pass in only one direction.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 The coordinator calls these functions after every heartbeat and log entry. The resulting updates carry preconditions, so
 the log refuses any that have become stale.
+
+Regroup is MSCS's name for the membership protocol (view change) that handles a node failure or a node join.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Round-trip times between nodes, measured from the heartbeats that they exchange anyway."""
+"""Round-trip times between nodes, measured from the heartbeats that they exchange anyway.
+
+The round-trip time (RTT) is the measure of network latency.
+"""
 
 from __future__ import annotations
 

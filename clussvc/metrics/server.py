@@ -1,6 +1,8 @@
 """HTTP server for ``/metrics`` (Prometheus), and ``/health`` and ``/group/NAME`` (load balancers).
 
 Each connection has its own thread, so a large scrape never delays a health check.
+
+This built-in Prometheus exporter also provides the health endpoint.
 """
 
 from __future__ import annotations

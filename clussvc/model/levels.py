@@ -12,6 +12,9 @@ creates it. ``cluster /upgrade`` raises the level once every node supports the n
 
 A released level is frozen: a new update, field, property or rule of ``apply`` needs the next level. Each node reports
 the newest level it supports in its heartbeats. docs/releases.md lists the features of each level.
+
+The level thus acts as a feature gate that keeps a mixed-version cluster working, and provides backward compatibility
+despite the version skew.
 """
 
 from __future__ import annotations

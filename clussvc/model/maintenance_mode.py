@@ -1,6 +1,8 @@
 """Maintenance mode (``/hold``): for a limited time, the cluster takes no automatic action on a group.
 
 It can be set on the cluster, a node or a group. Commands and rules R1 to R4 still apply.
+
+Pacemaker calls resources in this state unmanaged. The duration is meant to cover a maintenance window.
 """
 
 from __future__ import annotations

@@ -19,6 +19,9 @@ The heartbeat of Microsoft NLB can carry 60 buckets (its maps are 64-bit words),
 12, 15, 20 and 30 hosts. The larger count is 960 = 16 x 60. It also divides evenly among 8, 16, 24 and 32 hosts, follows
 weights to a tenth of a percent, and gives the busiest of up to 32 equal hosts at most 1.03 times the mean (with 60
 buckets, up to 1.45).
+
+This is the only load balancing algorithm. Every host must reach the same decision for a packet on its own, which rules
+out round robin and least connections. Rebalancing means computing the next map.
 """
 
 from __future__ import annotations

@@ -13,6 +13,8 @@ handles every rule::
 
 A command is a pure function from one desired state to the next, and returns a Microsoft NLB status code for each host.
 A *suspended* host is stopped and refuses every command except ``resume`` and ``query``. ``resume`` leaves it stopped.
+
+``drainstop`` and ``drain`` start connection draining: the host keeps its open connections and accepts no new ones.
 """
 
 from __future__ import annotations

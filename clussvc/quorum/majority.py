@@ -1,4 +1,7 @@
-"""Majority arithmetic. As in MSCS Majority Node Set, quorum needs floor(n/2)+1 of the configured voters."""
+"""Majority arithmetic. As in MSCS Majority Node Set, quorum needs floor(n/2)+1 of the configured voters.
+
+This quorum calculation uses a plain vote count: every voter has the same vote weight.
+"""
 
 from __future__ import annotations
 

@@ -14,6 +14,9 @@ both, so that they converge on the same voters, with a tie-breaker if their numb
 
 If the witness is closed and the log still has the virtual voter of an earlier version, the node whose vote was dropped
 leaves the log first, then the virtual voter. After that, nodes join and leave according to their heartbeats.
+
+The tiebreaker lets exactly one half continue after an even split. With dynamic votes (dynamic quorum), the cluster can
+shrink to the last man standing.
 """
 
 from __future__ import annotations

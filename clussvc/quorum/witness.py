@@ -8,6 +8,8 @@ majorities share a voter, so it does not matter who has read the decision or whe
 A node queries the witness when it recently exchanged heartbeats with exactly half of the voters, counting itself. The
 half with the Raft leader queries at once and the other half one heartbeat later. An even split is therefore decided for
 the leader, provided that its half can reach the share.
+
+The witness has the role of an external arbitrator, like Corosync's qdevice.
 """
 
 from __future__ import annotations

@@ -4,6 +4,8 @@ A resource *depends on* its providers: they come online before it and go offline
 each resource to its providers; a resource without an entry has none. The graph functions take time linear in resources
 and dependencies. Their results follow the order of the mapping, so every node computes the same. None is recursive, so
 a chain may be as long as the cluster allows.
+
+Cycle detection lets callers refuse a circular dependency.
 """
 
 from __future__ import annotations

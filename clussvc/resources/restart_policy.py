@@ -14,6 +14,9 @@ start.
 
 A resource that has given up and that no other node has taken stays failed for RetryPeriodOnFailure, or for growing
 delays if that is not set. It then gets its full number of restarts again.
+
+RestartThreshold is thus the restart limit (failure threshold) for automatic restarts, and the backoff slows a
+crash loop.
 """
 
 from __future__ import annotations

@@ -16,6 +16,8 @@ count as stopped when its group is released. The restart policy decides as soon 
 is carried out once the dependents are down, the resource is terminated, and its restart backoff has passed.
 
 Invariant: ``state`` is OFFLINE, or FAILED without ``dirty``, exactly when no part of the resource can be running.
+
+Every state transition in the lifecycle of a resource is decided here.
 """
 
 from __future__ import annotations

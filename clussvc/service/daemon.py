@@ -1,4 +1,7 @@
-"""The cluster service daemon: wires the node core to its adapters, and handles start-up, SIGTERM and shutdown."""
+"""The cluster service daemon: wires the node core to its adapters, and handles start-up, SIGTERM and shutdown.
+
+It runs in the foreground and does not use sd_notify or socket activation.
+"""
 
 from __future__ import annotations
 

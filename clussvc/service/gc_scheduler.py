@@ -3,6 +3,8 @@
 A full collection stops all threads, and with thousands of resources it takes a good part of a lease. Python would start
 one whenever many objects are created, which is just when an administrator changes many resources at once. It would
 hardly ever find anything: configurations have no cycles and are freed by reference counting.
+
+A GC pause at the wrong moment could otherwise cost the node its lease.
 """
 
 from __future__ import annotations

@@ -1,6 +1,8 @@
 """In-place restart (hot restart): the service re-executes the installed program and keeps its monitors as children.
 
 See docs/decisions/restart-in-place.md.
+
+It allows an in-place upgrade with zero downtime for the resources.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 The service starts it with one end of a socket pair. It imports little, since every node runs at least one monitor.
 Resource types are preloaded in the background, so that no failover waits for them.
+
+If the monitor crashes, faulthandler writes a stack trace of every thread to standard error.
 """
 
 from __future__ import annotations

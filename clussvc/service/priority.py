@@ -10,6 +10,8 @@ a second, and would delay other real-time processes on the machine.
 
 The native heartbeat thread always has real-time priority; it needs only microseconds. Resource monitors reset their
 priority when they start.
+
+The common priority avoids priority inversion, and memory locking (mlock) avoids stalls from paging.
 """
 
 from __future__ import annotations

@@ -13,6 +13,8 @@ The data directory of a node:
   service.log
   lock         held while the service runs
 ```
+
+Cluster creation starts here. A lock file in the data directory allows only a single instance of the service.
 """
 
 from __future__ import annotations

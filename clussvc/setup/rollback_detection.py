@@ -11,6 +11,8 @@ A reverted node has forgotten votes that it cast and log entries that it acknowl
 
 Other nodes also report what they remember of this one (docs/decisions/nodes-put-back.md). If too many other nodes were
 reverted and have continued without what this node knows, it discards its own log (``overruled``) and adopts theirs.
+
+This loss of state is known as amnesia.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""``cluster log``: the service logs of all nodes merged by time, as files, or in a support bundle."""
+"""``cluster log``: the service logs of all nodes merged by time, as files, or in a support bundle.
+
+This log collection is the counterpart of ``crm_report``. The command also turns debug logging on and off.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,8 @@
 """``cluster stress``: a failover test that repeatedly fails, restarts and moves groups, and reports the times.
 
 It stops at the first step that does not recover, and leaves that state for inspection.
+
+This is fault injection (chaos testing) on a real cluster.
 """
 
 from __future__ import annotations

@@ -1,6 +1,8 @@
 """The HTTPS server of the web console. :mod:`clussvc.service.workers.console` starts and configures it.
 
 Pages authenticate with a header that they set themselves, which prevents cross-site request forgery (CSRF).
+
+This web UI (dashboard) uses no session cookie, and its Content Security Policy limits cross-site scripting (XSS).
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Password authentication of local accounts through PAM, with rate limiting."""
+"""Password authentication of local accounts through PAM, with rate limiting.
+
+The delay after a wrong password slows brute force attacks without an account lockout. Directory accounts (LDAP) are
+reached only through PAM and NSS.
+"""
 
 from __future__ import annotations
 

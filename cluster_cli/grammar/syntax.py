@@ -6,6 +6,8 @@
 ``--opt``, in any case. Its argument follows a ``:`` or ``=``; in the ``--opt`` form it may also be the next word. This
 module only parses and has no side effects, so it is tested entirely with tables. Errors are raised as
 :class:`SyntaxProblem` with a message that names the offending word and the remedy.
+
+Command-line parsing (argument parsing) does not use argparse. Objects take the place of subcommands.
 """
 
 from __future__ import annotations

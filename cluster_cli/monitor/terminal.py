@@ -1,4 +1,7 @@
-"""The curses front end of ``cluster monitor``. It redraws only what changed, and sleeps until a key or new data."""
+"""The curses front end of ``cluster monitor``. It redraws only what changed, and sleeps until a key or new data.
+
+This is the interactive text user interface (TUI).
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Refuses property changes with a certain mistake, and notes doubtful ones, before they are proposed."""
+"""Refuses property changes with a certain mistake, and notes doubtful ones, before they are proposed.
+
+This is the input validation for property values, beyond the kinds and ranges in their declarations.
+"""
 
 from __future__ import annotations
 

@@ -14,6 +14,9 @@ name.
 A query is answered at once from the configuration that this node has applied, which may be stale. With ``fresh=True``
 the node first commits an empty update and waits for it, so the query sees every change that was acknowledged before the
 call. That costs as much as a change, and is refused whenever a change would be.
+
+A plain query can thus be a stale read. A fresh one is a linearizable read, which goes through the log instead of using
+a read index. The permission check compares the caller's role with the one that the method requires.
 """
 
 from __future__ import annotations

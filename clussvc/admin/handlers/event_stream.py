@@ -1,4 +1,7 @@
-"""The API object EventStream: the event history (audit trail), read with a cursor."""
+"""The API object EventStream: the event history (audit trail), read with a cursor.
+
+The cursor serves both pagination and subscription to new events.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The API object Group."""
+"""The API object Group.
+
+Property changes can name the values that they expect, for optimistic concurrency control (compare-and-swap).
+"""
 
 from __future__ import annotations
 

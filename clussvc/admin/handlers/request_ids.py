@@ -3,6 +3,8 @@
 From functional level 2 on, the id in the Raft log is the client's id followed by a digest of the method and its
 arguments. So every node can distinguish a retry, which gets the first outcome, from a different change, which is
 refused. Below that level the id is stored unchanged, because a retry may reach an older node.
+
+This deduplication makes changes idempotent: a client retry takes effect exactly once.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Runs the migrations with Alembic inside the caller's transaction, so an interrupted migration leaves no trace."""
+"""Runs the migrations with Alembic inside the caller's transaction, so an interrupted migration leaves no trace.
+
+Each database migration (schema migration) raises the schema version by one revision.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Bounded queue of received frames that wait for the node's next step."""
+"""Bounded queue of received frames that wait for the node's next step.
+
+There is no backpressure on the sender: a full queue drops frames (load shedding).
+"""
 
 from __future__ import annotations
 

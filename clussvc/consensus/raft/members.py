@@ -1,4 +1,8 @@
-"""Raft membership: computed from the snapshot and the journal, and changed one node at a time."""
+"""Raft membership: computed from the snapshot and the journal, and changed one node at a time.
+
+Each membership change adds or removes a single server, so joint consensus is not needed. The log has no learner role
+for non-voting members.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,8 @@
 A proposal waits while there is no leader. It is then passed to the leader's library, by our own message if the leader
 is another node. An attempt whose reply is lost is repeated. An outcome that cannot be determined is reported as
 unknown.
+
+Because of this request forwarding, clients need no redirect to the leader.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Handlers for membership: joining with a token, node addresses, votes and eviction."""
+"""Handlers for membership: joining with a token, node addresses, votes and eviction.
+
+Node eviction is the permanent removal of a node, for example to decommission it.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,8 @@
 
 A group is assigned only when it is released, and every assignment increments its epoch. So at most one node owns it at
 any index of the replicated log. Each of these updates that was decided elsewhere carries the epoch it was based on.
+
+An administrator's manual move is also called a switchover or manual failover.
 """
 
 from __future__ import annotations

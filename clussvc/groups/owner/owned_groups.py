@@ -2,6 +2,8 @@
 
 A sequencer exists only for a group that the replicated log assigns to this node in its current epoch, and only while
 the node is a member. The sequencers' results are turned into commands for resource monitors and updates for the log.
+
+The epoch acts as a fencing token: the log refuses ownership updates that carry an earlier one.
 """
 
 from __future__ import annotations

@@ -9,6 +9,9 @@ dependents are stopped from the top down before it is restarted.
 When the group has to leave this node (a move was decided, or the node is stopping), all resources are stopped and the
 group is *released*. A released sequencer never starts anything again (rule R1). The node can own the group again only
 under a higher epoch, with a new sequencer.
+
+The result is a topological order of the dependency graph (dependency order), with the shutdown order as its reverse. A
+dependency is thus the equivalent of Pacemaker's ordering constraint.
 """
 
 from __future__ import annotations

@@ -5,6 +5,8 @@ nothing. The targets are therefore chosen here, by the placement rules, and name
 
 An NLB host is the exception, because the other hosts take over its clients. Without a spare node its instance is
 released, and has no owner until the node is resumed.
+
+The node is also paused (cordoned, or put in standby), so that it receives no new groups.
 """
 
 from __future__ import annotations

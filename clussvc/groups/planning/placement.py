@@ -20,6 +20,10 @@ network that the group needs has failed there, or if its readiness check for the
 Two constraints are hard. A node that has an instance of a parallel group is not a candidate for another instance. A
 Leadership resource goes only to a node whose replica may be promoted, and among those to one with the best promotion
 score (:mod:`clussvc.groups.promotion`).
+
+In Pacemaker's terms, preferred and possible owners are location constraints, a group is a colocation, and stickiness is
+the absence of failback. Node selection ignores capacity, so there is no bin packing, preemption or automatic
+rebalancing.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Single point of failure (N+1) analysis: runs the real planner on the loss of each node, network or site."""
+"""Single point of failure (N+1) analysis: runs the real planner on the loss of each node, network or site.
+
+The node label ``Site`` assigns a node to a failure domain (fault domain), such as a rack or an availability zone.
+"""
 
 from __future__ import annotations
 

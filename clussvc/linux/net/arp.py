@@ -6,6 +6,8 @@ within a millisecond, and a slower one is detected while the address is announce
 
 A reply is identified by its MAC address and may come from another interface of this machine, because Linux answers on
 every interface for all its addresses. :mod:`clussvc.linux.net.ipv4_claim` decides whether it is a conflict.
+
+A gratuitous ARP (GARP) updates the ARP cache of every neighbour after an address has moved.
 """
 
 from __future__ import annotations

@@ -4,6 +4,8 @@ The kernel's own detection (RFC 4862) takes one to two seconds. An address that 
 first, as with ARP (:mod:`clussvc.linux.net.arp`); its holder replies within a millisecond. The kernel then allows the
 address to be used while it probes again (optimistic DAD, RFC 4429), and removes it if a late reply arrives. Unlike with
 IPv4, a Linux interface never answers for another interface's address.
+
+An unsolicited neighbor advertisement is IPv6's counterpart of gratuitous ARP.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 It covers only what is needed: listing links and addresses, adding and deleting an address, looking up a route, and
 change notifications.
+
+The routing table is only read.
 """
 
 from __future__ import annotations

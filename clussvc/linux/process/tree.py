@@ -7,6 +7,8 @@ started session, or has the markers. The first two cannot be evaded; without cgr
 
 Killing is repeated until a scan of /proc finds nothing, so a process forked meanwhile is found by the next scan.
 Signals are sent through pidfds, after checking that the process is the one that was seen.
+
+This is the force kill with which a resource is terminated.
 """
 
 from __future__ import annotations

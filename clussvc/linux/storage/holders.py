@@ -2,6 +2,8 @@
 
 Files are identified by device number and mount id. Their paths prove nothing: the same path means another directory in
 a container, and a file on a lazily unmounted file system has no path at all.
+
+It answers the same question as fuser or lsof.
 """
 
 from __future__ import annotations

@@ -7,6 +7,8 @@ left alone.
 
 A reservation covers the whole disk. It is therefore taken only if the file system is on the whole disk or on its only
 partition.
+
+This is storage fencing (I/O fencing) by SCSI reservation.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 An empty mount point proves nothing. The disk is released only when no process has the device open for writing and the
 kernel grants an exclusive open, which it refuses while the file system is alive anywhere.
+
+This forced unmount is what lets a busy disk fail over.
 """
 
 from __future__ import annotations

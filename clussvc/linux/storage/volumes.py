@@ -6,6 +6,8 @@ another machine only if the cluster has had it before.
 
 **LUKS.** The key is a passphrase, or a *token* in the disk's header of any kind that cryptsetup supports, such as each
 node's TPM or a key in the kernel keyring.
+
+Both kinds of volume are device mapper devices; LUKS uses dm-crypt.
 """
 
 from __future__ import annotations

@@ -3,6 +3,8 @@
 A secret is found in two ways. *By pattern* means by its position in a URL, a command line or one of our own sentences.
 *By value* means by comparison with the secrets that the cluster knows. Text that a caller with a lower role can choose
 must only be redacted by pattern: a mask in place of a guess would confirm the guess.
+
+Redaction is also called secret masking.
 """
 
 from __future__ import annotations

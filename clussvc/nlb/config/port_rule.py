@@ -23,6 +23,8 @@ probe (:mod:`clussvc.nlb.config.probe`) fails. Rules are always printed in the f
 All hosts sort their rules in the same way (:func:`sort_rules`), because heartbeats identify a rule only by its index. A
 rule's 32-bit *code* covers everything that must be equal on all hosts. It excludes load and handling priority, which
 may differ per host.
+
+Affinity is session persistence (session affinity) by source IP address.
 """
 
 from __future__ import annotations

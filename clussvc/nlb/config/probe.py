@@ -11,6 +11,8 @@ A rule with a probe is drained on a host whose server does not answer. The probe
 ``interval`` is the time between the starts of two probes, and ``limit`` the timeout of one, both in milliseconds. The
 server counts as down after ``fall`` consecutive failures, and as up again after ``rise`` consecutive successes. A host
 that comes online accepts no clients for the rule until the first success, and one success is then enough.
+
+A probe is a TCP check or an HTTP check, with rise and fall counts as in HAProxy.
 """
 
 from __future__ import annotations

@@ -13,6 +13,9 @@ keep their own MAC address (unicast without masking, multicast, IGMP) then accep
 the cluster's MAC address are not addressed to them.
 
 :class:`NativeFilter` makes the same decisions in this process, for tests, tools and ``explain``.
+
+The filter needs no iptables or nftables rules. It only accepts or drops incoming frames, and replies go straight to the
+client (direct server return).
 """
 
 from __future__ import annotations

@@ -16,6 +16,8 @@ A frame is checked in this order:
 6. A later packet of a connection or session that this host tracks is accepted.
 7. A rule with the mode Disabled accepts nothing.
 8. The owner of the client's bucket accepts the packet. In a dirty bucket it accepts only opening packets.
+
+The flow hash, which selects a client's bucket, is also defined here in readable form.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""The state (enabled, draining or disabled) and the weight of each port rule on one NLB host."""
+"""The state (enabled, draining or disabled) and the weight of each port rule on one NLB host.
+
+During connection draining, a rule keeps its open connections and accepts no new ones.
+"""
 
 from __future__ import annotations
 

@@ -31,6 +31,8 @@ the disk lease has expired is acknowledged.
 **Better connected nodes.** A node that cannot reach the owner but sees its slot change records in its own slot that it
 *wants* the disk, and how many of its client networks work. An owner with none yields to a node that has some (as in
 MSCS 2003; in 2000 the owner always won). A challenger with none waits longer, so that others go first.
+
+The owner's periodic write is a disk heartbeat.
 """
 
 from __future__ import annotations

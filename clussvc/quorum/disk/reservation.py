@@ -1,4 +1,7 @@
-"""SCSI-3 persistent reservation of the quorum disk, which makes the device reject a former owner's writes."""
+"""SCSI-3 persistent reservation of the quorum disk, which makes the device reject a former owner's writes.
+
+This is I/O fencing (disk fencing) for the quorum disk.
+"""
 
 from __future__ import annotations
 

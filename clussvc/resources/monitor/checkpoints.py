@@ -4,6 +4,8 @@ The files are scanned every SCAN_INTERVAL_MS while the resource is online, and o
 that a move includes the last writes. Changed content is reported to the service like a property that the resource has
 set. It is restored before the resource comes online. A hung file system does not block other resources: a scan is
 skipped while the previous one is still running.
+
+Encrypted checkpoints use AES-SIV, which gives them encryption at rest in the replicated log.
 """
 
 from __future__ import annotations

@@ -5,6 +5,8 @@ Resources with the same interval share one job, their *round*. The round ticks e
 posts the polls of one part of its resources together, because waking the monitor costs more than a poll. A hash of the
 resource id selects the part, which spreads the polls over the interval. Missed ticks are coalesced into one. The
 schedule does not depend on the wall clock (see :mod:`.interval_scheduler`).
+
+The poll interval of this health monitoring is what Pacemaker calls the monitor interval.
 """
 
 from __future__ import annotations

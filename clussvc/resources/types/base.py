@@ -18,6 +18,8 @@ A service that is unknown to the system counts as stopped. A service that runs o
 detected by ``service_runs``, before the cluster starts it and after the cluster has stopped it.
 
 Types are found by name (:mod:`clussvc.resources.types.catalogue`).
+
+A custom resource type subclasses ``ResourceType``.
 """
 
 from __future__ import annotations
@@ -316,7 +318,7 @@ class Resource(Protocol):
         """Stop watching ``fd``, after which it may be closed. Does not wait for a handler that is running."""
 
     def tell_copies(self, nodes: Iterable[str] | None, *, term: int = 0, timeline: int = 0) -> Copies:
-        """Record the synchronous set, the nodes that may be promoted (:mod:`clussvc.resources.copies`).
+        """Record the synchronous set, the nodes that may be promoted (:mod:`clussvc.resources.replicas.sync_set`).
 
         ``nodes=None`` begins a new term, and must precede any write. The result holds the in-sync nodes and the term to
         pass in later calls. ``timeline`` reserves that number for a promotion, so that no later primary uses it again.

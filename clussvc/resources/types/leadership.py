@@ -9,6 +9,8 @@ it, or the demotion fails, it is terminated. It then counts as failed and is res
 
 A replica that is not a candidate is promoted only after ``/forceleader``. The planner avoids such replicas, but the
 scores in the Raft log are a few seconds old, so the replica is queried again immediately before its promotion.
+
+Pacemaker used to call such a clone a multi-state or master/slave resource.
 """
 
 from __future__ import annotations

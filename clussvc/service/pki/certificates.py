@@ -9,6 +9,8 @@ Releases below functional level 1 do not support this, and would attribute a tok
 another cluster. The CA certificate is not renewed while such a release may take part.
 
 A wrong clock does no harm, because a certificate is only ever replaced by one that expires later.
+
+Renewal is certificate rotation with unchanged keys. :mod:`clussvc.service.pki.key_rotation` replaces the keys too.
 """
 
 from __future__ import annotations

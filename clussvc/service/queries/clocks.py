@@ -1,4 +1,7 @@
-"""Wall clocks of all nodes, used to date and to validate certificates."""
+"""Wall clocks of all nodes, used to date and to validate certificates.
+
+Comparing them reveals clock skew. The cluster needs no time synchronisation (NTP), because leases use monotonic clocks.
+"""
 
 from __future__ import annotations
 

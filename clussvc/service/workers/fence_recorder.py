@@ -2,6 +2,8 @@
 
 A record is retried until the Raft log accepts it, so a fencing action that cost this node its quorum is recorded when
 quorum returns. Below functional level 2 the Raft log has no such entry, and only the service log has the record.
+
+The fence history is read with ``cluster events``.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 See docs/operations/monitoring.md. Each hook has a bounded queue, and a thread while the queue is not empty. Each
 attempt is a process with a timeout, so a hung hook delays only itself.
+
+Alerting by email, webhook or program starts here. There are no SNMP traps; a program hook can send them.
 """
 
 from __future__ import annotations

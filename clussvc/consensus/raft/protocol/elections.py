@@ -3,6 +3,9 @@
 PySyncObj has neither pre-votes nor stickiness, so the guard has its own timer. A node that has no leader asks the
 others whether they would vote for it, and the library campaigns only if a majority would. A node that has recently
 heard from a leader grants neither votes nor pre-votes. Leader leases depend on that.
+
+The messages are Raft's RequestVote and PreVote. The election timeout is randomized, so that a split vote rarely
+repeats.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 Entries that the follower already has are trimmed from an append, because the library would truncate everything after
 them. Nothing is committed beyond what the append has verified. An append that does not match is answered with the index
 to continue from.
+
+This is the follower's side of log replication (AppendEntries): the log matching check, and log truncation where entries
+conflict.
 """
 
 from __future__ import annotations

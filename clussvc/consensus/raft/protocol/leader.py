@@ -4,6 +4,8 @@ A member of the log may be a *virtual voter*, which has no machine (:mod:`clussv
 leader or candidate answers for it, to its own library only. The virtual voter votes once a majority of an electorate
 has voted. It acknowledges the entries that a majority of an electorate has, counting this node only as far as its
 journal is synced.
+
+Progress is the match index of each follower, which log replication (AppendEntries) advances.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Merges consecutive appends to the same peer, because the library sends one for each command."""
+"""Merges consecutive appends to the same peer, because the library sends one for each command.
+
+This batching puts several entries into one AppendEntries message.
+"""
 
 from __future__ import annotations
 

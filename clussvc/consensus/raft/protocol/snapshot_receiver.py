@@ -1,6 +1,8 @@
 """Receives a Raft snapshot from the leader in chunks, and passes it to the library as a whole.
 
 A chunk gives the library only the term and the leader, so it never moves the commit index.
+
+This is the follower's side of InstallSnapshot (the "install snapshot" RPC).
 """
 
 from __future__ import annotations

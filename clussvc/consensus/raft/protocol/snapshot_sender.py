@@ -1,4 +1,8 @@
-"""Sends Raft snapshots from the leader to followers, in chunks with a limited window."""
+"""Sends Raft snapshots from the leader to followers, in chunks with a limited window.
+
+This is Raft's InstallSnapshot RPC. The leader uses it to install a snapshot on a lagging follower whose next entry was
+removed by log compaction. The window provides flow control.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Call timeouts: tracks the entry point calls in progress and detects start, stop and poll timeouts."""
+"""Call timeouts: tracks the entry point calls in progress and detects start, stop and poll timeouts.
+
+This is the monitor's hang detection for resource types and scripts.
+"""
 
 from __future__ import annotations
 

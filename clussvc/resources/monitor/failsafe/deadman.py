@@ -9,6 +9,8 @@ terminates, so hung workers cannot delay it, and it reads lease extensions from 
 
 Invariants: an expired lease fires exactly once, even if a newer lease has arrived meanwhile. Nothing is permitted
 between the expiry of the lease and the end of the termination.
+
+The dead man's switch is what turns a lease expiration into stopped services.
 """
 
 from __future__ import annotations

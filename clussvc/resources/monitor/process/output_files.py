@@ -7,6 +7,8 @@ opened for appending, so writers continue at the new end.
 The output of a command is an unnamed file that is discarded when the command exits. The command may leave a daemon that
 keeps writing, however. Such a file is kept until no process has it open, which is detected by requesting a file lease
 (F_SETLEASE).
+
+This output capture covers stdout and stderr.
 """
 
 from __future__ import annotations

@@ -6,6 +6,8 @@ starts.
 
 A process started here is not reaped until its resource is terminated. As long as the zombie holds its pid, the session
 with that id can only be its own.
+
+It is the basis of process supervision: the monitor learns here that a child process has died.
 """
 
 from __future__ import annotations

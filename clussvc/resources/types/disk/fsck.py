@@ -1,6 +1,8 @@
 """File system check (fsck, chkdsk) and identity check before a disk is mounted, with the rules of MSCS.
 
 The checker's output is kept in a log file, which the messages name.
+
+The identity is the disk signature, which is the UUID of the file system.
 """
 
 from __future__ import annotations

@@ -5,6 +5,8 @@ remaining users and unmounts it. The resource counts as offline only when the ke
 see :mod:`clussvc.linux.unmounting`.
 
 :mod:`.layers` describes how other nodes are kept from using the disk.
+
+The disk is typically a LUN on a SAN (iSCSI or Fibre Channel).
 """
 
 from __future__ import annotations

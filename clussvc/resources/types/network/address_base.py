@@ -13,6 +13,9 @@ over repeats the duplicate check until the address is gone.
 The address gets the prefix length of the interface's subnet, whatever was configured. With a shorter prefix the node
 would look on the local segment for hosts that are behind its routers. With a longer one its own connections to
 neighbours would use the address as their source, and break when it moves.
+
+This IP takeover (IP failover) adds a secondary address, or IP alias, to the interface. The cluster decides the owner,
+so VRRP is not used.
 """
 
 from __future__ import annotations

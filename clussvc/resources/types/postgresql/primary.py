@@ -4,10 +4,10 @@ The stored name of the type is ``PostgreSQL Leader``. The resource belongs in an
 clients use, and depends on that address. Replicas reach the primary through it, and must still do so during a shutdown
 to receive all WAL.
 
-The order of a promotion is that of :mod:`clussvc.resources.copies`: begin a term in the replicated log, promote the
-server while it acknowledges no commit, and then make commits wait for every other in-sync replica. From then on the
-:mod:`sync standby manager <.replication.sync>` maintains the synchronous set. To demote the server, it is stopped with
-all its sessions, and its replica resource restarts it as a standby.
+The order of a promotion is that of :mod:`clussvc.resources.replicas.sync_set`: begin a term in the replicated log,
+promote the server while it acknowledges no commit, and then make commits wait for every other in-sync replica. From
+then on the :mod:`sync standby manager <.replication.sync>` maintains the synchronous set. To demote the server, it is
+stopped with all its sessions, and its replica resource restarts it as a standby.
 """
 
 from __future__ import annotations

@@ -8,8 +8,9 @@ A server that the primary's resource has stopped is restarted as a standby at on
 
 A replica that has diverged from the primary is rewound (pg_rewind), or replaced by a base backup if the cluster created
 it. That happens only while no commit waits for it. It is then outside the synchronous set and cannot be promoted (see
-:mod:`clussvc.resources.copies`), so nothing depends on its data. Data of any other :mod:`origin <.server.origin>` are
-compared with the primary before they are connected to it, and are kept if they contain anything that the primary lacks.
+:mod:`clussvc.resources.replicas.sync_set`), so nothing depends on its data. Data of any other :mod:`origin
+<.server.origin>` are compared with the primary before they are connected to it, and are kept if they contain anything
+that the primary lacks.
 """
 
 from __future__ import annotations

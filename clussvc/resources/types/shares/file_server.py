@@ -6,6 +6,8 @@ others. Several shares of one name therefore depend on a File Server, and can be
 runs. A File Share without a File Server runs a server of its own.
 
 Several File Servers can run on one node, each at the addresses on which it depends.
+
+Only one node serves a name at a time, so CTDB is not used.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 Every file handle contains the id of its export. An id must therefore stay with one name and directory on every node,
 and must never be given to another. The table of ids is kept in the state directory, and only grows.
+
+Otherwise clients would get a stale file handle after a failover.
 """
 
 from __future__ import annotations

@@ -11,6 +11,8 @@ the commit, because it was prepared late or its database was unreachable, is com
 
 A prepared transaction that is not in the transaction log is never touched. It may belong to another coordinator, or the
 log may be the wrong one.
+
+The coordinator has the role of the transaction manager in XA.
 """
 
 from __future__ import annotations

@@ -6,6 +6,8 @@ one gets it.
 
 The same prerequisite stops a former owner. Every update gives the mark a new revision, and is sent only if this node
 was still the owner after it had read the mark. However late it arrives, it cannot follow an update of a later owner.
+
+Dynamic DNS updates (DDNS) also maintain the PTR records for reverse DNS.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""PostgreSQL promotion: the checks that precede it, and the choice of its timeline."""
+"""PostgreSQL promotion: the checks that precede it, and the choice of its timeline.
+
+Standby promotion also ends a point-in-time recovery (PITR) from the WAL archive.
+"""
 
 from __future__ import annotations
 

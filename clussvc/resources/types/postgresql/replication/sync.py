@@ -1,7 +1,7 @@
 """Synchronous replication on a PostgreSQL primary: manages ``synchronous_standby_names`` and the synchronous set.
 
-The manager polls the database, gets one step from :func:`clussvc.resources.copies.next_step`, carries it out, and polls
-again.
+The manager polls the database, gets one step from :func:`clussvc.resources.replicas.sync_set.next_step`, carries it
+out, and polls again.
 
 **Which replicas count.** A server trusts the positions that a replica reports, although a replica that was ahead of
 this primary at its promotion reports positions of another history. A replica is therefore named by its node and its
@@ -15,6 +15,8 @@ and reloads the settings before each checkpoint. That matters when no standby wa
 
 **Asynchronous replication** works in the same way, except that the server waits for no standby. A replica then counts
 as in sync if its lag is small.
+
+A commit waits for every replica in the synchronous set, so this is not PostgreSQL's quorum commit.
 """
 
 from __future__ import annotations

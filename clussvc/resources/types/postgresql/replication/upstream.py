@@ -1,4 +1,9 @@
-"""The upstream primary as a replica sees it over the network: replication slot, pg_basebackup and pg_rewind."""
+"""The upstream primary as a replica sees it over the network: replication slot, pg_basebackup and pg_rewind.
+
+A former primary is resynced with pg_rewind. If that is impossible, the replica is recloned from a new base backup
+(Patroni: reinit). The slot provides WAL retention. The upstream is always the primary; there is no cascading
+replication.
+"""
 
 from __future__ import annotations
 
