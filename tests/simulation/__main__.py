@@ -13,10 +13,19 @@ from collections import Counter
 from collections.abc import Iterator
 
 from tests.simulation.mutations.quorum_disk import DISK_COPIES, draw_disk_copies
-from tests.simulation.run import COPIES, LOCAL, PUT_BACK, TIE_BREAKERS, Ending, Plot, draw_plot, tell
+from tests.simulation.run import (
+    LOCAL,
+    REPLICAS,
+    REVERTED,
+    TIE_BREAKERS,
+    RunResult,
+    Scenario,
+    draw_scenario,
+    run_scenario,
+)
 from tests.simulation.shrink import shrink
 
-WORDS_SHOWN = 110
+TRACE_LINES_SHOWN = 110
 
 
 def main() -> int:
@@ -37,8 +46,8 @@ def main() -> int:
             "disk-leases",
             DISK_COPIES,
             LOCAL,
-            COPIES,
-            PUT_BACK,
+            REPLICAS,
+            REVERTED,
             *TIE_BREAKERS,
         ),
         help="log instead of the one that the seed draws",
@@ -52,20 +61,20 @@ def main() -> int:
 
         return report(jobs=arguments.jobs)
     if arguments.seed is not None:
-        return _one(arguments)
+        return _run_one(arguments)
     return _sweep(arguments)
 
 
-def _plot(seed: int, nodes: int | None, log: str | None) -> Plot:
-    return draw_disk_copies(seed, nodes=nodes) if log == DISK_COPIES else draw_plot(seed, nodes=nodes, log=log)
+def _draw_scenario(seed: int, nodes: int | None, log: str | None) -> Scenario:
+    return draw_disk_copies(seed, nodes=nodes) if log == DISK_COPIES else draw_scenario(seed, nodes=nodes, log=log)
 
 
-def _one(arguments: argparse.Namespace) -> int:
-    plot = _plot(arguments.seed, arguments.nodes, arguments.log)
+def _run_one(arguments: argparse.Namespace) -> int:
+    plot = _draw_scenario(arguments.seed, arguments.nodes, arguments.log)
     print(f"seed {plot.seed}: {plot}")
     if arguments.steps:
         print("\n".join(f"  {step}" for step in plot.steps))
-    ending = tell(plot)
+    ending = run_scenario(plot)
     if ending.rule:
         _print_failure(ending)
         if arguments.shrink:
@@ -80,17 +89,17 @@ def _one(arguments: argparse.Namespace) -> int:
     return 1 if ending.rule else 0
 
 
-def _print_failure(ending: Ending) -> None:
+def _print_failure(ending: RunResult) -> None:
     print(f"\nseed {ending.plot.seed} broke the rule '{ending.rule}': {ending.what.splitlines()[0]}\n")
-    print("\n".join(ending.words[-WORDS_SHOWN:]))
+    print("\n".join(ending.words[-TRACE_LINES_SHOWN:]))
 
 
-def _tell_seed(task: tuple[int, int | None, str | None]) -> Ending:
+def _run_seed(task: tuple[int, int | None, str | None]) -> RunResult:
     seed, nodes, log = task
     # A story makes much and keeps little; what it leaves is swept when it is over.
     gc.disable()
     gc.collect()
-    return tell(_plot(seed, nodes, log))
+    return run_scenario(_draw_scenario(seed, nodes, log))
 
 
 def _sweep(arguments: argparse.Namespace) -> int:
@@ -99,10 +108,10 @@ def _sweep(arguments: argparse.Namespace) -> int:
     started_s, cpu_s = time.monotonic(), 0.0
     until_s = started_s + arguments.minutes * 60 if arguments.minutes else float("inf")
     totals: Counter[str] = Counter()
-    failures: list[Ending] = []
+    failures: list[RunResult] = []
     told = 0
     cluster_ms = 0
-    for ending in _endings(seeds, arguments, until_s):
+    for ending in _results(seeds, arguments, until_s):
         told += 1
         cluster_ms += ending.cluster_ms
         totals.update(ending.counts)
@@ -125,21 +134,21 @@ def _sweep(arguments: argparse.Namespace) -> int:
     return 1 if failures or not told else 0
 
 
-def _endings(seeds: range, arguments: argparse.Namespace, until_s: float) -> Iterator[Ending]:
+def _results(seeds: range, arguments: argparse.Namespace, until_s: float) -> Iterator[RunResult]:
     tasks = ((seed, arguments.nodes, arguments.log) for seed in seeds)
     if arguments.jobs == 1:
         for task in tasks:
             if time.monotonic() > until_s:
                 return
-            yield _tell_seed(task)
+            yield _run_seed(task)
         return
     context = multiprocessing.get_context("fork")
     with concurrent.futures.ProcessPoolExecutor(arguments.jobs, mp_context=context) as pool:
-        waiting: set[concurrent.futures.Future[Ending]] = set()
+        waiting: set[concurrent.futures.Future[RunResult]] = set()
         for task in tasks:
             if time.monotonic() > until_s:
                 break
-            waiting.add(pool.submit(_tell_seed, task))
+            waiting.add(pool.submit(_run_seed, task))
             if len(waiting) >= 2 * arguments.jobs:
                 done, waiting = concurrent.futures.wait(waiting, return_when=concurrent.futures.FIRST_COMPLETED)
                 yield from (future.result() for future in done)

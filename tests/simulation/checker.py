@@ -37,16 +37,16 @@ from clussvc.model.settings import Timing
 from clussvc.quorum.majority import is_majority
 from clussvc.quorum.virtual_voter import WitnessDecision
 
-HEARD_KEPT = 200
+RECEPTIONS_KEPT = 200
 """How many receptions are remembered for each pair of nodes."""
 
 SLACK_MS = 60
 """How long ending a machine, a deadman's timer and the referee's own rounding may take beyond the budget."""
 
-CLEANED_MS = 10_000
+CLEANUP_MS = 10_000
 """So long after its start a service has cleaned up after its earlier life, or has fenced itself."""
 
-ASKED_ONCE_MS = 10_000
+FIRST_ATTEMPT_MS = 10_000
 """Nobody asks for the same change a second time so soon after the first, unless the answer was "unknown"."""
 
 
@@ -59,7 +59,7 @@ class Violation(AssertionError):
         self.what = what
 
 
-class Watched(Protocol):
+class ObservedMachine(Protocol):
     """What the referee looks at on a machine."""
 
     id: NodeId
@@ -80,7 +80,7 @@ class Watched(Protocol):
 
 
 @dataclass
-class _Truth:
+class _MachineFacts:
     """What the referee remembers of one machine. Times in microseconds of the world."""
 
     heard_by: dict[NodeId, int] = field(default_factory=dict)
@@ -120,19 +120,19 @@ class _Truth:
         return max(self.holds_us.values(), default=-1)
 
 
-class Referee:
+class InvariantChecker:
     """One for a world. ``timing`` is asked for whenever it is needed, since it can be changed."""
 
     def __init__(
         self,
-        machines: Callable[[], Iterable[Watched]],
+        machines: Callable[[], Iterable[ObservedMachine]],
         now_us: Callable[[], int],
         timing: Callable[[], Timing],
     ) -> None:
         self._machines = machines
         self._now_us = now_us
         self._timing = timing
-        self._truth: dict[NodeId, _Truth] = {}
+        self._truth: dict[NodeId, _MachineFacts] = {}
         self._owner_of: dict[tuple[GroupId, int], NodeId] = {}
         self._groups: dict[ResourceId, GroupId] = {}
         self._patterns: dict[GroupId, GroupId] = {}
@@ -172,7 +172,7 @@ class Referee:
 
     def heartbeat_received(self, sender: NodeId, receiver: NodeId, boot: int, sent_us: int) -> None:
         """A heartbeat reached the other node's service."""
-        truth = self._truth.setdefault(sender, _Truth())
+        truth = self._truth.setdefault(sender, _MachineFacts())
         if sent_us <= truth.heard_by.get(receiver, -1):
             # A double, or one that was overtaken, proves nothing that was not known.
             return
@@ -182,9 +182,9 @@ class Referee:
         if owner is not None and owner.holds_until_us > self._now_us():
             truth.granted_us[boot] = max(truth.granted_us.get(boot, -1), sent_us)
         truth.first_us.setdefault((receiver, boot), self._now_us())
-        truth.hears_us.setdefault((receiver, boot), deque(maxlen=HEARD_KEPT)).append(self._now_us())
+        truth.hears_us.setdefault((receiver, boot), deque(maxlen=RECEPTIONS_KEPT)).append(self._now_us())
 
-    def held(self, machine: Watched, until_us: int, generation: int = 0) -> None:
+    def held(self, machine: ObservedMachine, until_us: int, generation: int = 0) -> None:
         """The log of a machine says that it owns the quorum disk of that generation until then."""
         now_us = self._now_us()
         for other in self._machines():
@@ -193,7 +193,7 @@ class Referee:
                 continue
             if truth.holds_us.get(generation, -1) > now_us and until_us > now_us:
                 raise Violation("one owner of the disk", f"n{machine.id} and n{other.id} own the quorum disk at once")
-        owner = self._truth.setdefault(machine.id, _Truth())
+        owner = self._truth.setdefault(machine.id, _MachineFacts())
         owner.holds_us[generation] = until_us
         owner.fed_us[generation] = max(until_us, owner.fed_us.get(generation, -1))
         for truth in self._truth.values():
@@ -202,7 +202,7 @@ class Referee:
                 boot = truth.boot_heard[machine.id]
                 truth.granted_us[boot] = max(truth.granted_us.get(boot, -1), truth.heard_by[machine.id])
 
-    def hold_ended(self, machine: Watched, generation: int = 0, *, gave_back: bool = False) -> None:
+    def hold_ended(self, machine: ObservedMachine, generation: int = 0, *, gave_back: bool = False) -> None:
         """It has given the disk back, or its process is gone."""
         truth = self._truth.get(machine.id)
         if truth is not None and generation in truth.holds_us:
@@ -211,7 +211,7 @@ class Referee:
                 # Who gives the disk back holds nothing any more, and its monitors can begin nothing by themselves.
                 truth.fed_us[generation] = min(truth.fed_us[generation], self._now_us())
 
-    def starts(self, machine: Watched, resource: ResourceId, epoch: int) -> None:
+    def starts(self, machine: ObservedMachine, resource: ResourceId, epoch: int) -> None:
         """Something begins to run."""
         self.counts["starts"] += 1
         config = machine.config
@@ -247,7 +247,7 @@ class Referee:
         self._groups[resource] = group.id
         self._check_alone(machine, resource, group.id)
 
-    def _check_alone(self, machine: Watched, resource: ResourceId, group: GroupId) -> None:
+    def _check_alone(self, machine: ObservedMachine, resource: ResourceId, group: GroupId) -> None:
         """Nothing of the group runs on another machine, and no other instance of its parallel group on this one."""
         for running in machine.all_running() if group in self._patterns and not self._excused(machine) else ():
             other_group = self._groups.get(running)
@@ -266,25 +266,25 @@ class Referee:
                         "one owner", f"group {group} runs on n{other.id} ({running}) and n{machine.id} ({resource})"
                     )
 
-    def _excused(self, machine: Watched) -> bool:
+    def _excused(self, machine: ObservedMachine) -> bool:
         """Whether its resources may run beside those of a new owner, as far as the assumptions go; not if the others
         have to switch it off before they take over."""
         config = self._newest_config
         fenced = config is not None and config.fencing_required and bool(config.fence_devices_of(machine.id))
         return machine.excused and not fenced
 
-    def says_it_let_go(self, machine: Watched, incarnation: int) -> None:
+    def says_it_let_go(self, machine: ObservedMachine, incarnation: int) -> None:
         """A service that cannot act says in its heartbeats that the incarnation is over and nothing runs."""
         if running := machine.all_running():
             raise Violation("R1", f"n{machine.id} says that it let go, but {', '.join(sorted(running))} runs there")
         self._wills.add((machine.id, incarnation))
 
-    def asks(self, machine: Watched, boot: int, attempt: int) -> None:
+    def asks(self, machine: ObservedMachine, boot: int, attempt: int) -> None:
         """A service asks in its heartbeats to be admitted."""
         if not machine.all_running():
             self._questions[machine.id] = max((boot, attempt), self._questions.get(machine.id, (0, 0)))
 
-    def will_sent(self, machine: Watched, incarnation: int) -> None:
+    def will_sent(self, machine: ObservedMachine, incarnation: int) -> None:
         """The last monitor of a dead service says on its behalf that the incarnation is over and nothing runs."""
         self.counts["wills"] += 1
         running = machine.all_running()
@@ -294,7 +294,7 @@ class Referee:
             )
         self._wills.add((machine.id, incarnation))
 
-    def proposes(self, machine: Watched, proposal: Proposal) -> None:
+    def proposes(self, machine: ObservedMachine, proposal: Proposal) -> None:
         """A service hands something to the log."""
         for update in _updates(proposal):
             if isinstance(update, NodeUp):
@@ -325,7 +325,7 @@ class Referee:
         """Somebody was told that nothing was changed. Who asks a second time is told of that attempt only, and the
         first one may have been made; nobody asks again as soon as this."""
         asked_us = self._asked_us.get(request)
-        if asked_us is None or self._now_us() - asked_us > ASKED_ONCE_MS * 1000:
+        if asked_us is None or self._now_us() - asked_us > FIRST_ATTEMPT_MS * 1000:
             return
         if request in self._made:
             raise Violation("acknowledged", f"change {request} was said not to be made, and is in the log")
@@ -396,18 +396,18 @@ class Referee:
         """Everything that time alone can break; asked for again and again."""
         for machine in self._machines():
             # A lease counts though nothing ran when it was counted, or nothing was promised then.
-            self._timings_of(machine, self._truth.setdefault(machine.id, _Truth()))
+            self._timings_of(machine, self._truth.setdefault(machine.id, _MachineFacts()))
             running = machine.all_running()
             if running and self.strict and not machine.excused:
                 self._check_lease(machine, running)
 
-    def has_read(self, machine: Watched) -> None:
+    def has_read(self, machine: ObservedMachine) -> None:
         """A timing that holds between two looks only counts a lease as well."""
-        self._timings_of(machine, self._truth.setdefault(machine.id, _Truth()))
+        self._timings_of(machine, self._truth.setdefault(machine.id, _MachineFacts()))
 
-    def _check_lease(self, machine: Watched, running: dict[ResourceId, int]) -> None:
+    def _check_lease(self, machine: ObservedMachine, running: dict[ResourceId, int]) -> None:
         config = machine.config
-        truth = self._truth.setdefault(machine.id, _Truth())
+        truth = self._truth.setdefault(machine.id, _MachineFacts())
         now_us = self._now_us()
         if config is not None and self._electorates(config) != truth.electorates:
             truth.voters, truth.voters_since_us = config.voters, now_us
@@ -429,7 +429,7 @@ class Referee:
             why = by_grants if config.quorum.on_disk else by_majority
             raise Violation("R2", f"n{machine.id} still runs {', '.join(sorted(running))} {why}")
 
-    def _lost_majority(self, machine: Watched, truth: _Truth) -> str:
+    def _lost_majority(self, machine: ObservedMachine, truth: _MachineFacts) -> str:
         """Since when no majority lets it act, in words; empty if one does."""
         now_us = self._now_us()
         # The most that this node can know: what the others have really received, as if every answer had arrived.
@@ -450,7 +450,7 @@ class Referee:
         decision = self.witness.get(config.voters_version) if config.witness_open else None
         return (config.voters,) if decision is None else (config.voters, config.voters - {decision.dropped})
 
-    def _lost_grants(self, machine: Watched, truth: _Truth, config: Config) -> str:
+    def _lost_grants(self, machine: ObservedMachine, truth: _MachineFacts, config: Config) -> str:
         """Since when no owner of a quorum disk lets it act, in words; empty if one does."""
         now_us, granted_us = self._now_us(), max(truth.granted_us.values(), default=-1)
         present = config.quorum.generation
@@ -467,7 +467,7 @@ class Referee:
             f" {(now_us - truth.fed_until_us) // 1000} ms after its own hold"
         )
 
-    def _timings_of(self, machine: Watched, truth: _Truth) -> list[Timing]:
+    def _timings_of(self, machine: ObservedMachine, truth: _MachineFacts) -> list[Timing]:
         """By which the leases of a machine may have been counted that run now."""
         now = machine.config.timing if machine.config is not None else self._timing()
         before = truth.timing or now
@@ -479,7 +479,7 @@ class Referee:
         truth.slower = tuple((slower, until_us) for slower, until_us in truth.slower if self._now_us() < until_us)
         return [now, *(slower for slower, _ in truth.slower)]
 
-    def _check_silence(self, machine: Watched, update: NodeDown) -> None:
+    def _check_silence(self, machine: ObservedMachine, update: NodeDown) -> None:
         if machine.id == update.node:
             # Its own word needs no silence, but it has to be true.
             if running := machine.all_running():
@@ -496,13 +496,13 @@ class Referee:
             return
         timing = config.timing
         least_us = int((timing.lease_ms + timing.release_budget_ms) * 1000 * (1 - timing.drift_ppm / 1e6)) - 2_000
-        truth = self._truth.setdefault(update.node, _Truth())
+        truth = self._truth.setdefault(update.node, _MachineFacts())
         later = [
             first_us
             for (hearer, boot), first_us in truth.first_us.items()
             if hearer == machine.id and boot > victim.boot
         ]
-        if later and self._now_us() - max(later) >= CLEANED_MS * 1000 + least_us:
+        if later and self._now_us() - max(later) >= CLEANUP_MS * 1000 + least_us:
             # A new life of its service proves that the one before is over. Of two voters there is no majority that
             # could have heard nothing; and a quorum disk that the new life holds lets the old one do nothing.
             return
@@ -520,7 +520,7 @@ class Referee:
 
     def _silent_for(self, voters: frozenset[NodeId], victim: Node, least_us: int) -> bool:
         """Whether a majority of these voters has heard nothing of a node at the same time for so long."""
-        truth = self._truth.setdefault(victim.id, _Truth())
+        truth = self._truth.setdefault(victim.id, _MachineFacts())
         others = [voter for voter in voters if voter != victim.id]
         times = {voter: truth.hears_us.get((voter, victim.boot), ()) for voter in others}
         # A silence may have ended meanwhile, so every moment after which one can have begun is tried. One that was over
@@ -533,14 +533,14 @@ class Referee:
         asked_us = max([asked_us, *firsts[: len(voters) // 2]])
         for start_us in sorted({0, *(time_us for known in times.values() for time_us in known)}):
             end_us = max(start_us + least_us, asked_us)
-            quiet = {voter for voter, known in times.items() if _heard_nothing(known, start_us, end_us)}
+            quiet = {voter for voter, known in times.items() if _received_nothing(known, start_us, end_us)}
             blocked = victim.unsettled and not is_majority(voters - quiet, voters)
             if end_us <= self._now_us() and (blocked or is_majority(quiet, set(voters))):
                 return True
         return False
 
     def _check_let_go(
-        self, machine: Watched, node: NodeId, truth: _Truth, boot: int, timing: Timing, present: int
+        self, machine: ObservedMachine, node: NodeId, truth: _MachineFacts, boot: int, timing: Timing, present: int
     ) -> None:
         """Nobody declares a node down that may act by a grant, or by its own hold of a disk."""
         factor = 1 - timing.drift_ppm / 1e6
@@ -586,9 +586,9 @@ class Referee:
                 raise Violation("R1", f"{why}, but {', '.join(sorted(left))} still runs there")
 
 
-def _heard_nothing(known: Sequence[int], start_us: int, end_us: int) -> bool:
+def _received_nothing(known: Sequence[int], start_us: int, end_us: int) -> bool:
     """Whether none of these receptions lies in between; of what is too old to be remembered nothing is believed."""
-    if len(known) == HEARD_KEPT and start_us < known[0]:
+    if len(known) == RECEPTIONS_KEPT and start_us < known[0]:
         return False
     return not any(start_us < time_us <= end_us for time_us in known)
 

@@ -26,22 +26,22 @@ from tests.simulation.components import administrator as admin
 from tests.simulation.components.replicas import SimDatabase
 from tests.simulation.faults.steps import (
     DISK_KINDS,
-    PAST_KINDS,
+    REVERT_KINDS,
     WITNESS_KINDS,
+    FaultInjector,
     Step,
-    Trouble,
-    draw,
     draw_faults_of,
     draw_lasting_faults,
     draw_outages,
     draw_quorum_changes,
+    draw_steps,
 )
-from tests.simulation.world import Agent, World
+from tests.simulation.world import FenceAgent, World
 
-TROUBLE_MS = 20_000
+FAULT_PHASE_MS = 20_000
 """How long faults begin for; with forming before and settling after, a story lasts for more than half a minute."""
 
-STORY_MS_LEAST = 30_000
+SCENARIO_MS_MIN = 30_000
 
 FENCED_FROM = 1_000_000
 """From this seed on every node has fence devices."""
@@ -55,7 +55,7 @@ SEPARATE_FROM = 100_000
 PARALLEL_FROM = 10_000_000
 """From this seed on there are parallel groups, which administrators change meanwhile."""
 
-HOLDS_FROM = 20_000_000
+DISK_LEASES_FROM = 20_000_000
 """From this seed on the hold of a quorum disk is changed meanwhile."""
 
 RECOVERY_MS = 40_000
@@ -64,19 +64,19 @@ RECOVERY_MS = 40_000
 OUTAGES_FROM = 30_000_000
 """From this seed on something that the resources need is away for a minute, on all nodes alike."""
 
-ALONE_MS = 90_000
+UNAIDED_RECOVERY_MS = 90_000
 """After the end of all faults and outages every group is online by itself within this time (``wan``: times ten)."""
 
 TIE_BREAKERS = {"witness": (True, False), "dynamic": (False, True), "witness-dynamic": (True, True)}
 """Names that stand for the real log with a witness, with dynamic votes, or with both."""
 
-PUT_BACK = "put-back"
+REVERTED = "put-back"
 """Stands for the real log on machines that are put back to an earlier moment."""
 
 LOCAL = "local"
 """Stands for the real log of one node with a local quorum."""
 
-COPIES = "copies"
+REPLICAS = "copies"
 """Stands for any log, and a database with copies, which nobody deletes and whose machines nobody evicts."""
 
 QUIET_MS = 2_000
@@ -84,7 +84,7 @@ QUIET_MS = 2_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Plot:
+class Scenario:
     """What a seed has drawn."""
 
     seed: int
@@ -111,10 +111,10 @@ class Plot:
 
 
 @dataclass(kw_only=True)
-class Ending:
+class RunResult:
     """How a story ended. ``rule`` is empty when it ended well."""
 
-    plot: Plot
+    plot: Scenario
     rule: str = ""
     what: str = ""
     words: list[str] = field(default_factory=list)
@@ -123,10 +123,10 @@ class Ending:
     counts: dict[str, int] = field(default_factory=dict)
 
 
-def draw_plot(seed: int, *, nodes: int | None = None, log: str | None = None) -> Plot:
+def draw_scenario(seed: int, *, nodes: int | None = None, log: str | None = None) -> Scenario:
     """What the seed says; a size or a log may be given instead."""
-    if log == COPIES:
-        plot = draw_plot(seed, nodes=nodes)
+    if log == REPLICAS:
+        plot = draw_scenario(seed, nodes=nodes)
         kept = (step for step in plot.steps if step.kind not in ("administration", "eviction"))
         return replace(plot, steps=tuple(kept), copies=True)
     nodes = 1 if log == LOCAL else nodes
@@ -138,20 +138,20 @@ def draw_plot(seed: int, *, nodes: int | None = None, log: str | None = None) ->
         # Every node talks to every other one, so large clusters are told of in slow time.
         drawn_log, drawn_nodes, timing = "ordered", rng.choice([12, 16, 20]), WAN
     factor = timing.lease_ms / LAN.lease_ms
-    steps = draw(rng, until_ms=TROUBLE_MS, rate_per_s=rng.choice([0.5, 1.0, 2.0, 4.0]))
+    steps = draw_steps(rng, until_ms=FAULT_PHASE_MS, rate_per_s=rng.choice([0.5, 1.0, 2.0, 4.0]))
     if factor >= 2:
         steps = [Step(at_ms=int(s.at_ms * 2), kind=s.kind, picks=s.picks, for_ms=int(s.for_ms * factor)) for s in steps]
     witness, dynamic_votes = TIE_BREAKERS.get(log or "", (False, False))
     if log in TIE_BREAKERS:
         drawn_log, drawn_nodes, log = "raft", random.Random(f"size of {seed}").choice([2, 2, 2, 3, 4, 4, 5, 6]), None
-    if log == PUT_BACK:
+    if log == REVERTED:
         drawn_log, drawn_nodes, log = "raft", random.Random(f"size of {seed}").choice([2, 3, 3, 3, 4, 5]), None
         until_ms = max(step.at_ms for step in steps)
-        steps = sorted([*steps, *draw_faults_of(PAST_KINDS, f"past of {seed}", until_ms=until_ms)], key=_when)
+        steps = sorted([*steps, *draw_faults_of(REVERT_KINDS, f"past of {seed}", until_ms=until_ms)], key=_start_ms)
     if witness:
         until_ms = max(step.at_ms for step in steps)
         steps = sorted(
-            [*steps, *draw_faults_of(WITNESS_KINDS, f"witness faults of {seed}", until_ms=until_ms)], key=_when
+            [*steps, *draw_faults_of(WITNESS_KINDS, f"witness faults of {seed}", until_ms=until_ms)], key=_start_ms
         )
     # Ties are broken in stories of their own.
     changes = CHANGES_FROM <= seed < PARALLEL_FROM and (log or "") != "ordered" and not (witness or dynamic_votes)
@@ -160,13 +160,13 @@ def draw_plot(seed: int, *, nodes: int | None = None, log: str | None = None) ->
         log = log or random.Random(f"log of {seed}").choice(["raft", "disk-reservations", "disk-leases"])
     last_ms = max((step.at_ms for step in steps), default=0)
     if (log or drawn_log).startswith("disk-") or changes:
-        steps = sorted([*steps, *draw_faults_of(DISK_KINDS, f"disk faults of {seed}", until_ms=last_ms)], key=_when)
+        steps = sorted([*steps, *draw_faults_of(DISK_KINDS, f"disk faults of {seed}", until_ms=last_ms)], key=_start_ms)
     if changes:
-        steps = sorted([*steps, *draw_quorum_changes(seed, until_ms=last_ms)], key=_when)
-    steps = sorted([*steps, *draw_lasting_faults(seed, until_ms=last_ms)], key=_when)
+        steps = sorted([*steps, *draw_quorum_changes(seed, until_ms=last_ms)], key=_start_ms)
+    steps = sorted([*steps, *draw_lasting_faults(seed, until_ms=last_ms)], key=_start_ms)
     if seed >= OUTAGES_FROM:
-        steps = sorted([*steps, *draw_outages(seed, until_ms=last_ms)], key=_when)
-    return Plot(
+        steps = sorted([*steps, *draw_outages(seed, until_ms=last_ms)], key=_start_ms)
+    return Scenario(
         seed=seed,
         nodes=nodes or drawn_nodes,
         log=log or drawn_log,
@@ -189,11 +189,11 @@ def draw_parallel_groups(seed: int) -> tuple[tuple[int, int], ...]:
     return tuple((rng.randint(1, 3), rng.randint(0, 3)) for _ in range(rng.randint(1, 2)))
 
 
-def _when(step: Step) -> int:
+def _start_ms(step: Step) -> int:
     return step.at_ms
 
 
-def tell(plot: Plot) -> Ending:
+def run_scenario(plot: Scenario) -> RunResult:
     """Let it happen."""
     with World(
         nodes=plot.nodes,
@@ -205,9 +205,9 @@ def tell(plot: Plot) -> Ending:
         restarts=True,
         newest=plot.copies,
     ) as world:
-        ending = Ending(plot=plot)
+        ending = RunResult(plot=plot)
         try:
-            _Teller(world, plot).tell()
+            _ScenarioRunner(world, plot).tell()
         except Violation as violation:
             ending.rule, ending.what = violation.rule, violation.what
         except AssertionError as error:
@@ -222,13 +222,13 @@ def tell(plot: Plot) -> Ending:
         return ending
 
 
-class _Teller:
+class _ScenarioRunner:
     """The acts of a story."""
 
-    def __init__(self, world: World, plot: Plot) -> None:
+    def __init__(self, world: World, plot: Scenario) -> None:
         self._world = world
         self._plot = plot
-        self._trouble = Trouble(world)
+        self._trouble = FaultInjector(world)
         self._factor = 10 if plot.timing is WAN else 1
 
     def tell(self) -> None:
@@ -254,12 +254,12 @@ class _Teller:
             self._change_instances()
         if self._plot.seed >= SEPARATE_FROM:
             self._change_profiles()
-        if self._plot.seed >= HOLDS_FROM and self._plot.log.startswith("disk-"):
+        if self._plot.seed >= DISK_LEASES_FROM and self._plot.log.startswith("disk-"):
             self._change_holds()
         for step in self._plot.steps:
             world.run_for(max(0, begin_ms + step.at_ms - world.now_ms))
             self._trouble.perform(step)
-        world.run_for(max(0, STORY_MS_LEAST - 6_000 - world.now_ms))
+        world.run_for(max(0, SCENARIO_MS_MIN - 6_000 - world.now_ms))
         self._trouble.make_good()
         if database is not None:
             database.troubled = False
@@ -269,7 +269,7 @@ class _Teller:
             before = len(database.acknowledged)
             self._until(lambda: len(database.acknowledged) > before, lambda: "a commit")
         self._be_quiet()
-        world.run_for(max(0, STORY_MS_LEAST - world.now_ms))
+        world.run_for(max(0, SCENARIO_MS_MIN - world.now_ms))
 
     def _make_database(self) -> SimDatabase:
         world = self._world
@@ -284,7 +284,7 @@ class _Teller:
             for number in range(rng.choice([1, 1, 2])):
                 # On nodes with odd numbers two devices are redundant feeds; on the others the second is a fallback.
                 name, order = f"pdu{node}-{number}", 100 if node % 2 else 100 + number
-                world.agents[name] = Agent(works=rng.random() < 0.7, takes_ms=rng.choice([50.0, 300.0, 3_000.0]))
+                world.agents[name] = FenceAgent(works=rng.random() < 0.7, takes_ms=rng.choice([50.0, 300.0, 3_000.0]))
                 self._trouble.administrator.run(admin.create_fence_device(name, node, order))
         self._trouble.administrator.run(admin.require_fencing(rng.choice([0, 1])))
 
@@ -292,15 +292,15 @@ class _Teller:
         """Faster and slower, at any moment of the trouble; drawn apart, like the devices."""
         rng = random.Random(f"profiles of {self._plot.seed}")
         names = ["lan", "loopback", self._plot.timing.profile, *(["fast"] if self._factor == 1 else ["wan"])]
-        for at_ms in sorted(rng.uniform(0, TROUBLE_MS) for _ in range(rng.choice([0, 1, 3]))):
+        for at_ms in sorted(rng.uniform(0, FAULT_PHASE_MS) for _ in range(rng.choice([0, 1, 3]))):
             script = admin.change_profile(rng.choice(names))
             self._world.scheduler.later(at_ms, partial(self._trouble.administrator.run, script))
 
     def _change_holds(self) -> None:
         """Longer and shorter, at any moment of the trouble; drawn apart, like the devices."""
         rng = random.Random(f"holds of {self._plot.seed}")
-        for at_ms in sorted(rng.uniform(0, TROUBLE_MS) for _ in range(rng.choice([1, 3, 6]))):
-            script = admin.change_hold(rng.choice([-1, 200, 700, 2_000, 4_000]))
+        for at_ms in sorted(rng.uniform(0, FAULT_PHASE_MS) for _ in range(rng.choice([1, 3, 6]))):
+            script = admin.change_disk_lease(rng.choice([-1, 200, 700, 2_000, 4_000]))
             self._world.scheduler.later(at_ms, partial(self._trouble.administrator.run, script))
 
     def _change_instances(self) -> None:
@@ -313,7 +313,7 @@ class _Teller:
                 self._trouble.administrator.run(admin.change_instances(rng, self._world, group))
 
         for number in range(rng.choice([2, 6, 12])):
-            self._world.scheduler.later(rng.uniform(2_000, TROUBLE_MS), partial(change, number))
+            self._world.scheduler.later(rng.uniform(2_000, FAULT_PHASE_MS), partial(change, number))
 
     def _come_back(self) -> None:
         world = self._world
@@ -326,7 +326,9 @@ class _Teller:
         self._until(lambda: not self._missing_members(), lambda: f"membership of {self._missing_members()}")
         world.run_until(lambda: not world.behaviour.starved, what="the end of the outages")
         self._until(
-            lambda: not self._restless(), lambda: f"rest without help for {self._restless()}", limit_ms=ALONE_MS
+            lambda: not self._restless(),
+            lambda: f"rest without help for {self._restless()}",
+            limit_ms=UNAIDED_RECOVERY_MS,
         )
 
     def _until(
@@ -377,12 +379,12 @@ class _Teller:
         return [
             node.id
             for node in config.nodes.values()
-            if node.up and not node.paused and node.id not in taken and possible(resources, node.id)
+            if node.up and not node.paused and node.id not in taken and is_possible_owner(resources, node.id)
         ]
 
     def _with_help(self) -> None:
         world, administrator = self._world, self._trouble.administrator
-        administrator.attempts_max = admin.PATIENT_ATTEMPTS_MAX
+        administrator.attempts_max = admin.RECOVERY_ATTEMPTS_MAX
         administrator.run(admin.resume([node.id for node in world.config.nodes.values() if node.paused]))
         # A node that is still paused would refuse.
         self._until(lambda: not administrator.under_way, lambda: "an answer to every administrator")
@@ -405,7 +407,9 @@ class _Teller:
         """Whether it runs on fewer nodes than it may and could."""
         config = self._world.config
         resources = list(config.resources_of(group.id))
-        able = [node for node in config.nodes.values() if resources and node.up and possible(resources, node.id)]
+        able = [
+            node for node in config.nodes.values() if resources and node.up and is_possible_owner(resources, node.id)
+        ]
         places = [self._world.online_on(each.id) for each in config.groups.values() if each.instance_of == group.id]
         online = {place for place in places if place is not None}
         return len(online) != min(group.max_instances or len(able), len(able))
@@ -422,6 +426,6 @@ class _Teller:
         raise AssertionError("the log does not come to rest, or its leader changes again and again")
 
 
-def possible(resources: Iterable[Resource], node: NodeId) -> bool:
+def is_possible_owner(resources: Iterable[Resource], node: NodeId) -> bool:
     """Whether the node is a possible owner of all of them."""
     return all(resource.possible_owners is None or node in resource.possible_owners for resource in resources)

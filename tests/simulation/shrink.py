@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from tests.simulation.run import Ending, tell
+from tests.simulation.run import RunResult, run_scenario
 
 ATTEMPTS_MAX = 150
 
 
-def shrink(ending: Ending) -> Ending:
+def shrink(ending: RunResult) -> RunResult:
     """A story with fewer steps that breaks the same rule; the same story if none is found."""
     best = ending
     attempts = 0
@@ -19,7 +19,7 @@ def shrink(ending: Ending) -> Ending:
         while start < len(best.plot.steps) and attempts < ATTEMPTS_MAX:
             steps = best.plot.steps[:start] + best.plot.steps[start + size :]
             attempts += 1
-            shorter = tell(replace(best.plot, steps=steps))
+            shorter = run_scenario(replace(best.plot, steps=steps))
             if shorter.rule == ending.rule:
                 best = shorter
             else:

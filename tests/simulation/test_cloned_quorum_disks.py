@@ -9,7 +9,7 @@ import pytest
 from clussvc.groups.reporting.resilience import tolerates_node_failure
 from clussvc.model.levels import LEVEL_MAX
 from tests.simulation.components.machine import Machine
-from tests.simulation.faults.cloned_disks import NOTICED_MS, disk_of, fork, isolate
+from tests.simulation.faults.cloned_disks import DETECTION_MS, disk_of, fork, isolate
 from tests.simulation.test_quorum_disk import create
 from tests.simulation.world import World
 
@@ -33,7 +33,7 @@ def test_the_owner_rewrites_a_restored_disk_without_stopping_anything(world: Wor
     copy = disk_of(world).copy()
     create(world, "after the copy", on=owner.name)
     disk_of(world).restore(copy, renamed=renamed)
-    world.run_for(NOTICED_MS)
+    world.run_for(DETECTION_MS)
     assert [node.incarnation for node in world.config.nodes.values()] == [1, 1]
 
     world.crash()

@@ -31,7 +31,7 @@ from clussvc.model.ids import GroupId, NetworkId, NodeId, ResourceId
 from clussvc.model.settings import WAN
 from clussvc.model.states import MoveCause, NodePhase, NodeState, ResourceState
 from tests.simulation.components.administrator import create_fence_device, require_fencing
-from tests.simulation.world import Agent, World, new_resource
+from tests.simulation.world import FenceAgent, World, new_resource
 
 
 @pytest.fixture
@@ -543,7 +543,7 @@ def test_nodes_that_joined_elect_a_leader_though_the_log_was_compacted() -> None
 # --- fencing ----------------------------------------------------------------------------------------------------------
 
 
-def fenced(world: World, *agents: tuple[str, Agent], required: bool = False) -> None:
+def add_fence_devices(world: World, *agents: tuple[str, FenceAgent], required: bool = False) -> None:
     """n1 can be switched off by these, which are tried in this order."""
     for order, (name, agent) in enumerate(agents, 1):
         world.agents[name] = agent
@@ -559,7 +559,7 @@ def test_a_fenced_node_is_not_waited_for() -> None:
     world.start()
     world.settle(limit_ms=60_000)
     world.run_until(lambda: len(world.config.voters) == 3, limit_ms=60_000)
-    fenced(world, ("pdu", Agent()))
+    add_fence_devices(world, ("pdu", FenceAgent()))
     group = sql(world)
     began_ms = world.now_ms
     world.partition({"n1"}, {"n2", "n3"})
@@ -572,7 +572,7 @@ def test_a_fenced_node_is_not_waited_for() -> None:
 def test_a_machine_that_stood_still_cannot_run_beside_the_new_owner(world: World) -> None:
     """Its service and its monitors are stopped while the application goes on: only a device can end that."""
     group = sql(world)
-    fenced(world, ("broken", Agent(works=False)), ("pdu", Agent(takes_ms=2_000)), required=True)
+    add_fence_devices(world, ("broken", FenceAgent(works=False)), ("pdu", FenceAgent(takes_ms=2_000)), required=True)
     world.stop_processes("n1")
     world.run_until(lambda: world.online_on(group) in {"n2", "n3"}, limit_ms=20_000)
 
@@ -583,14 +583,14 @@ def test_a_machine_that_stood_still_cannot_run_beside_the_new_owner(world: World
 def test_one_power_feed_of_two_does_not_fence(world: World) -> None:
     """The application runs on the second feed, whose device is broken, so the group must wait for it."""
     group = sql(world)
-    fenced(world, ("left", Agent()), required=True)
-    world.agents["right"] = Agent(works=False)
+    add_fence_devices(world, ("left", FenceAgent()), required=True)
+    world.agents["right"] = FenceAgent(works=False)
     assert world.do(next(create_fence_device("right", NodeId(1), 1))) is None
     world.stop_processes("n1")
     world.run_for(5_000)
     assert world.running_on(group) == {"n1"}
 
-    world.agents["right"] = Agent()
+    world.agents["right"] = FenceAgent()
     world.run_until(lambda: world.online_on(group) in {"n2", "n3"}, limit_ms=20_000)
     assert world.node("n1").power == 1
 
@@ -598,7 +598,7 @@ def test_one_power_feed_of_two_does_not_fence(world: World) -> None:
 def test_fencing_that_fails_waits_for_a_word_and_not_for_ever(world: World) -> None:
     """Required, and no device works: the groups stay, it is said why, and an administrator ends the wait."""
     group = sql(world)
-    fenced(world, ("broken", Agent(works=False)), required=True)
+    add_fence_devices(world, ("broken", FenceAgent(works=False)), required=True)
     world.crash("n1")
     world.run_for(30_000)
     assert world.config.groups[group].owner == 1
@@ -612,7 +612,7 @@ def test_fencing_that_fails_waits_for_a_word_and_not_for_ever(world: World) -> N
 def test_required_fencing_ends_when_the_node_comes_back(world: World) -> None:
     """Its new service asks, which proves that the former one is over."""
     group = sql(world)
-    fenced(world, ("broken", Agent(works=False)), required=True)
+    add_fence_devices(world, ("broken", FenceAgent(works=False)), required=True)
     world.crash("n1")
     world.run_for(5_000)
     world.start("n1")
@@ -622,7 +622,7 @@ def test_required_fencing_ends_when_the_node_comes_back(world: World) -> None:
 def test_a_machine_that_starts_quicker_than_its_device_switches_is_hit_once(world: World) -> None:
     """Admitted at once it would be hit, be fenced for that silence, come back, be hit again, and so on for ever."""
     group = sql(world)
-    fenced(world, ("slow", Agent(takes_ms=3_000)), required=True)
+    add_fence_devices(world, ("slow", FenceAgent(takes_ms=3_000)), required=True)
     world.restarts = True
     n1 = world.nodes[NodeId(1)]
     world.crash("n1")
@@ -640,7 +640,7 @@ def test_a_machine_that_starts_quicker_than_its_device_switches_is_hit_once(worl
 def test_fencing_that_fails_holds_nobody_up_unless_it_is_required(world: World) -> None:
     """The silence goes on being judged beside it."""
     group = sql(world)
-    fenced(world, ("broken", Agent(works=False, takes_ms=60_000)))
+    add_fence_devices(world, ("broken", FenceAgent(works=False, takes_ms=60_000)))
     world.crash("n1")
     world.run_until(lambda: world.online_on(group) in {"n2", "n3"}, limit_ms=3_000)
 
@@ -648,7 +648,7 @@ def test_fencing_that_fails_holds_nobody_up_unless_it_is_required(world: World) 
 def test_a_device_that_lies_is_found_out(world: World) -> None:
     """The node cannot let go; the first device says that it is off, but it is heard, so the second one has its turn."""
     group = sql(world)
-    fenced(world, ("liar", Agent(lies=True)), ("pdu", Agent()))
+    add_fence_devices(world, ("liar", FenceAgent(lies=True)), ("pdu", FenceAgent()))
     world.behaviour.stop_ms = (100_000, 100_001)
     world.node("n1").monitors[""].hangs = True
     world.partition({"n1"}, {"n2", "n3"})
@@ -755,7 +755,7 @@ def test_a_network_of_clients_carries_no_heartbeats(wired_twice: World) -> None:
 # --- parallel groups ------------------------------------------------------------------------------------------------
 
 
-def farm(world: World) -> GroupId:
+def parallel_group(world: World) -> GroupId:
     """A parallel group on two of the three nodes, both instances online."""
     group = world.make_group("web", {"disk": [], "site": ["disk"]}, on="n1")
     world.run_until(lambda: world.online_on(group) is not None)
@@ -768,7 +768,7 @@ def farm(world: World) -> GroupId:
     parallel = SetGroupProperties(group=group, common={"GroupType": "parallel", "MaxInstances": 2}, instances=True)
     assert world.do(parallel) is None
     assert world.do(OnlineGroup(group=group)) is None
-    world.run_until(lambda: set(places(world, group)) == {"n1", "n2"})
+    world.run_until(lambda: set(instance_nodes(world, group)) == {"n1", "n2"})
     return group
 
 
@@ -779,7 +779,7 @@ def is_offline(world: World, group: GroupId) -> bool:
     return states == {ResourceState.OFFLINE} and all(each.move is None for each in groups)
 
 
-def places(world: World, group: GroupId) -> list[str]:
+def instance_nodes(world: World, group: GroupId) -> list[str]:
     """Where the instances are online."""
     found = [world.online_on(each.id) for each in world.config.instances_of(group)]
     return [place for place in found if place is not None]
@@ -787,41 +787,41 @@ def places(world: World, group: GroupId) -> list[str]:
 
 def test_the_spare_node_takes_the_instance_of_a_dead_node(world: World) -> None:
     """The other instance is not disturbed, neither by the death nor by the return."""
-    group = farm(world)
+    group = parallel_group(world)
     other = GroupId(f"{group}#2")
     epoch = world.config.groups[other].epoch
     world.crash("n1")
-    world.run_until(lambda: set(places(world, group)) == {"n3", "n2"}, limit_ms=5_000)
+    world.run_until(lambda: set(instance_nodes(world, group)) == {"n3", "n2"}, limit_ms=5_000)
     world.start("n1")
     world.settle()
     world.run_for(3_000)
 
-    assert ["n3", "n2"] == places(world, group)
+    assert ["n3", "n2"] == instance_nodes(world, group)
     assert world.config.groups[other].epoch == epoch
 
 
 def test_an_isolated_node_lets_its_instance_go(world: World) -> None:
     """The majority runs both; nothing is left on the isolated node, and it is the spare afterwards."""
-    group = farm(world)
+    group = parallel_group(world)
     world.partition({"n2"}, {"n1", "n3"})
-    world.run_until(lambda: set(places(world, group)) == {"n1", "n3"}, limit_ms=5_000)
+    world.run_until(lambda: set(instance_nodes(world, group)) == {"n1", "n3"}, limit_ms=5_000)
     assert not world.node("n2").running
     world.heal()
     world.settle()
     assert world.do(MoveGroup(group=group, to=None, cause=MoveCause.ADMIN, because="for the story")) is not None
     move = MoveGroup(group=GroupId(f"{group}#1"), to=NodeId(2), cause=MoveCause.ADMIN, because="for the story")
     assert world.do(move) is None
-    world.run_until(lambda: places(world, group) == ["n2", "n3"])
+    world.run_until(lambda: instance_nodes(world, group) == ["n2", "n3"])
 
 
 def test_fewer_and_more_instances(world: World) -> None:
     """One ends when one is wanted, each node has one when there is no limit; then it runs on one node again."""
-    group = farm(world)
+    group = parallel_group(world)
     assert world.do(SetGroupProperties(group=group, common={"MaxInstances": 1}, instances=True)) is None
     world.run_until(lambda: len(world.config.instances_of(group)) == 1)
     assert len([machine for machine in world.nodes.values() if machine.running]) == 1
     assert world.do(SetGroupProperties(group=group, common={"MaxInstances": 0}, instances=True)) is None
-    world.run_until(lambda: set(places(world, group)) == {"n1", "n2", "n3"})
+    world.run_until(lambda: set(instance_nodes(world, group)) == {"n1", "n2", "n3"})
     assert world.do(OfflineGroup(group=group)) is None
     for wanted in ("failover", "parallel", "failover"):
         world.run_until(lambda: is_offline(world, group))

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import pytest
 
-from tests.simulation.mutations.catalog import MUTATIONS, hunt, named
-from tests.simulation.run import tell
+from tests.simulation.mutations.catalog import MUTATIONS, detect, mutation_named
+from tests.simulation.run import run_scenario
 
-TRIED = {
+KNOWN_SEEDS = {
     "lease from reception": 1,
     "lease that comes back": 1,
     "no deadman": 2,
@@ -42,13 +42,13 @@ TRIED = {
 """The seeds that show them. Whatever changes what a seed draws may change them; then the hunt finds another one."""
 
 
-@pytest.mark.parametrize(("name", "seed"), TRIED.items(), ids=TRIED)
+@pytest.mark.parametrize(("name", "seed"), KNOWN_SEEDS.items(), ids=KNOWN_SEEDS)
 def test_a_mutation_is_caught_and_its_story_ends_well_without_it(name: str, seed: int) -> None:
-    caught = hunt(name, first=seed)
+    caught = detect(name, first=seed)
 
     assert caught.seed, "the referee saw nothing"
-    assert tell(named(name).plot(caught.seed)).rule == ""
+    assert run_scenario(mutation_named(name).plot(caught.seed)).rule == ""
 
 
 def test_something_of_every_rule_is_tried() -> None:
-    assert {named(name).breaks for name in TRIED} == {mutation.breaks for mutation in MUTATIONS}
+    assert {mutation_named(name).breaks for name in KNOWN_SEEDS} == {mutation.breaks for mutation in MUTATIONS}

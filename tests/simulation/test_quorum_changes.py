@@ -7,10 +7,18 @@ import pytest
 from clussvc.global_update.updates import CreateGroup, SetQuorum
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.quorum import Quorum, QuorumKind
-from tests.simulation.faults.quorum_changes import LEASES, LOCAL, MAJORITY, RESERVATIONS, change, prepared, run_events
+from tests.simulation.faults.quorum_changes import (
+    LEASES,
+    LOCAL,
+    MAJORITY,
+    RESERVATIONS,
+    change,
+    prepare_change,
+    run_events,
+)
 from tests.simulation.faults.steps import QUORUM_KINDS
 from tests.simulation.logs.switching import SwitchingLog
-from tests.simulation.run import CHANGES_FROM, draw_plot, tell
+from tests.simulation.run import CHANGES_FROM, draw_scenario, run_scenario
 from tests.simulation.world import World
 
 
@@ -28,7 +36,7 @@ def incarnations(world: World) -> list[int]:
     return [node.incarnation for node in world.config.nodes.values()]
 
 
-def everywhere(world: World, generation: int) -> bool:
+def all_have_generation(world: World, generation: int) -> bool:
     """Whether every service that runs has read of this quorum."""
     read = [m.core.config for m in world.nodes.values() if m.core is not None]
     return all(config is not None and config.quorum.generation == generation for config in read)
@@ -50,7 +58,7 @@ def test_a_log_that_begins_anew_changes_nothing_else(nodes: int) -> None:
             config = world.config
             renewed = SetQuorum(quorum=Quorum(generation=generation), voters_version=config.voters_version, anew=True)
             assert world.do(renewed, on=f"n{nodes}") is None
-            world.run_until(lambda generation=generation: everywhere(world, generation))  # type: ignore[misc]
+            world.run_until(lambda generation=generation: all_have_generation(world, generation))  # type: ignore[misc]
             create(world, f"after-{generation}", on="n1")
             world.run_for(3_000)
             assert incarnations(world) == before
@@ -69,7 +77,7 @@ def test_a_node_alone_changes_between_its_own_log_and_disks() -> None:
         kinds = {RESERVATIONS: QuorumKind.DISK, LEASES: QuorumKind.DISK, LOCAL: QuorumKind.LOCAL}
         for generation, kind in enumerate((RESERVATIONS, LOCAL, LEASES, RESERVATIONS, LOCAL), 1):
             assert change(world, kind, on="n1") is None
-            world.run_until(lambda generation=generation: everywhere(world, generation))  # type: ignore[misc]
+            world.run_until(lambda generation=generation: all_have_generation(world, generation))  # type: ignore[misc]
             create(world, f"after-{generation}", on="n1")
             world.run_for(3_000)
             assert world.config.quorum.kind is kinds[kind]
@@ -94,7 +102,7 @@ def test_there_and_back_and_on_with_everything_online(nodes: int) -> None:
         changes = (RESERVATIONS, MAJORITY, LEASES, RESERVATIONS, LEASES, MAJORITY)
         for generation, kind in enumerate(changes, 1):
             assert change(world, kind, on=f"n{1 + generation % nodes}") is None
-            world.run_until(lambda generation=generation: everywhere(world, generation))  # type: ignore[misc]
+            world.run_until(lambda generation=generation: all_have_generation(world, generation))  # type: ignore[misc]
             create(world, f"after-{generation}", on=f"n{nodes}")
             world.run_until(lambda: settled(world))
             world.run_for(3_000)
@@ -125,7 +133,7 @@ def formed(seed: int, before: str, *, nodes: int = 3) -> World:
     return world
 
 
-def come_together(world: World) -> None:
+def recover(world: World) -> None:
     """All machines run, and agree on one quorum and on everything else."""
     world.keep_running = True
     world.start()
@@ -156,7 +164,7 @@ def test_a_loss_of_power_at_any_moment_of_a_change_leaves_one_quorum(transition:
         leader = world.nodes[world.leader or NodeId(1)]
         others = [machine for machine in world.nodes.values() if machine is not leader]
         asked = others[0] if seed % 2 else leader
-        request = world.command(prepared(world, after, asked.id), on=asked.name)
+        request = world.command(prepare_change(world, after, asked.id), on=asked.name)
         run_events(world, world.random.randrange(1, 60 if seed < 2 else 400))
         hit = {
             "who is asked": [asked],
@@ -167,7 +175,7 @@ def test_a_loss_of_power_at_any_moment_of_a_change_leaves_one_quorum(transition:
         for machine in hit[victim]:
             world.crash(machine.name)
         world.run_for(world.random.choice([100, 1_000, 6_000]))
-        come_together(world)
+        recover(world)
         acknowledged = request in world.replies and world.replies[request] is None
         assert not acknowledged or world.config.quorum.generation == 1
         assert world.config.group_named("before") is not None
@@ -180,10 +188,10 @@ def test_who_was_down_meanwhile_finds_the_quorum_with_the_others(transition: str
         world.crash("n3")
         world.run_until(lambda: not world.config.nodes[NodeId(3)].up)
         assert change(world, after, on=world.nodes[world.leader or NodeId(1)].name) is None
-        world.run_until(lambda: everywhere(world, 1))
+        world.run_until(lambda: all_have_generation(world, 1))
         for number in range(30):
             create(world, f"later-{number}", on="n2")
-        come_together(world)
+        recover(world)
         assert world.config.quorum.generation == 1
 
 
@@ -195,7 +203,7 @@ def test_who_was_down_meanwhile_finds_the_next_disk_alone(nodes: int) -> None:
         world.crash(last)
         world.run_until(lambda: not world.config.nodes[NodeId(nodes)].up)
         assert change(world, RESERVATIONS) is None
-        world.run_until(lambda: world.leader is not None and everywhere(world, 1))
+        world.run_until(lambda: world.leader is not None and all_have_generation(world, 1))
         create(world, "on the next one", on="n1")
         world.crash(*(f"n{number}" for number in range(1, nodes)))
         world.start(last)
@@ -204,19 +212,19 @@ def test_who_was_down_meanwhile_finds_the_next_disk_alone(nodes: int) -> None:
         assert core is not None and core.config is not None
         assert core.config.quorum.generation == 1
         assert core.config.group_named("on the next one") is not None
-        come_together(world)
+        recover(world)
 
 
 def test_of_two_one_dies_when_their_majority_gives_way() -> None:
     """Its majority needed the other one, so it is down by that one's word alone; nobody needs to confirm it."""
     with formed(22, MAJORITY, nodes=2) as world:
         assert change(world, LEASES, on="n1") is None
-        world.run_until(lambda: everywhere(world, 1))
+        world.run_until(lambda: all_have_generation(world, 1))
         assert not settled(world)
         world.crash("n2")
         world.run_until(lambda: world.online_on(GroupId("g-web")) == "n1", limit_ms=5_000)
         assert not world.config.nodes[NodeId(2)].up
-        come_together(world)
+        recover(world)
 
 
 def test_a_node_that_the_others_hear_goes_on_by_their_majority() -> None:
@@ -226,7 +234,7 @@ def test_a_node_that_the_others_hear_goes_on_by_their_majority() -> None:
         owner = world.nodes[world.leader or NodeId(1)]
         victim = next(f"n{n}" for n in (5, 4) if f"n{n}" != owner.name)
         apart = [(world.node(victim).id, owner.id), (owner.id, world.node(victim).id)]
-        request = world.command(prepared(world, RESERVATIONS, owner.id), on=owner.name)
+        request = world.command(prepare_change(world, RESERVATIONS, owner.id), on=owner.name)
         world.run_until(lambda: request in world.replies)
         world.network.cut |= set(apart)
         world.network_changed()
@@ -237,7 +245,7 @@ def test_a_node_that_the_others_hear_goes_on_by_their_majority() -> None:
         assert world.config.nodes[world.node(victim).id].unsettled
         assert change(world, MAJORITY, on=owner.name) is not None
         world.heal()
-        come_together(world)
+        recover(world)
         assert incarnations(world) == before
 
 
@@ -245,7 +253,7 @@ def test_a_new_disk_that_nobody_reaches_stops_nothing() -> None:
     """Groups run on by the majority, and nothing can be changed; when the disk is there again the cluster goes on."""
     with formed(24, MAJORITY) as world:
         before = incarnations(world)
-        update = prepared(world, LEASES, NodeId(1))
+        update = prepare_change(world, LEASES, NodeId(1))
         disk = next(reversed(switching(world).disks.values()))
         disk.cut_off |= set(world.nodes)
         assert world.do(update, on="n1") is None
@@ -253,7 +261,7 @@ def test_a_new_disk_that_nobody_reaches_stops_nothing() -> None:
         assert world.members() == {"n1", "n2", "n3"}
         assert world.online_on(GroupId("g-web")) is not None
         disk.make_good()
-        come_together(world)
+        recover(world)
         assert incarnations(world) == before
 
 
@@ -264,12 +272,12 @@ def test_a_partition_in_the_middle_of_a_change(transition: str) -> None:
     with formed(30, before) as world:
         leader = world.nodes[world.leader or NodeId(1)]
         rest = {machine.name for machine in world.nodes.values()} - {leader.name}
-        world.command(prepared(world, after, leader.id), on=leader.name)
+        world.command(prepare_change(world, after, leader.id), on=leader.name)
         run_events(world, world.random.randrange(1, 80))
         world.partition({leader.name}, rest)
         world.run_for(5_000)
         world.heal()
-        come_together(world)
+        recover(world)
 
 
 def test_a_change_to_a_majority_is_refused_when_it_would_take_the_quorum() -> None:
@@ -298,10 +306,10 @@ SEEDS = range(CHANGES_FROM + 1, CHANGES_FROM + 4)
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_random_story_with_changes_of_the_quorum_ends_well(seed: int) -> None:
-    ending = tell(draw_plot(seed))
+    ending = run_scenario(draw_scenario(seed))
     assert not ending.rule, "\n".join([f"{ending.rule}: {ending.what}", *ending.words])
 
 
 def test_the_seeds_draw_changes_of_the_quorum() -> None:
-    drawn = {step.kind for seed in SEEDS for step in draw_plot(seed).steps}
+    drawn = {step.kind for seed in SEEDS for step in draw_scenario(seed).steps}
     assert drawn >= set(QUORUM_KINDS)

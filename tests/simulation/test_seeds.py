@@ -14,16 +14,16 @@ from pathlib import Path
 import pytest
 
 from clussvc.model.settings import WAN
-from tests.simulation.faults.steps import DISK_KINDS, FITNESS_KINDS, KINDS, WITNESS_KINDS, Step
+from tests.simulation.faults.steps import DISK_KINDS, HEALTH_KINDS, KINDS, WITNESS_KINDS, Step
 from tests.simulation.run import (
     FENCED_FROM,
     OUTAGES_FROM,
     PARALLEL_FROM,
-    PUT_BACK,
+    REVERTED,
     TIE_BREAKERS,
-    Ending,
-    draw_plot,
-    tell,
+    RunResult,
+    draw_scenario,
+    run_scenario,
 )
 from tests.simulation.shrink import shrink
 from tests.simulation.world import World
@@ -32,8 +32,8 @@ REPOSITORY = Path(__file__).resolve().parents[2]
 SEEDS = range(4)
 DISK_SEEDS = range(1)
 TIE_BREAKER_SEEDS = range(1)
-PUT_BACK_SEEDS = range(2)
-TIE_BREAKER_LESSONS = (
+REVERT_SEEDS = range(2)
+TIE_BREAKER_REGRESSIONS = (
     # A node that was away did not know the coordinator, which had heard it in an earlier life.
     (1051, "dynamic"),
     # A node that wanted to join waited for one that had come back, and the other way round.
@@ -44,7 +44,7 @@ TIE_BREAKER_LESSONS = (
     # A node outside of the log had missed a faster profile, and a stand-in came and went with its heartbeats.
     (20_060_247, "dynamic"),
 )
-SIZED_LESSONS = (
+SIZED_REGRESSIONS = (
     # A node began with a slower profile while nothing was promised, and the referee had not noted that.
     (20_050_837, 3),
     # An instance had been told to move while the only node was paused.
@@ -57,57 +57,57 @@ SIZED_LESSONS = (
 FENCED_SEEDS = range(FENCED_FROM + 1, FENCED_FROM + 2)
 PARALLEL_SEEDS = range(PARALLEL_FROM + 1, PARALLEL_FROM + 2)
 OUTAGE_SEEDS = range(OUTAGES_FROM + 1, OUTAGES_FROM + 2)
-LESSONS = [
+REGRESSION_SEEDS = [
     int(line.split()[0])
     for line in (Path(__file__).parent / "seeds.txt").read_text().splitlines()
     if not line.startswith("#")
 ]
 
 
-def expect_well(ending: Ending) -> None:
+def assert_passed(ending: RunResult) -> None:
     """Fail with the story in words unless it ended well."""
     assert not ending.rule, "\n".join([f"{ending.rule}: {ending.what}", *ending.words])
 
 
-@pytest.mark.parametrize("seed", sorted({*SEEDS, *LESSONS, *FENCED_SEEDS, *PARALLEL_SEEDS, *OUTAGE_SEEDS}))
+@pytest.mark.parametrize("seed", sorted({*SEEDS, *REGRESSION_SEEDS, *FENCED_SEEDS, *PARALLEL_SEEDS, *OUTAGE_SEEDS}))
 def test_a_random_story_breaks_no_promise_and_ends_well(seed: int) -> None:
-    expect_well(tell(draw_plot(seed)))
+    assert_passed(run_scenario(draw_scenario(seed)))
 
 
 @pytest.mark.parametrize("log", ["disk-reservations", "disk-leases"])
 @pytest.mark.parametrize("seed", DISK_SEEDS)
 def test_a_random_story_with_a_quorum_disk_ends_well(seed: int, log: str) -> None:
-    expect_well(tell(draw_plot(seed, log=log)))
+    assert_passed(run_scenario(draw_scenario(seed, log=log)))
 
 
-@pytest.mark.parametrize(("seed", "nodes"), SIZED_LESSONS)
+@pytest.mark.parametrize(("seed", "nodes"), SIZED_REGRESSIONS)
 def test_a_story_that_was_misjudged_once_ends_well(seed: int, nodes: int) -> None:
-    expect_well(tell(draw_plot(seed, nodes=nodes, log="raft")))
+    assert_passed(run_scenario(draw_scenario(seed, nodes=nodes, log="raft")))
 
 
 def test_an_owner_whose_hold_is_shorter_than_a_heartbeat_grants_leases() -> None:
-    expect_well(tell(draw_plot(20_050_173, nodes=2, log="disk-leases")))
+    assert_passed(run_scenario(draw_scenario(20_050_173, nodes=2, log="disk-leases")))
 
 
 def test_a_long_hold_that_was_set_for_a_millisecond_ends_well() -> None:
-    expect_well(tell(draw_plot(20_070_178, log="disk-leases")))
+    assert_passed(run_scenario(draw_scenario(20_070_178, log="disk-leases")))
 
 
 def test_a_late_write_of_who_owned_the_disk_twice_meets_no_log() -> None:
-    expect_well(tell(draw_plot(71542, log="disk-leases")))
+    assert_passed(run_scenario(draw_scenario(71542, log="disk-leases")))
 
 
 @pytest.mark.parametrize(
     ("seed", "log"),
-    [*TIE_BREAKER_LESSONS, *((seed, log) for log in sorted(TIE_BREAKERS) for seed in TIE_BREAKER_SEEDS)],
+    [*TIE_BREAKER_REGRESSIONS, *((seed, log) for log in sorted(TIE_BREAKERS) for seed in TIE_BREAKER_SEEDS)],
 )
 def test_a_random_story_with_a_tie_breaker_ends_well(seed: int, log: str) -> None:
-    expect_well(tell(draw_plot(seed, log=log)))
+    assert_passed(run_scenario(draw_scenario(seed, log=log)))
 
 
-@pytest.mark.parametrize("seed", PUT_BACK_SEEDS)
+@pytest.mark.parametrize("seed", REVERT_SEEDS)
 def test_a_random_story_of_machines_that_are_put_back_ends_well(seed: int) -> None:
-    expect_well(tell(draw_plot(seed, log=PUT_BACK)))
+    assert_passed(run_scenario(draw_scenario(seed, log=REVERTED)))
 
 
 def test_a_large_cluster_loses_a_node_and_goes_on() -> None:
@@ -126,21 +126,21 @@ def test_a_large_cluster_loses_a_node_and_goes_on() -> None:
 
 def test_a_node_that_fences_itself_has_stopped_before_it_is_declared_down() -> None:
     """Its monitor stands still, and the owner of the disk judges at the first possible moment."""
-    expect_well(tell(draw_plot(20_070_551, log="disk-leases")))
+    assert_passed(run_scenario(draw_scenario(20_070_551, log="disk-leases")))
 
 
 def test_nine_nodes_have_the_real_log() -> None:
-    plot = draw_plot(109, nodes=9, log="raft")
-    expect_well(tell(replace(plot, steps=plot.steps[:5], groups=(2,))))
+    plot = draw_scenario(109, nodes=9, log="raft")
+    assert_passed(run_scenario(replace(plot, steps=plot.steps[:5], groups=(2,))))
 
 
 def test_the_seeds_draw_every_fault_there_is() -> None:
-    drawn = {step.kind for seed in range(300) for step in draw_plot(seed).steps}
+    drawn = {step.kind for seed in range(300) for step in draw_scenario(seed).steps}
 
-    assert drawn == KINDS.keys() | FITNESS_KINDS.keys()
-    drawn = {step.kind for seed in range(40) for step in draw_plot(seed, log="disk-leases").steps}
+    assert drawn == KINDS.keys() | HEALTH_KINDS.keys()
+    drawn = {step.kind for seed in range(40) for step in draw_scenario(seed, log="disk-leases").steps}
     assert drawn >= set(DISK_KINDS)
-    drawn = {step.kind for seed in range(40) for step in draw_plot(seed, log="witness").steps}
+    drawn = {step.kind for seed in range(40) for step in draw_scenario(seed, log="witness").steps}
     assert drawn >= set(WITNESS_KINDS)
 
 
@@ -168,10 +168,10 @@ def test_a_failing_story_is_told_in_words_and_made_shorter(monkeypatch: pytest.M
     monkeypatch.setattr("clussvc.core.node.NodeCore._check_lease", lambda core, at_ms: None)
     monkeypatch.setattr("clussvc.core.node.NodeCore._check_deadmen", lambda core: None)
     monkeypatch.setattr("tests.simulation.components.monitors.SimMonitor._fire", lambda monitor, until_ms: None)
-    plot = draw_plot(3, nodes=3, log="ordered")
+    plot = draw_scenario(3, nodes=3, log="ordered")
     cut = Step(at_ms=3_000, kind="isolation", picks=(0.5, 0.2, 0.3, 0.4), for_ms=4_000)
     idle = [Step(at_ms=at_ms, kind="drift", picks=(0.1, 0.5, 0.3, 0.4), for_ms=10) for at_ms in (1_000, 2_000, 9_000)]
-    ending = tell(replace(plot, steps=(*idle[:2], cut, idle[2]), groups=(2, 2, 2)))
+    ending = run_scenario(replace(plot, steps=(*idle[:2], cut, idle[2]), groups=(2, 2, 2)))
 
     assert ending.rule in ("R2", "one owner", "R1")
     assert any("isolation" in line for line in ending.words)

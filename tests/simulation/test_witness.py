@@ -48,7 +48,7 @@ def create(world: World, name: str, *, on: str) -> None:
     assert world.do(CreateGroup(group=GroupId(f"g-{name}"), name=name), on=on) is None
 
 
-def be_whole_again(world: World) -> None:
+def recover(world: World) -> None:
     world.heal()
     world.witness.make_good()
     world.start()
@@ -69,7 +69,7 @@ def test_of_two_either_may_die(two: World, victim_leads: bool) -> None:
     assert two.config.groups[kept].epoch == epoch
     assert two.online_on(kept) == left
     create(two, "alone", on=left)
-    be_whole_again(two)
+    recover(two)
     create(two, "again", on=victim)
 
 
@@ -83,7 +83,7 @@ def test_a_cut_between_two_is_decided_for_one_of_them(two: World) -> None:
     two.run_for(5_000)
 
     assert two.members() == {left}
-    be_whole_again(two)
+    recover(two)
 
 
 def test_who_was_dropped_cannot_go_on_when_the_other_one_is_lost_as_well(two: World) -> None:
@@ -124,7 +124,7 @@ def test_the_share_is_reached_by_the_other_half_alone(two: World) -> None:
     two.witness.cut_off.add(two.node(leader).id)
     two.partition({leader}, {other})
     two.run_until(lambda: two.members() == {other} and len(two.config.voters) == 1, limit_ms=10_000)
-    be_whole_again(two)
+    recover(two)
 
 
 def test_an_answer_that_comes_late_is_no_wrong_one(two: World) -> None:
@@ -135,7 +135,7 @@ def test_an_answer_that_comes_late_is_no_wrong_one(two: World) -> None:
     two.partition({"n1"}, {"n2"})
     two.run_until(lambda: not two.members(), limit_ms=3_000)
     two.run_until(lambda: len(two.members()) == 1, limit_ms=10_000)
-    be_whole_again(two)
+    recover(two)
     two.run_until(lambda: two.online_on(group) is not None)
 
 
@@ -151,7 +151,7 @@ def test_a_node_that_starts_alone_waits_for_the_other_one_and_then_goes_on(two: 
     assert two.witness.asked == asked
     two.run_until(lambda: two.members() == {"n1"}, limit_ms=10_000)
     create(two, "alone", on="n1")
-    be_whole_again(two)
+    recover(two)
 
 
 def test_the_witness_is_asked_only_when_half_is_lost(two: World) -> None:
@@ -176,7 +176,7 @@ def test_two_against_two(four: World) -> None:
     create(four, "by-half", on=min(left))
     four.crash(max(left))
     four.run_until(lambda: not four.members(), limit_ms=5_000)
-    be_whole_again(four)
+    recover(four)
     assert four.config.group_named("by-half") is not None
 
 
@@ -188,7 +188,7 @@ def test_a_witness_is_removed_and_another_one_chosen(four: World) -> None:
     four.run_until(lambda: four.config.witness_open)
     four.partition({"n1", "n2"}, {"n3", "n4"})
     four.run_until(lambda: len(four.config.voters) == 3 and len(four.members()) == 2, limit_ms=5_000)
-    be_whole_again(four)
+    recover(four)
 
 
 @pytest.mark.parametrize("nodes", [1, 2, 4, 5])
@@ -220,7 +220,7 @@ def test_an_even_number_with_a_witness_survives_the_loss_of_half(nodes: int) -> 
         world.crash(*(f"n{number}" for number in range(nodes, nodes // 2, -1)))
         world.run_until(lambda: len(world.config.voters) == nodes - 1, limit_ms=10_000)
         create(world, "by-half", on="n1")
-        be_whole_again(world)
+        recover(world)
 
 
 # --- dynamic votes -----------------------------------------------------------------------------------------------

@@ -26,12 +26,12 @@ from clussvc.model.monitor_messages import LeaseExtended, OpenResource
 LINE_MAX = 400
 
 
-def in_words(what: object) -> str:
+def format_event(what: object) -> str:
     """One line; empty for what is not worth one."""
-    return _sentence(what)[:LINE_MAX]
+    return _describe(what)[:LINE_MAX]
 
 
-def _sentence(what: object) -> str:
+def _describe(what: object) -> str:
     match what:
         case str():
             return what

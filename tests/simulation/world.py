@@ -90,9 +90,9 @@ from clussvc.model.reports import Report
 from clussvc.model.settings import LAN, Timing
 from clussvc.model.states import HealthFault, NodePhase, ResourceState
 from clussvc.quorum.witness import QueryWitness
-from tests.simulation.checker import Referee
-from tests.simulation.components.health import Watchers
-from tests.simulation.components.heartbeats import Beacon
+from tests.simulation.checker import InvariantChecker
+from tests.simulation.components.health import HealthWatchers
+from tests.simulation.components.heartbeats import SimHeartbeats
 from tests.simulation.components.local_disk import Disk
 from tests.simulation.components.machine import Machine
 from tests.simulation.components.monitors import Behaviour, MonitorEnvironment, SimMonitor
@@ -103,15 +103,15 @@ from tests.simulation.logs.base import LogModel
 from tests.simulation.logs.disk import simulated_quorum
 from tests.simulation.logs.model import OrderedLog
 from tests.simulation.logs.switching import SwitchingLog
-from tests.simulation.trace_format import in_words
+from tests.simulation.trace_format import format_event
 
 SECRET_SHA256 = "0" * 64
-LOOK_MS = 50
+CHECK_INTERVAL_MS = 50
 """How often the referee looks for what time alone can break."""
-WATCH_MS = 250
+INTERFACE_POLL_MS = 250
 """How often interfaces are looked at, as in the service."""
-WORDS_KEPT = 400
-EVERY_MOMENT = (Tick, HeartbeatsReceived, SendHeartbeats)
+TRACE_EVENTS_KEPT = 400
+FREQUENT_EVENTS = (Tick, HeartbeatsReceived, SendHeartbeats)
 """What happens all the time is part of the trace, but nobody wants to read it."""
 
 
@@ -127,13 +127,13 @@ def new_resource(group_name: str, name: str, group: GroupId, *, separate: bool =
     )
 
 
-def _memory_folder() -> str | None:
+def _memory_directory() -> str | None:
     """Where files cost least; the default of the system if there is no such place."""
     return "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Agent:
+class FenceAgent:
     """How a fence device behaves."""
 
     works: bool = True
@@ -186,26 +186,26 @@ class World:
         self.monitor_start_ms = 20.0
         self.replies: dict[RequestId, Report | None] = {}
         self.fenced: list[tuple[NodeId, str]] = []
-        self.agents: dict[str, Agent] = {}
+        self.agents: dict[str, FenceAgent] = {}
         """How fence devices behave, by their names; the others work."""
         self._requests = itertools.count(1)
         self._on_reply: dict[RequestId, Callable[[Report | None], None]] = {}
         self._joiners = itertools.count(1)
         self._hash = hashlib.blake2b(digest_size=16)
-        self._told: deque[tuple[int, NodeId | None, object]] = deque(maxlen=WORDS_KEPT)
+        self._told: deque[tuple[int, NodeId | None, object]] = deque(maxlen=TRACE_EVENTS_KEPT)
         self.events = 0
         # Only the real logs have files (snapshots); they are removed by :meth:`close`.
         self._folder = (
-            tempfile.TemporaryDirectory(prefix="clussvc-simulation-", dir=_memory_folder())
+            tempfile.TemporaryDirectory(prefix="clussvc-simulation-", dir=_memory_directory())
             if log != "ordered"
             else None
         )
         self.nodes: dict[NodeId, Machine] = {}
         for n in range(1, nodes + 1):
             self._add_machine(NodeId(n))
-        self.watchers = Watchers(self)
+        self.watchers = HealthWatchers(self)
         self.witness = SharedWitness(self)
-        self.referee = Referee(self.nodes.values, lambda: self.scheduler.now_us, lambda: self.timing)
+        self.referee = InvariantChecker(self.nodes.values, lambda: self.scheduler.now_us, lambda: self.timing)
         self.referee.witness = self.witness.decisions
         self.log: LogModel
         if log != "ordered":
@@ -218,10 +218,10 @@ class World:
         else:
             self.log = OrderedLog(self)
             self._found_directly(self.log)
-        self.scheduler.later(LOOK_MS, self._look)
+        self.scheduler.later(CHECK_INTERVAL_MS, self._look)
         self.watchers.start()
         if networks > 1:
-            self.scheduler.later(WATCH_MS, self._watch_all_interfaces)
+            self.scheduler.later(INTERFACE_POLL_MS, self._watch_all_interfaces)
 
     def __enter__(self) -> Self:
         return self
@@ -367,7 +367,7 @@ class World:
             if self.cleans_evicted and not machine.wiped and self.log.entries and machine.id in self.config.evicted:
                 self._wipe(machine)
         self.referee.look()
-        self.scheduler.later(LOOK_MS, self._look)
+        self.scheduler.later(CHECK_INTERVAL_MS, self._look)
 
     def _noticing_us(self) -> int:
         """How long monitors that stood still may take to notice and to terminate everything."""
@@ -403,7 +403,7 @@ class World:
 
     def tell(self, node: NodeId | None, what: object) -> None:
         """Add something to the trace; it is put into words only when somebody wants to read it."""
-        if type(what) not in EVERY_MOMENT:
+        if type(what) not in FREQUENT_EVENTS:
             self._told.append((self.scheduler.now_us, node, what))
         self._hash.update(b"%d %d %s\n" % (self.scheduler.now_us, node or 0, type(what).__name__.encode()))
 
@@ -417,7 +417,7 @@ class World:
         lines = [
             f"{now_us / 1000:>12.3f} ms  {f'n{node}' if node else '':<4} {text}"
             for now_us, node, what in self._told
-            if (text := in_words(what))
+            if (text := format_event(what))
         ]
         return lines[-count:]
 
@@ -835,7 +835,7 @@ class World:
         Devices with the same Order are redundant power feeds: the victim runs on unless all of them are off.
         """
         generation, first = machine.generation, order.devices[0]
-        kinds = {device.name: self.agents.get(device.name, Agent()) for device in order.devices}
+        kinds = {device.name: self.agents.get(device.name, FenceAgent()) for device in order.devices}
         devices = machine.core.config.fence_devices_of(first.node)
         feeds = {device.name for device in devices if device.order == first.order}
         works = all(kind.works for kind in kinds.values())
@@ -853,7 +853,7 @@ class World:
 
     # --- the network ------------------------------------------------------------------------------------------------
 
-    def _make_beacon(self, machine: Machine, sent: int = 0) -> Beacon:
+    def _make_beacon(self, machine: Machine, sent: int = 0) -> SimHeartbeats:
         boot = machine.boots
 
         def send(data: bytes) -> None:
@@ -870,7 +870,7 @@ class World:
             if other.alive and other.beacon is not None:
                 other.beacon.arrive(data, machine.id, boot, sent_us, network)
 
-        return Beacon(
+        return SimHeartbeats(
             sent=sent,
             node=machine.id,
             boot=boot,
@@ -949,7 +949,7 @@ class World:
         """The watchers of the services look a few times in a second, where there is more than one network."""
         for machine in self.nodes.values():
             self._watch_interfaces(machine)
-        self.scheduler.later(WATCH_MS, self._watch_all_interfaces)
+        self.scheduler.later(INTERFACE_POLL_MS, self._watch_all_interfaces)
 
     def _watch_interfaces(self, machine: Machine) -> None:
         if not machine.awake or machine.beacon is None:

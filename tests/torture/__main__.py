@@ -32,7 +32,7 @@ from tests.torture.faults import KINDS
 from tests.torture.result import show
 from tests.torture.run import SMALL_DISKS, Plan, Run, small_disks
 
-KEPT = ("*.txt", "*.jsonl", "n*/service.out", "n*/data/service.log*")
+KEPT_FILES = ("*.txt", "*.jsonl", "n*/service.out", "n*/data/service.log*")
 """What is worth keeping of a run, below its folder."""
 
 
@@ -102,7 +102,7 @@ def keep(folder: Path, where: Path | None) -> str:
     """Copy what is worth keeping; the answer is the place."""
     place = where or Path(tempfile.mkdtemp(prefix="torture-", dir=os.environ.get("TORTURE_KEEP")))
     place.mkdir(parents=True, exist_ok=True)
-    for pattern in KEPT:
+    for pattern in KEPT_FILES:
         for path in folder.glob(pattern):
             target = place / path.relative_to(folder)
             target.parent.mkdir(parents=True, exist_ok=True)
@@ -110,15 +110,15 @@ def keep(folder: Path, where: Path | None) -> str:
     return str(place)
 
 
-def _ended(number: int, _: FrameType | None) -> None:
+def _exit_on_signal(number: int, _: FrameType | None) -> None:
     raise SystemExit(128 + number)
 
 
 def main() -> int:
     """0: every promise was kept. 1: one was not, or the run could not be made. 130 or so: interrupted."""
     arguments = parse()
-    signal.signal(signal.SIGTERM, _ended)
-    signal.signal(signal.SIGHUP, _ended)
+    signal.signal(signal.SIGTERM, _exit_on_signal)
+    signal.signal(signal.SIGHUP, _exit_on_signal)
     console = Console(highlight=False)
     folder = Path(tempfile.mkdtemp(prefix="lab-"))
     try:

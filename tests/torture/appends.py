@@ -14,7 +14,7 @@ from tests.torture.history import Kind, Operation, Outcome
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Appended:
+class AppendVerdict:
     """What became of the entries; each list names the entries concerned."""
 
     acknowledged: int
@@ -36,13 +36,13 @@ def entries_of(value: str | None) -> list[str]:
     return (value or "").split()
 
 
-def check_appends(operations: Iterable[Operation], final: Mapping[str, str | None]) -> Appended:
+def check_appends(operations: Iterable[Operation], final: Mapping[str, str | None]) -> AppendVerdict:
     """The verdict on all appends, given what each list holds at the end."""
     there = Counter(entry for value in final.values() for entry in entries_of(value))
     appends = [one for one in operations if one.kind is Kind.APPEND]
     acknowledged = [one.entry for one in appends if one.outcome is Outcome.ACKNOWLEDGED]
     possible = {one.entry for one in appends if one.outcome in (Outcome.ACKNOWLEDGED, Outcome.UNKNOWN)}
-    return Appended(
+    return AppendVerdict(
         acknowledged=len(acknowledged),
         lost=tuple(entry for entry in acknowledged if not there[entry]),
         twice=tuple(entry for entry, count in there.items() if count > 1),

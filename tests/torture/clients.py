@@ -26,20 +26,20 @@ from tests.torture.history import Kind, Operation, Outcome
 
 CALL_TIMEOUT_S: Final = 4.0
 """A node that is silent for so long is left; longer than an election, shorter than most pauses of a service."""
-PATIENCE_S: Final = 10.0
+RETRY_TIMEOUT_S: Final = 10.0
 """How long an operation is tried. The cluster remembers 2048 request ids: at 150 changes a second, for 14 s."""
 PAUSE_S: Final = 0.1
-STAY: Final = 60
+OPERATIONS_PER_NODE: Final = 60
 """Operations after which a client goes to another node, on average."""
 AVOID_S: Final = 3.0
 """How long a node that failed is not chosen."""
 SEGMENT_ENTRIES: Final = 40
-FRESHLY_READ: Final = 0.7
+READ_FIRST_SHARE: Final = 0.7
 """Share of the compare-and-sets that read first; the others expect what they saw last, and are often refused."""
 MOVE_PAUSE_S: Final = (1.0, 4.0)
 """Between two moves of the administrator."""
 
-NOTHING_DONE: Final = frozenset({*UNREACHABLE, "no-quorum", "limit-reached"})
+NO_EFFECT_CODES: Final = frozenset({*UNREACHABLE, "no-quorum", "limit-reached"})
 """Codes after which this attempt certainly changed nothing."""
 MOVE_REFUSALS: Final = frozenset(
     {
@@ -59,7 +59,7 @@ Numbers = itertools.count
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Told:
+class CallResult:
     """What became of one question, after all attempts."""
 
     outcome: Outcome
@@ -68,7 +68,7 @@ class Told:
     code: str = ""
 
 
-class Asker(threading.Thread):
+class ClientThread(threading.Thread):
     """A thread that asks one node after another."""
 
     def __init__(
@@ -101,7 +101,7 @@ class Asker(threading.Thread):
         """Ask until asked to stop."""
         try:
             while not self._stop_asked.wait(self._think_s):
-                if self._chance.random() < 1 / STAY:
+                if self._chance.random() < 1 / OPERATIONS_PER_NODE:
                     self._node = self._chance.choice(sorted(self._sockets))
                 self.turn()
         except Exception:  # noqa: BLE001 (a client that died would make the run look better than it was)
@@ -119,34 +119,36 @@ class Asker(threading.Thread):
         """One step."""
         raise NotImplementedError
 
-    def ask(self, object_: str, method: str, *words: Any, changes: bool, allowed: frozenset[str], **more: Any) -> Told:
+    def ask(
+        self, object_: str, method: str, *words: Any, changes: bool, allowed: frozenset[str], **more: Any
+    ) -> CallResult:
         """Ask until there is an answer, PATIENCE_S is over, or everything stops."""
-        give_up_s = time.monotonic() + PATIENCE_S
+        give_up_s = time.monotonic() + RETRY_TIMEOUT_S
         may_be_done = False
         code = ""
         for attempt in itertools.count(1):
             try:
                 answer = self._connection().call_once(object_, method, *words, **more)
-                return Told(outcome=Outcome.ACKNOWLEDGED, answer=answer, attempts=attempt, code=code)
+                return CallResult(outcome=Outcome.ACKNOWLEDGED, answer=answer, attempts=attempt, code=code)
             except CommandRefused as refused:
                 code = refused.report.code
                 if code in allowed:
-                    return Told(outcome=Outcome.DIFFERENT, attempts=attempt, code=code)
-                if code not in (*NOTHING_DONE, "outcome-unknown", "no-configuration"):
+                    return CallResult(outcome=Outcome.DIFFERENT, attempts=attempt, code=code)
+                if code not in (*NO_EFFECT_CODES, "outcome-unknown", "no-configuration"):
                     self.strange.append(f"{self._node} refused {object_}.{method}: {code}: {refused}")
             except ClusterError as problem:
                 code = problem.code
-                if code not in (*NOTHING_DONE, "connection-lost"):
+                if code not in (*NO_EFFECT_CODES, "connection-lost"):
                     self.strange.append(f"{self._node} at {object_}.{method}: {code}: {problem}")
             self.codes[code] += 1
-            may_be_done = may_be_done or (changes and code not in NOTHING_DONE)
+            may_be_done = may_be_done or (changes and code not in NO_EFFECT_CODES)
             self._leave()
             if time.monotonic() > give_up_s or self._stop_asked.wait(PAUSE_S):
                 outcome = Outcome.UNKNOWN if may_be_done else Outcome.FAILED
-                return Told(outcome=outcome, attempts=attempt, code=code)
+                return CallResult(outcome=outcome, attempts=attempt, code=code)
         raise AssertionError("the loop has no end")
 
-    def note(self, kind: Kind, key: str, told: Told, begun_ns: int, **more: Any) -> Operation:
+    def note(self, kind: Kind, key: str, told: CallResult, begun_ns: int, **more: Any) -> Operation:
         """Write an operation down."""
         operation = Operation(
             number=next(self._numbers),
@@ -181,7 +183,7 @@ class Asker(threading.Thread):
         self._node = self._chance.choice(good or sorted(self._sockets))
 
 
-class Client(Asker):
+class Client(ClientThread):
     """Works on registers and lists, each in one of the groups."""
 
     def __init__(self, number: int, *, groups: Sequence[str], run: str, **more: Any) -> None:
@@ -227,7 +229,7 @@ class Client(Asker):
 
     def swap(self, group: str) -> None:
         """If it holds what was seen."""
-        fresh = group not in self._seen or self._chance.random() < FRESHLY_READ
+        fresh = group not in self._seen or self._chance.random() < READ_FIRST_SHARE
         expected = self.read_register(group) if fresh else self._seen[group]
         if expected is None:
             return
@@ -260,7 +262,7 @@ class Client(Asker):
         key = list_key(group, segment)
         self.note(Kind.APPEND, key, told, begun_ns, value=value, expected=expected, entry=entry)
 
-    def _set(self, method: str, group: str, name: str, value: str, **condition: Any) -> Told:
+    def _set(self, method: str, group: str, name: str, value: str, **condition: Any) -> CallResult:
         request = f"{self._run}-{self.number}-{self._sent}"
         words: tuple[Any, ...] = (request, group, [_assigned(name, value)], [])
         allowed = frozenset({"property-changed"} if condition else ())
@@ -271,7 +273,7 @@ class Client(Asker):
         return f"{self.number}.{self._sent}"
 
 
-class Administrator(Asker):
+class Administrator(ClientThread):
     """Moves groups about while everything else happens."""
 
     def __init__(self, number: int, *, groups: Sequence[str], run: str, **more: Any) -> None:

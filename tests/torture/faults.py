@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from cluster_cli.lab.lab import Node
-from tests.torture.machines import Keeper
+from tests.torture.machines import Supervisor
 from tests.torture.overlaps import Pause
 
 LENGTH_S: Final = (1.0, 8.0)
@@ -49,7 +49,7 @@ class Nemesis:
 
     def __init__(
         self,
-        keeper: Keeper,
+        keeper: Supervisor,
         *,
         kinds: Sequence[str],
         chance: random.Random,

@@ -22,18 +22,18 @@ from cluster_cli.lab.lab import Lab, Node, StartedProcess
 
 RESTART_S: Final = (0.3, 1.5)
 """How long after its end a service is started again; systemd's RestartSec is 1 s in our unit."""
-DISK_EXCUSE_S: Final = 20.0
+DISK_GRACE_S: Final = 20.0
 """How long after a full disk was freed a service may still end because of it."""
 DISK_CODES: Final = (1, 70)
 """Exit codes of a service that cannot write: explained errors, at start or later."""
 SMALL_DISK: Final = "192m"
 """Room for the journal, the database, two service logs and a copy of the journal while it is compacted."""
-NOWHERE: Final = "02:77:ff:ff:ff:ff"
+UNUSED_MAC: Final = "02:77:ff:ff:ff:ff"
 """A hardware address that nobody has: frames to it are lost without anybody being told."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class End:
+class ServiceExit:
     """A service that ended."""
 
     node: str
@@ -68,20 +68,20 @@ class SmallDisk:
         """Give the room back, if it was taken."""
         if self._filler.exists():
             self._filler.unlink()
-            self.full_until_s = time.monotonic() + DISK_EXCUSE_S
+            self.full_until_s = time.monotonic() + DISK_GRACE_S
 
     def unmount(self) -> None:
         """After all machines are gone."""
         subprocess.run(["umount", self._folder], check=True)
 
 
-class Keeper:
+class Supervisor:
     """Starts what ended, and says what should not have ended."""
 
     def __init__(self, lab: Lab, disks: dict[str, SmallDisk], chance: random.Random) -> None:
         self.lab = lab
         self.disks = disks
-        self.ends: list[End] = []
+        self.ends: list[ServiceExit] = []
         self._chance = chance
         self._killed: set[int] = set()
         """Process ids of waiting nsenter(1)s whose services were killed here."""
@@ -96,7 +96,7 @@ class Keeper:
         for node in self.lab.nodes:
             if not node.up:
                 continue
-            waiting = _waiting(node)
+            waiting = _service_wrapper(node)
             if waiting is not None and waiting.poll() is None:
                 continue
             if waiting is not None and waiting.pid not in self._judged:
@@ -113,18 +113,18 @@ class Keeper:
             because = "killed"
         elif disk is not None and time.monotonic() < disk.full_until_s and ended.returncode in DISK_CODES:
             because = "full disk"
-        self.ends.append(End(node=node.name, code=ended.returncode, because=because))
+        self.ends.append(ServiceExit(node=node.name, code=ended.returncode, because=because))
 
     def runs(self, node: Node) -> bool:
         """Whether its service has a process."""
-        waiting = _waiting(node)
+        waiting = _service_wrapper(node)
         return node.up and waiting is not None and waiting.poll() is None
 
     def kill_services(self, nodes: Iterable[Node]) -> None:
         """kill -9 of their services, all in one moment."""
         victims = []
         for node in nodes:
-            waiting, pid = _waiting(node), node.service()
+            waiting, pid = _service_wrapper(node), node.service()
             if waiting is not None and pid is not None:
                 self._killed.add(waiting.pid)
                 victims.append(pid)
@@ -134,7 +134,7 @@ class Keeper:
 
     def crash(self, node: Node) -> None:
         """A power failure."""
-        waiting = _waiting(node)
+        waiting = _service_wrapper(node)
         if waiting is not None:
             self._killed.add(waiting.pid)
         node.crash()
@@ -143,7 +143,7 @@ class Keeper:
 
     def lose(self, sender: Node, receiver: Node) -> None:
         """From now on nothing that one sends reaches the other, and neither is told."""
-        self._neighbour(sender, f"replace {receiver.address} lladdr {NOWHERE} dev eth0 nud permanent")
+        self._neighbour(sender, f"replace {receiver.address} lladdr {UNUSED_MAC} dev eth0 nud permanent")
 
     def deliver(self, sender: Node, receiver: Node) -> None:
         """Undo ``lose``; nothing to do on a machine that was switched off meanwhile."""
@@ -180,6 +180,6 @@ class Keeper:
         return True
 
 
-def _waiting(node: Node) -> StartedProcess | None:
+def _service_wrapper(node: Node) -> Started | None:
     """The nsenter(1) that waits for the newest service of that machine."""
     return node._services[-1] if node._services else None

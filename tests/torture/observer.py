@@ -10,7 +10,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.states import NodePhase
 from tests.torture.clients import list_key
 
-LOOK_TIMEOUT_S: Final = 5.0
+QUERY_TIMEOUT_S: Final = 5.0
 
 
 class Observer:
@@ -72,7 +72,7 @@ class Observer:
 
     def _ask(self, node: str, *words: str, **more: Any) -> Any:
         if node not in self._connections:
-            self._connections[node] = connect(socket_path=self._sockets[node], call_timeout_s=LOOK_TIMEOUT_S)
+            self._connections[node] = connect(socket_path=self._sockets[node], call_timeout_s=QUERY_TIMEOUT_S)
         object_, method, *rest = words
         return self._connections[node].call(object_, method, *rest, **more)
 

@@ -20,7 +20,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-WAKING_NS: Final = 2_000_000_000
+RESUME_GRACE_NS: Final = 2_000_000_000
 """How long after its machine's pause an instance may still write; several times the release budget of ``lan``."""
 
 
@@ -57,7 +57,7 @@ class Overlap:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Witnessed:
+class OverlapVerdict:
     """What the file says."""
 
     lines: int
@@ -68,7 +68,7 @@ class Witnessed:
 
 
 @dataclass(slots=True)
-class _Life:
+class _Instance:
     """What was seen of one instance so far."""
 
     instance: str
@@ -90,35 +90,37 @@ def read_lines(path: Path) -> list[Line]:
     return lines
 
 
-def check_overlaps(lines: Sequence[Line], pauses: Iterable[Pause] = ()) -> Witnessed:
+def check_overlaps(lines: Sequence[Line], pauses: Iterable[Pause] = ()) -> OverlapVerdict:
     """The verdict on all resources of the file."""
     by_node: dict[str, list[Pause]] = {}
     for pause in pauses:
         by_node.setdefault(pause.node, []).append(pause)
-    lives: dict[str, dict[str, _Life]] = {}
+    lives: dict[str, dict[str, _Instance]] = {}
     waking = 0
     for place, line in enumerate(lines, 1):
         known = lives.setdefault(line.name, {})
         life = known.get(line.instance)
         if life is None:
-            known[line.instance] = _Life(line.instance, place, line.at_ns, place, line.at_ns)
-        elif any(pause.from_ns >= life.first_ns and _wakes(pause, line) for pause in by_node.get(line.node, ())):
+            known[line.instance] = _Instance(line.instance, place, line.at_ns, place, line.at_ns)
+        elif any(
+            pause.from_ns >= life.first_ns and _in_resume_grace(pause, line) for pause in by_node.get(line.node, ())
+        ):
             waking += 1
         else:
             life.last_place, life.last_ns = place, line.at_ns
     found = [overlap for name, known in lives.items() for overlap in _overlaps_of(name, list(known.values()))]
     count = sum(map(len, lives.values()))
-    return Witnessed(lines=len(lines), instances=count, waking=waking, overlaps=tuple(found))
+    return OverlapVerdict(lines=len(lines), instances=count, waking=waking, overlaps=tuple(found))
 
 
-def _wakes(pause: Pause, line: Line) -> bool:
-    return pause.from_ns <= line.at_ns <= pause.to_ns + WAKING_NS
+def _in_resume_grace(pause: Pause, line: Line) -> bool:
+    return pause.from_ns <= line.at_ns <= pause.to_ns + RESUME_GRACE_NS
 
 
-def _overlaps_of(name: str, lives: list[_Life]) -> list[Overlap]:
+def _overlaps_of(name: str, lives: list[_Instance]) -> list[Overlap]:
     """In order of their first lines, each against the longest one before it."""
     found = []
-    longest: _Life | None = None
+    longest: _Instance | None = None
     for life in sorted(lives, key=lambda each: each.first_place):
         if longest is not None and life.first_place < longest.last_place:
             until_ns = min(life.last_ns, longest.last_ns)

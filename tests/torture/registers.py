@@ -48,7 +48,7 @@ class _TooManyStatesError(Exception):
 
 def check_register(key: str, operations: Iterable[Operation], *, initial: str | None) -> Verdict:
     """The verdict on the operations of one register that held ``initial`` before all of them."""
-    history = [one for one in operations if _counts(one)]
+    history = [one for one in operations if _is_relevant(one)]
     search = _Search(initial)
     for at_ns, ends, operation in sorted(_events(history), key=lambda event: (event[0], event[1], event[2].number)):
         if not ends:
@@ -88,7 +88,7 @@ def _shortened(value: str | None) -> str:
     return f"'...{value[-VALUE_SHOWN_MAX:]}'"
 
 
-def _counts(operation: Operation) -> bool:
+def _is_relevant(operation: Operation) -> bool:
     """Whether the operation says or may have done anything."""
     if operation.outcome is Outcome.UNKNOWN:
         return operation.kind is not Kind.READ
@@ -126,7 +126,7 @@ class _Search:
             self._unknown[operation.value] = operation
             return
         self._under_way[operation.number] = operation
-        if _only_looks(operation):
+        if _is_read_only(operation):
             self._states = {self._with_looks(state) for state in self._states}
 
     def end(self, operation: Operation) -> bool:
@@ -175,7 +175,7 @@ class _Search:
     def _with_looks(self, state: State) -> State:
         """The state, with all that only looks and fits there."""
         value, done = state
-        looks = [one.number for one in self._under_way.values() if _only_looks(one) and _allows(one, value)]
+        looks = [one.number for one in self._under_way.values() if _is_read_only(one) and _allows(one, value)]
         return (value, done.union(looks)) if looks else state
 
     @staticmethod
@@ -187,7 +187,7 @@ class _Search:
         return [maker] if maker is not None and maker is not operation else []
 
 
-def _only_looks(operation: Operation) -> bool:
+def _is_read_only(operation: Operation) -> bool:
     return operation.kind is Kind.READ or operation.outcome is Outcome.DIFFERENT
 
 
@@ -203,4 +203,4 @@ def _allows(operation: Operation, value: str | None) -> bool:
 
 
 def _after(operation: Operation, value: str | None) -> str | None:
-    return value if _only_looks(operation) else operation.value
+    return value if _is_read_only(operation) else operation.value

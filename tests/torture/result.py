@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from rich.console import Console
 from rich.table import Table
 
-from tests.torture.appends import Appended
+from tests.torture.appends import AppendVerdict
 from tests.torture.history import Kind, Operation, Outcome
-from tests.torture.overlaps import Witnessed
+from tests.torture.overlaps import OverlapVerdict
 from tests.torture.registers import Verdict, describe
 
 SHOWN_MAX = 10
@@ -26,8 +26,8 @@ class Result:
     operations: Sequence[Operation]
     faults: Mapping[str, int]
     registers: Sequence[Verdict]
-    appended: Appended
-    witnessed: Witnessed
+    appended: AppendVerdict
+    witnessed: OverlapVerdict
     recoveries_s: Sequence[float]
     ends: Mapping[str, int]
     """How often services ended, by what explains it."""
@@ -50,7 +50,7 @@ def show(console: Console, result: Result) -> None:
     """The tables, then everything that went wrong."""
     console.print(_operations(result))
     console.print(_faults(result))
-    console.print(_promises(result))
+    console.print(_invariants(result))
     for line in problems(result):
         console.print(line, style="bold red", markup=False, soft_wrap=True)
 
@@ -84,7 +84,7 @@ def _faults(result: Result) -> Table:
     return table
 
 
-def _promises(result: Result) -> Table:
+def _invariants(result: Result) -> Table:
     table = Table(title="Promises")
     table.add_column("promise")
     table.add_column("tried", justify="right")

@@ -18,12 +18,12 @@ from typing import Any, Final
 
 from cluster_cli.lab.cluster import STEP_TIMEOUT_S, Cluster
 from cluster_cli.lab.lab import Lab, Node, eventually
-from tests.torture import witness
+from tests.torture import recorder
 from tests.torture.appends import check_appends
-from tests.torture.clients import Administrator, Asker, Client
+from tests.torture.clients import Administrator, Client, ClientThread
 from tests.torture.faults import RECOVERY_LIMIT_S, Nemesis
 from tests.torture.history import Kind, Operation, write_history
-from tests.torture.machines import Keeper, SmallDisk
+from tests.torture.machines import SmallDisk, Supervisor
 from tests.torture.observer import Observer
 from tests.torture.overlaps import check_overlaps, read_lines
 from tests.torture.registers import Verdict, check_register
@@ -31,12 +31,12 @@ from tests.torture.result import Result
 
 GROUPS: Final = 12
 """Groups of registers and lists: enough that few clients meet in one, so that its history can be checked."""
-WITNESSES_PER_NODE: Final = 1
+RECORDERS_PER_NODE: Final = 1
 SMALL_DISKS: Final = 2
 """Machines with a file system of their own in memory, which can be filled. The others keep a real disk's fsync."""
 TICK_S: Final = 0.05
-TELL_EVERY_S: Final = 15.0
-AGREE_LIMIT_S: Final = 30.0
+PROGRESS_INTERVAL_S: Final = 15.0
+AGREEMENT_TIMEOUT_S: Final = 30.0
 DEFECT: Final = re.compile(r"admin\.(?:defect|connection-defect)|Traceback \(most recent call last\)")
 """In the output of a service: a defect that somebody caught."""
 SHOWN_MAX: Final = 5
@@ -65,14 +65,14 @@ class Run:
         self._chance = random.Random(plan.seed)
         self._sockets = {node.name: str(node.socket) for node in lab.nodes}
         self._observer = Observer(self._sockets)
-        self._keeper = Keeper(lab, disks, random.Random(self._chance.random()))
+        self._keeper = Supervisor(lab, disks, random.Random(self._chance.random()))
         self._data = [f"DATA{number}" for number in range(1, GROUPS + 1)]
-        self._witnesses = [f"WITNESS{number}" for number in range(1, WITNESSES_PER_NODE * plan.nodes + 1)]
-        self.witness_file = lab.directory / "witness.txt"
-        self.history_file = lab.directory / "history.jsonl"
+        self._witnesses = [f"WITNESS{number}" for number in range(1, RECORDERS_PER_NODE * plan.nodes + 1)]
+        self.witness_file = lab.folder / "witness.txt"
+        self.history_file = lab.folder / "history.jsonl"
         self._findings: list[str] = []
         self._stop = threading.Event()
-        self._askers: list[Asker] = []
+        self._askers: list[ClientThread] = []
 
     def whole(self) -> Result:
         """Everything, in order."""
@@ -119,7 +119,7 @@ class Run:
     def _make_witness(self, cluster: Cluster, group: str, home: Node) -> None:
         """A group that may fail over as often as it must, with one resource that may be restarted as often."""
         resource = f"{group} Program"
-        program = f"{sys.executable} -I -S {witness.__file__} {self.witness_file} {group}"
+        program = f"{sys.executable} -I -S {recorder.__file__} {self.witness_file} {group}"
         for words in (
             ("group", group, "/create"),
             ("group", group, "/prop", "FailoverThreshold=1000000"),
@@ -151,12 +151,12 @@ class Run:
             asker.start()
 
     def _rage(self, nemesis: Nemesis, begun_s: float) -> None:
-        tell_s = begun_s + TELL_EVERY_S
+        tell_s = begun_s + PROGRESS_INTERVAL_S
         while (now_s := time.monotonic()) < begun_s + self._plan.seconds:
             self._keeper.tick()
             nemesis.tick()
             if now_s >= tell_s:
-                tell_s = now_s + TELL_EVERY_S
+                tell_s = now_s + PROGRESS_INTERVAL_S
                 count_ = sum(len(asker.history) for asker in self._askers)
                 self._say(f"{count_} operations, {sum(nemesis.counts.values())} faults")
             if nemesis.stuck:
@@ -189,7 +189,7 @@ class Run:
             shown.update(self._observer.fingerprints())
             return len(set(shown.values())) == 1
 
-        if not self._keeper.wait(agree, AGREE_LIMIT_S):
+        if not self._keeper.wait(agree, AGREEMENT_TIMEOUT_S):
             self._findings.append(f"the nodes' configurations differ: {shown}")
 
     def _final_lists(self) -> dict[str, str | None]:
@@ -210,7 +210,7 @@ class Run:
                     why[node] = str(problem)
             return len(seen) == len(self._sockets)
 
-        if not self._keeper.wait(answered, AGREE_LIMIT_S):
+        if not self._keeper.wait(answered, AGREEMENT_TIMEOUT_S):
             silent = [node for node in self._sockets if node not in seen]
             self._findings += [f"{node} does not show its lists: {why.get(node, 'no answer')}" for node in silent]
         first = next(iter(seen.values()), {})
@@ -224,7 +224,7 @@ class Run:
         operations = sorted((one for asker in self._askers for one in asker.history), key=lambda one: one.number)
         write_history(self.history_file, operations)
         self._findings += nemesis.stuck
-        self._findings += _some([line for asker in self._askers for line in asker.strange])
+        self._findings += _first_few([line for asker in self._askers for line in asker.strange])
         for end in self._keeper.ends:
             if not end.because:
                 self._findings.append(f"the service of {end.node} ended of itself with code {end.code}")
@@ -266,7 +266,7 @@ def small_disks(folder: Path, count_: int) -> Iterator[dict[str, SmallDisk]]:
             disk.unmount()
 
 
-def _some(lines: list[str]) -> list[str]:
+def _first_few(lines: list[str]) -> list[str]:
     more = [f"... and {len(lines) - SHOWN_MAX} more answers like these"] if len(lines) > SHOWN_MAX else []
     return lines[:SHOWN_MAX] + more
 
@@ -275,4 +275,6 @@ def _defects(node: Node) -> list[str]:
     """Defects that the service itself noted. (What ended it is told by its end; full disks are a fault.)"""
     lines = node.log.read_text(errors="replace").splitlines() if node.log.exists() else []
     found = [at for at, line in enumerate(lines) if DEFECT.search(line) and "No space left on device" not in line]
-    return _some([f"{node.name} logged: " + "\n".join(line[-2_000:] for line in lines[at : at + 12]) for at in found])
+    return _first_few(
+        [f"{node.name} logged: " + "\n".join(line[-2_000:] for line in lines[at : at + 12]) for at in found]
+    )

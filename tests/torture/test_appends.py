@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.torture.appends import Appended, check_appends
+from tests.torture.appends import AppendVerdict, check_appends
 from tests.torture.history import Kind, Operation, Outcome
 
 
@@ -16,7 +16,7 @@ def test_everything_acknowledged_is_there_once() -> None:
     operations = [append("a"), append("b"), append("c", Outcome.UNKNOWN), append("d", Outcome.UNKNOWN)]
     operations += [append("e", Outcome.DIFFERENT), append("f", Outcome.FAILED)]
     found = check_appends(operations, {"l/1": "a c", "l/2": "b", "l/3": None})
-    assert Appended(acknowledged=2, lost=(), twice=(), ghosts=()) == found
+    assert AppendVerdict(acknowledged=2, lost=(), twice=(), ghosts=()) == found
     assert found.good
 
 

@@ -90,7 +90,7 @@ def test_what_may_have_been_done_stays_unknown(
     client: Client, access: Scripted, monkeypatch: pytest.MonkeyPatch, answers: list[Report], outcome: Outcome
 ) -> None:
     """Whatever comes after it, short of a decision."""
-    monkeypatch.setattr(clients, "PATIENCE_S", 0.3)
+    monkeypatch.setattr(clients, "RETRY_TIMEOUT_S", 0.3)
     access.answers = [*answers, *[NO_QUORUM] * 10_000]
     client.write(GROUP)
     assert outcome is last(client).outcome
@@ -98,7 +98,7 @@ def test_what_may_have_been_done_stays_unknown(
 
 
 def test_a_read_is_never_unknown(client: Client, access: Scripted, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(clients, "PATIENCE_S", 0.3)
+    monkeypatch.setattr(clients, "RETRY_TIMEOUT_S", 0.3)
     access.answers = [UNKNOWN] * 10_000
     assert None is client.read_register(GROUP)
     assert Outcome.FAILED is last(client).outcome
@@ -107,7 +107,7 @@ def test_a_read_is_never_unknown(client: Client, access: Scripted, monkeypatch: 
 def test_answers_that_no_fault_explains_are_noted(
     client: Client, access: Scripted, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(clients, "PATIENCE_S", 0.1)
+    monkeypatch.setattr(clients, "RETRY_TIMEOUT_S", 0.1)
     access.answers = [reports.group_not_found("X")]
     client.write(GROUP)
     assert "group-not-found" in client.strange[0]

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from cluster_cli.lab.lab import eventually
-from tests.torture import witness
-from tests.torture.overlaps import WAKING_NS, Line, Pause, check_overlaps, read_lines
+from tests.torture import recorder
+from tests.torture.overlaps import RESUME_GRACE_NS, Line, Pause, check_overlaps, read_lines
 
 STEP_NS = 25_000_000
 
@@ -79,7 +79,7 @@ def test_a_line_right_after_a_pause_of_the_machine_is_counted_apart() -> None:
     "pause",
     [
         Pause(node="B", from_ns=PAUSE.from_ns, to_ns=PAUSE.to_ns),
-        Pause(node="A", from_ns=PAUSE.from_ns, to_ns=PAUSE.to_ns - WAKING_NS - STEP_NS),
+        Pause(node="A", from_ns=PAUSE.from_ns, to_ns=PAUSE.to_ns - RESUME_GRACE_NS - STEP_NS),
         Pause(node="A", from_ns=0, to_ns=PAUSE.to_ns),
     ],
     ids=["of another machine", "too long ago", "before the instance began"],
@@ -90,7 +90,7 @@ def test_nothing_else_is_an_excuse(pause: Pause) -> None:
 
 
 def test_an_instance_that_goes_on_after_waking_overlaps() -> None:
-    steps = WAKING_NS // STEP_NS
+    steps = RESUME_GRACE_NS // STEP_NS
     found = check_overlaps(lines(WOKEN + f" +{steps} A/1 B/1"), [PAUSE])
     assert 1 == len(found.overlaps)
 
@@ -105,7 +105,7 @@ def test_the_witness_writes_what_is_read_here(tmp_path: Path) -> None:
     """Start, alive, and an end when it is asked to; nothing after a kill."""
     path = tmp_path / "w"
     for number in (signal.SIGTERM, signal.SIGKILL):
-        process = subprocess.Popen([sys.executable, "-I", "-S", witness.__file__, str(path), "W"])
+        process = subprocess.Popen([sys.executable, "-I", "-S", recorder.__file__, str(path), "W"])
         try:
             before = len(read_lines(path))
             eventually(lambda before=before: len(read_lines(path)) > before + 3, "the witness writes")  # type: ignore[misc]

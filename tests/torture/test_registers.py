@@ -105,12 +105,12 @@ def by_brute_force(operations: Sequence[Operation]) -> bool:
     for count in range(len(unknown) + 1):
         for chosen in itertools.combinations(unknown, count):
             for order in itertools.permutations([*known, *chosen]):
-                if in_time(order) and makes_sense(order):
+                if respects_real_time(order) and is_legal_order(order):
                     return True
     return False
 
 
-def in_time(order: Sequence[Operation]) -> bool:
+def respects_real_time(order: Sequence[Operation]) -> bool:
     """No operation stands before one that had ended when it began."""
     return not any(
         earlier.begun_ns > later.ended_ns and later.outcome is not UNKNOWN
@@ -119,7 +119,7 @@ def in_time(order: Sequence[Operation]) -> bool:
     )
 
 
-def makes_sense(order: Sequence[Operation]) -> bool:
+def is_legal_order(order: Sequence[Operation]) -> bool:
     value: str | None = "0"
     for one in order:
         fits = one.kind is Kind.WRITE or (one.value if one.kind is Kind.READ else one.expected) == value

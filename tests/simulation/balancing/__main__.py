@@ -8,8 +8,8 @@ import sys
 import time
 from collections import Counter
 
-from tests.simulation.balancing.mutations import MUTATIONS, hunt, named
-from tests.simulation.balancing.story import Ending, draw, tell
+from tests.simulation.balancing.mutations import MUTATIONS, detect, mutation_named
+from tests.simulation.balancing.scenario import RunResult, draw_scenario, run_scenario
 
 
 def main() -> int:
@@ -24,15 +24,15 @@ def main() -> int:
     if arguments.mutations:
         return _mutations(arguments.jobs)
     if arguments.seed is not None:
-        ending = tell(draw(arguments.seed))
+        ending = run_scenario(draw_scenario(arguments.seed))
         print(f"seed {arguments.seed}: {ending.plot}", *ending.words, ending.what or "It ended well.", sep="\n")
         return bool(ending.rule)
     first, _, last = arguments.seeds.partition("..")
     return _sweep(range(int(first), int(last or first) + 1), arguments.jobs)
 
 
-def _tell(seed: int) -> Ending:
-    return tell(draw(seed))
+def _run_seed(seed: int) -> RunResult:
+    return run_scenario(draw_scenario(seed))
 
 
 def _sweep(seeds: range, jobs: int) -> int:
@@ -40,7 +40,7 @@ def _sweep(seeds: range, jobs: int) -> int:
     broken: Counter[str] = Counter()
     settled: dict[int, int] = {}
     with multiprocessing.Pool(jobs) as pool:
-        for ending in pool.imap_unordered(_tell, seeds, chunksize=20):
+        for ending in pool.imap_unordered(_run_seed, seeds, chunksize=20):
             if ending.rule:
                 broken[ending.rule] += 1
                 print(f"seed {ending.plot.seed}: {ending.what}")
@@ -54,14 +54,14 @@ def _sweep(seeds: range, jobs: int) -> int:
     return bool(broken)
 
 
-def _hunt(name: str) -> tuple[str, Ending | None]:
-    return name, hunt(named(name))
+def _detect(name: str) -> tuple[str, RunResult | None]:
+    return name, detect(mutation_named(name))
 
 
 def _mutations(jobs: int) -> int:
     missed = 0
     with multiprocessing.Pool(jobs) as pool:
-        for name, ending in pool.imap(_hunt, [mutation.name for mutation in MUTATIONS]):
+        for name, ending in pool.imap(_detect, [mutation.name for mutation in MUTATIONS]):
             missed += ending is None
             print(f"{name:32} {'not caught' if ending is None else f'seed {ending.plot.seed}: {ending.rule}'}")
     return bool(missed)

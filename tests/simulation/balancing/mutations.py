@@ -18,7 +18,7 @@ from clussvc.nlb.protocol.local_host import LocalHost
 from clussvc.nlb.protocol.messages import ClaimVerdict
 from clussvc.nlb.protocol.negotiation import Negotiation
 from clussvc.nlb.protocol.peer_table import PeerTable
-from tests.simulation.balancing.story import FIRST_ARBITRATION_SEED, Ending, draw, tell
+from tests.simulation.balancing.scenario import FIRST_ARBITRATION_SEED, RunResult, draw_scenario, run_scenario
 from tests.simulation.mutations.base import broken_by
 
 
@@ -43,11 +43,11 @@ def _takes_at_once(self: Handover) -> tuple[int, ...]:
     return tuple(own & ~left for own, left in zip(self.adopted.own, self._yielded, strict=True))
 
 
-def _clean(self: Handover, peers: object, *, unheard: bool) -> tuple[int, ...]:
+def _nothing_dirty(self: Handover, peers: object, *, unheard: bool) -> tuple[int, ...]:
     return (0,) * len(self.adopted.own) if self.adopted else ()
 
 
-def _quorum_does_not_matter(self: Convergence) -> str:
+def _ignore_quorum(self: Convergence) -> str:
     return "" if self._participation.desired.value == "started" and self._participation.link_up else "it is stopped"
 
 
@@ -103,7 +103,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         name="nothing is dirty",
         what="The new owner of a bucket answers packets of connections that are not its own.",
         caught_as=frozenset({"connections stay"}),
-        broken=broken_by((Handover, "dirty", _clean)),
+        broken=broken_by((Handover, "dirty", _nothing_dirty)),
         seeds_max=100,
     ),
     Mutation(
@@ -131,7 +131,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         name="quorum does not matter",
         what="A host whose node has no quorum goes on.",
         caught_as=frozenset({"no quorum, no traffic"}),
-        broken=broken_by((Convergence, "_why_excluded", _quorum_does_not_matter)),
+        broken=broken_by((Convergence, "_why_excluded", _ignore_quorum)),
         seeds_max=60,
     ),
     Mutation(
@@ -175,16 +175,16 @@ MUTATIONS: tuple[Mutation, ...] = (
 )
 
 
-def named(name: str) -> Mutation:
+def mutation_named(name: str) -> Mutation:
     """The mutation of that name."""
     return next(mutation for mutation in MUTATIONS if mutation.name == name)
 
 
-def hunt(mutation: Mutation) -> Ending | None:
+def detect(mutation: Mutation) -> RunResult | None:
     """The first story that notices; None if none does."""
     for seed in range(mutation.first_seed, mutation.first_seed + mutation.seeds_max):
         with mutation.broken():
-            ending = tell(draw(seed))
+            ending = run_scenario(draw_scenario(seed))
         if ending.rule in mutation.caught_as:
             return ending
     return None

@@ -90,7 +90,7 @@ class Link:
 
 
 @dataclass(slots=True)
-class Station:
+class SimHost:
     """A host, its filter, and its clock."""
 
     host: HostParameters
@@ -140,7 +140,7 @@ class Segment:
         self.delay_us_max = delay_us_max
         self.loss = loss
         self.duplicates = duplicates
-        self.stations: dict[HostId, Station] = {}
+        self.stations: dict[HostId, SimHost] = {}
         self.links: dict[tuple[HostId, HostId], Link] = {}
         self.connections: list[Connection] = []
         self.heard_together_us: dict[frozenset[HostId], int] = {}
@@ -176,10 +176,10 @@ class Segment:
 
     # --- hosts ------------------------------------------------------------------------------------------------------
 
-    def add(self, host: HostParameters, cluster: ClusterParameters, *, quorum: bool = True) -> Station:
+    def add(self, host: HostParameters, cluster: ClusterParameters, *, quorum: bool = True) -> SimHost:
         """A host that starts now."""
         random = self.random
-        station = Station(
+        station = SimHost(
             host=host,
             rate_ppm=random.randint(-400, 400),
             offset_ms=random.randint(0, 10_000),
@@ -199,7 +199,7 @@ class Segment:
         self._boots += 1_000
         return Convergence(cluster=cluster, host=host, host_code=0xC0DE00 + host.host, boot=self._boots, quorum=quorum)
 
-    def restart(self, station: Station, cluster: ClusterParameters, host: HostParameters, *, quorum: bool) -> None:
+    def restart(self, station: SimHost, cluster: ClusterParameters, host: HostParameters, *, quorum: bool) -> None:
         """A host that had crashed starts again."""
         station.host = host
         station.machine = self._machine(host, cluster, quorum)
@@ -210,25 +210,25 @@ class Segment:
         station.quorum = quorum
         self.tell(station, NlbTick())
 
-    def crash(self, station: Station) -> None:
+    def crash(self, station: SimHost) -> None:
         """The machine is gone at once, with all connections."""
         station.alive = False
         station.table = None
         self.connections = [each for each in self.connections if each.host != station.host.host]
         self.watch()
 
-    def pause(self, station: Station) -> None:
+    def pause(self, station: SimHost) -> None:
         """The agent is not run any more; the filter goes on."""
         station.paused = True
 
-    def go_on(self, station: Station) -> None:
+    def go_on(self, station: SimHost) -> None:
         """The agent finds what has come in the meantime."""
         station.paused = False
         waiting, station.inbox = station.inbox, []
         for event in waiting or [NlbTick()]:
             self.tell(station, event)
 
-    def tell(self, station: Station, event: NlbEvent) -> None:
+    def tell(self, station: SimHost, event: NlbEvent) -> None:
         """An event for a host's machine."""
         if not station.alive:
             return
@@ -240,7 +240,7 @@ class Segment:
             station.quorum = event.held
         self.perform(station, station.machine.handle(event, station.clock(self.now_us)))
 
-    def perform(self, station: Station, actions: tuple[NlbAction, ...]) -> None:
+    def perform(self, station: SimHost, actions: tuple[NlbAction, ...]) -> None:
         """Do what a machine wants."""
         changed = False
         for action in actions:
@@ -263,7 +263,7 @@ class Segment:
             self.watch()
         self._wake(station)
 
-    def _wake(self, station: Station) -> None:
+    def _wake(self, station: SimHost) -> None:
         """At the deadline of the machine, and not again for a deadline that is later than one that is set already."""
         deadline_ms = station.machine.deadline_ms
         if deadline_ms is None:
@@ -289,13 +289,13 @@ class Segment:
 
         self.at(when_us, wake)
 
-    def _look_at_connections(self, station: Station) -> None:
+    def _look_at_connections(self, station: SimHost) -> None:
         """Reports the connections of the filter from time to time."""
         if station.alive and not station.paused and station.table is not None:
             self.tell(station, self.report(station))
         self.at(self.now_us + REPORT_MS * MS, lambda: self._look_at_connections(station))
 
-    def report(self, station: Station) -> ConnectionsReported:
+    def report(self, station: SimHost) -> ConnectionsReported:
         """What the filter of a host says of its connections."""
         table = station.table
         assert table is not None
@@ -307,7 +307,7 @@ class Segment:
 
     # --- the cluster network ----------------------------------------------------------------------------------------
 
-    def _carry_claim(self, sender: Station, sent: SendClaim) -> None:
+    def _carry_claim(self, sender: SimHost, sent: SendClaim) -> None:
         """Deliver a claim and its verdict, each with a delay of its own."""
         machine = sender.machine
 
@@ -338,7 +338,7 @@ class Segment:
 
     # --- frames -----------------------------------------------------------------------------------------------------
 
-    def broadcast(self, station: Station, payload: bytes) -> None:
+    def broadcast(self, station: SimHost, payload: bytes) -> None:
         """A frame for all others."""
         self.frames += 1
         self.sent.append(payload)
@@ -366,7 +366,7 @@ class Segment:
         station = self.stations[target]
         if not station.alive:
             return
-        said = read(payload)
+        said = decode_frame(payload)
         match said:
             case MembershipHeartbeat():
                 self.tell(station, HeartbeatReceived(heartbeat=said, source=source))
@@ -398,7 +398,7 @@ class Segment:
 
     # --- clients ----------------------------------------------------------------------------------------------------
 
-    def takers(self, port: int, bucket: int) -> list[Station]:
+    def takers(self, port: int, bucket: int) -> list[SimHost]:
         """The hosts whose filters accept a new connection."""
         found = []
         for station in self.stations.values():
@@ -410,7 +410,7 @@ class Segment:
                 found.append(station)
         return found
 
-    def connect(self, port: int, bucket: int, lasts_us: int) -> Station | None:
+    def connect(self, port: int, bucket: int, lasts_us: int) -> SimHost | None:
         """A client opens a connection; the host that accepted it."""
         takers = self.takers(port, bucket)
         if not takers:
@@ -428,6 +428,6 @@ class Segment:
 
 
 @lru_cache(maxsize=512)
-def read(payload: bytes) -> MembershipHeartbeat | MapPart | HostName | FrameRefusal:
+def decode_frame(payload: bytes) -> MembershipHeartbeat | MapPart | HostName | FrameRefusal:
     """What a payload means to every host of the cluster."""
     return decode_any(payload, KEY, ADDRESS.packed)

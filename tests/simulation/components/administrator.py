@@ -41,11 +41,11 @@ from clussvc.model.reports import Report, outcome_unknown
 from clussvc.model.states import MoveCause
 from tests.simulation.world import World, new_resource
 
-ANSWER_MS = 11_000
+REPLY_TIMEOUT_MS = 11_000
 """How long somebody waits for an answer; the service itself gives up earlier."""
 
 ATTEMPTS_MAX = 4
-PATIENT_ATTEMPTS_MAX = 60
+RECOVERY_ATTEMPTS_MAX = 60
 """Of one who wants everything to run in the end: a quorum disk may be away for longer than a few attempts take."""
 
 Script = Generator[Update, Report | None, None]
@@ -90,7 +90,7 @@ class Administrator:
         awake = [machine.name for machine in world.nodes.values() if machine.awake]
         if awake:
             world.command(update, on=world.random.choice(awake), request=request, then=on_reply)
-        world.scheduler.later(ANSWER_MS, lambda: on_reply(outcome_unknown("nobody answered")))
+        world.scheduler.later(REPLY_TIMEOUT_MS, lambda: on_reply(outcome_unknown("nobody answered")))
 
 
 def create_group(world: World, name: str, size: int, *, separate_monitors: bool = False) -> Script:
@@ -171,7 +171,7 @@ def change_profile(name: str) -> Script:
     yield SetClusterProperties(common={"TimingProfile": name}, quicker=True)
 
 
-def change_hold(hold_ms: int) -> Script:
+def change_disk_lease(hold_ms: int) -> Script:
     """For how long at a time the owner holds the quorum disk; -1: as the timing profile says."""
     yield SetQuorum(hold_ms=hold_ms)
 

@@ -21,20 +21,20 @@ from tests.simulation.components.machine import Machine
 if TYPE_CHECKING:
     from tests.simulation.world import World
 
-LOOK_MS = 250
+PROBE_INTERVAL_MS = 250
 """How often the watcher of the service looks."""
-UNREACHED_MS = 1_000
+UNREACHABLE_MS = 1_000
 """A connection that is made anew within this time is no news."""
 STUCK_MS = 5_000
 """The same for a write that does not end."""
-NOTICING_MS = 3_500
+DETECTION_SLACK_MS = 3_500
 """How much later than necessary a node may let go: its watcher looks, TCP gives a connection up, messages are late."""
 
-ADMITTED_MS = 2_000
+ADMISSION_SLACK_MS = 2_000
 """Who asked while it could act may be admitted so much later."""
 
 
-class Watchers:
+class HealthWatchers:
     """Of all machines of a world."""
 
     def __init__(self, world: World) -> None:
@@ -53,7 +53,7 @@ class Watchers:
 
     def start(self) -> None:
         """Look from now on."""
-        self._world.scheduler.later(LOOK_MS, self._look)
+        self._world.scheduler.later(PROBE_INTERVAL_MS, self._look)
 
     def at_start(self, machine: Machine) -> HealthProbe:
         """What a service finds out before its core begins."""
@@ -67,7 +67,7 @@ class Watchers:
             if machine.awake:
                 self._watch(machine, machines)
             self._judge(machine)
-        self._world.scheduler.later(LOOK_MS, self._look)
+        self._world.scheduler.later(PROBE_INTERVAL_MS, self._look)
 
     def _watch(self, machine: Machine, others: Iterable[Machine]) -> None:
         now_us = self._world.scheduler.now_us
@@ -75,7 +75,7 @@ class Watchers:
         for other in others:
             if other is machine or self._world.network.reaches(machine.id, other.id):
                 self._unreached_us.pop((machine.id, other.id), None)
-            elif now_us - self._unreached_us.setdefault((machine.id, other.id), now_us) >= UNREACHED_MS * 1000:
+            elif now_us - self._unreached_us.setdefault((machine.id, other.id), now_us) >= UNREACHABLE_MS * 1000:
                 unreached[other.id] = "no answer"
         if machine.disk.stalled_until_us <= now_us:
             self._stalled_us[machine.id] = now_us
@@ -106,17 +106,19 @@ class Watchers:
             self._incarnations.pop(machine.id, None)
         # Who stood still cannot know yet what has become of its connections.
         looked_ms = min(passed_ms, (now_us - self._stood_us.get(machine.id, 0)) // 1000)
-        if member is None or looked_ms < ADMITTED_MS:
+        if member is None or looked_ms < ADMISSION_SLACK_MS:
             self._useless_us.pop(machine.id, None)
             return
         if member.incarnation != self._incarnations.setdefault(machine.id, member.incarnation):
             raise Violation("fitness", f"n{machine.id} was admitted {passed_ms} ms after it could act last")
-        passed_ms = ADMITTED_MS + (now_us - self._useless_us.setdefault(machine.id, now_us)) // 1000
-        limit_ms = withdraw_after_ms(timing) + timing.release_budget_ms + NOTICING_MS + 3 * timing.heartbeat_interval_ms
+        passed_ms = ADMISSION_SLACK_MS + (now_us - self._useless_us.setdefault(machine.id, now_us)) // 1000
+        limit_ms = (
+            withdraw_after_ms(timing) + timing.release_budget_ms + DETECTION_SLACK_MS + 3 * timing.heartbeat_interval_ms
+        )
         if passed_ms > limit_ms and machine.running:
             running = ", ".join(sorted(machine.running))
             raise Violation("fitness", f"n{machine.id} still runs {running} {passed_ms} ms after it could act last")
-        if passed_ms > limit_ms + timing.silence_ms() + NOTICING_MS and member.up:
+        if passed_ms > limit_ms + timing.silence_ms() + DETECTION_SLACK_MS and member.up:
             raise Violation("fitness", f"n{machine.id} is up by the log {passed_ms} ms after it could act last")
 
     def _is_needless(self, machine: Machine) -> bool:

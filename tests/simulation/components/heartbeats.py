@@ -23,7 +23,7 @@ DATAGRAMS_WAITING_MAX = 200
 KEY = b"one for everyone"
 
 
-class Beacon:
+class SimHeartbeats:
     """Of one boot of a service."""
 
     def __init__(

@@ -10,7 +10,7 @@ from clussvc.core.node import NodeCore
 from clussvc.membership.peer_progress import PeerProgress
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, ResourceId
-from tests.simulation.components.heartbeats import Beacon
+from tests.simulation.components.heartbeats import SimHeartbeats
 from tests.simulation.components.local_disk import Disk
 from tests.simulation.components.monitors import SimMonitor
 from tests.simulation.components.scheduler import MachineClock
@@ -43,7 +43,7 @@ class Machine:
     will: tuple[int, bytes] | None = None
     """What the last monitor sends when the service is dead, and of which incarnation."""
     memory_of_peers: PeerProgress = field(default_factory=PeerProgress)
-    beacon: Beacon | None = None
+    beacon: SimHeartbeats | None = None
     """The heartbeats of its service; they go on while the core is stalled."""
     links_down: set[int] = field(default_factory=set)
     """The networks of which its cable is pulled."""

@@ -33,11 +33,11 @@ from clussvc.model.monitor_messages import (
 from clussvc.model.states import ResourceState
 from tests.simulation.components.scheduler import MachineClock, Scheduler
 
-UNDONE_MS = (500, 3_000)
+CLEANUP_MS = (500, 3_000)
 """What a dead monitor has left of some resources takes so long to undo."""
 
 
-def _takes_long(resource: ResourceId, epoch: int) -> bool:
+def _has_slow_cleanup(resource: ResourceId, epoch: int) -> bool:
     """One in three; told from the names, so that no other chance of the story changes."""
     return zlib.crc32(f"{resource}/{epoch}".encode()) % 3 == 0
 
@@ -134,9 +134,9 @@ class SimMonitor:
 
     def begin(self) -> None:
         """The process is ready: without being asked it ends what one before it has left."""
-        self._undoing = {resource for resource, epoch in self.running.items() if _takes_long(resource, epoch)}
+        self._undoing = {resource for resource, epoch in self.running.items() if _has_slow_cleanup(resource, epoch)}
         for resource in sorted(self._undoing):
-            self._later(UNDONE_MS, partial(self._undone, resource))
+            self._later(CLEANUP_MS, partial(self._undone, resource))
         self._end_everything(lambda left: None, piecemeal=True)
 
     def online(self) -> set[ResourceId]:
@@ -308,7 +308,7 @@ class SimMonitor:
 
     def _undone(self, resource: ResourceId) -> None:
         if self.frozen and not self.dead:
-            self._later(UNDONE_MS, partial(self._undone, resource))
+            self._later(CLEANUP_MS, partial(self._undone, resource))
         elif resource in self._undoing and not self.dead:
             self._undoing.discard(resource)
             self.running.pop(resource, None)

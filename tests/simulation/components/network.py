@@ -16,7 +16,7 @@ from clussvc.model.ids import NodeId
 from tests.simulation.components.scheduler import Scheduler
 
 HELD_FRAMES_MAX = 2_000
-CONNECTION_GIVEN_UP_MS = 3_000
+CONNECTION_TIMEOUT_MS = 3_000
 """As TCP_USER_TIMEOUT of the real streams."""
 
 
@@ -173,7 +173,7 @@ class Network:
                 if (node, other) in self.closed:
                     self._tell(node, other, up=False)
 
-            self._scheduler.later(CONNECTION_GIVEN_UP_MS, give_up)
+            self._scheduler.later(CONNECTION_TIMEOUT_MS, give_up)
 
     def open_ports(self, pairs: set[tuple[NodeId, NodeId]]) -> None:
         """The firewall lets them through again, and they are dialled within half a second."""

@@ -21,13 +21,13 @@ from tests.simulation.checker import Violation
 from tests.simulation.components.monitors import SimMonitor
 
 STEP_MS = 40
-ANSWER_MS = 3_000
+REPLY_TIMEOUT_MS = 3_000
 SLOW_MS = (100, 1_500)
 """For so long a copy gets nothing, now and then."""
 
 
 @dataclass
-class _Leader:
+class _Primary:
     """From the moment at which the resource is online somewhere, until it is no more."""
 
     monitor: SimMonitor
@@ -52,7 +52,7 @@ class SimDatabase:
         self._data = defaultdict(list)
         self._terms = defaultdict(int)
         self._slow_until_ms = defaultdict(int)
-        self._leaders: dict[int, _Leader] = {}
+        self._leaders: dict[int, _Primary] = {}
         self.acknowledged: list[tuple[int, int]] = []
         self.troubled = True
         world.behaviour.answered = self._answered
@@ -68,7 +68,7 @@ class SimDatabase:
                 continue
             epoch = home.running[self._resource]
             if leader is None or (leader.monitor, leader.epoch) != (home, epoch):
-                leader = _Leader(home, epoch)
+                leader = _Primary(home, epoch)
             self._leaders[node] = leader
             if not machine.suspended:
                 connected = self._write(node, leader) if leader.agreed else []
@@ -87,7 +87,7 @@ class SimDatabase:
                 "commits", f"n{node} {does} and lacks some of {len(self.acknowledged)} acknowledged commits"
             )
 
-    def _write(self, node, leader: _Leader) -> list[ReplicaConnection]:
+    def _write(self, node, leader: _Primary) -> list[ReplicaConnection]:
         """One more commit; copies get what they can, and what all required ones have is acknowledged."""
         world, mine, connected = self._world, self._data[node], []
         mine.append((leader.term, len(mine)))
@@ -113,7 +113,7 @@ class SimDatabase:
         self.acknowledged = longer
         return connected
 
-    def _keep(self, node, leader: _Leader, connected) -> None:
+    def _keep(self, node, leader: _Primary, connected) -> None:
         """What the keeper of a real database does."""
         name, written = self._world.config.node_name(node), len(self._data[node])
         if not leader.agreed:
@@ -133,9 +133,9 @@ class SimDatabase:
             case sync_set.SetPromotable(nodes=nodes):
                 self._tell(leader, nodes)
 
-    def _tell(self, leader: _Leader, nodes) -> None:
+    def _tell(self, leader: _Primary, nodes) -> None:
         leader.asked, leader.ticket = nodes, self._world.scheduler.number()
-        leader.waits_until_ms = self._world.now_ms + ANSWER_MS
+        leader.waits_until_ms = self._world.now_ms + REPLY_TIMEOUT_MS
         said = None if nodes is None else tuple(sorted(nodes))
         leader.monitor.say(
             SyncSetRequested(

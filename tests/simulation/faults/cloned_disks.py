@@ -15,11 +15,11 @@ from clussvc.quorum.disk.health import CHECK_MS
 from tests.simulation.checker import Violation
 from tests.simulation.components.machine import Machine
 from tests.simulation.components.quorum_disk import SharedDisk
-from tests.simulation.faults.steps import Step, Trouble
+from tests.simulation.faults.steps import FaultInjector, Step
 from tests.simulation.logs.switching import SwitchingLog
 from tests.simulation.world import World
 
-NOTICED_MS: Final = CHECK_MS + 400
+DETECTION_MS: Final = CHECK_MS + 400
 """Time for the owner to check and rewrite the disk, and for a standby to hear of that."""
 SPLIT_MS: Final = 5_000
 RESOLVED_MS: Final = 5_000
@@ -46,13 +46,13 @@ def fork(world: World, owner: Machine) -> None:
     isolate(world, owner)
 
 
-def change_something(world: World, on: Machine) -> None:
+def propose_entry(world: World, on: Machine) -> None:
     """Have that node propose an entry."""
     name = f"extra-{world.new_request()}"
     world.command(CreateGroup(group=GroupId(name), name=name), on=on.name)
 
 
-def roles_in(trouble: Trouble, step: Step) -> tuple[Machine, Machine] | None:
+def owner_and_standby(trouble: FaultInjector, step: Step) -> tuple[Machine, Machine] | None:
     """The owner and a standby; None unless the cluster is whole."""
     world = trouble.world
     if world.leader is None or len(world.members()) < max(2, len(world.nodes)):
@@ -61,43 +61,43 @@ def roles_in(trouble: Trouble, step: Step) -> tuple[Machine, Machine] | None:
     return world.nodes[world.leader], others[int(step.picks[0] * len(others))]
 
 
-def restore_disk(trouble: Trouble, step: Step) -> None:
+def restore_disk(trouble: FaultInjector, step: Step) -> None:
     """An older copy replaces the disk, by a rename or in place. Then the owner crashes or is isolated."""
     world, disk = trouble.world, disk_of(trouble.world)
-    if (roles := roles_in(trouble, step)) is None:
+    if (roles := owner_and_standby(trouble, step)) is None:
         return
     owner, copy, later = roles[0], disk.copy(), world.scheduler.later
-    change_something(world, owner)
+    propose_entry(world, owner)
     later(step.for_ms, lambda: disk.restore(copy, renamed=step.picks[1] < 0.5))
     if step.picks[2] < 0.6:
-        later(step.for_ms + NOTICED_MS, lambda: world.crash(owner.name))
-        later(step.for_ms + 3 * NOTICED_MS, lambda: world.start(owner.name))
+        later(step.for_ms + DETECTION_MS, lambda: world.crash(owner.name))
+        later(step.for_ms + 3 * DETECTION_MS, lambda: world.start(owner.name))
     else:
-        later(step.for_ms + NOTICED_MS, lambda: isolate(world, owner))
-        later(step.for_ms + 3 * NOTICED_MS, world.heal)
+        later(step.for_ms + DETECTION_MS, lambda: isolate(world, owner))
+        later(step.for_ms + 3 * DETECTION_MS, world.heal)
 
 
-def standby_sees_copy(trouble: Trouble, step: Step) -> None:
+def standby_sees_copy(trouble: FaultInjector, step: Step) -> None:
     """A standby finds a copy under the name of the disk, as below a missing mount. Then it is isolated."""
     world, disk = trouble.world, disk_of(trouble.world)
-    if (roles := roles_in(trouble, step)) is None:
+    if (roles := owner_and_standby(trouble, step)) is None:
         return
     standby, later = roles[1], world.scheduler.later
     disk.private[standby.id] = disk.copy()
-    later(NOTICED_MS, lambda: isolate(world, standby))
-    later(NOTICED_MS + SPLIT_MS, world.heal)
-    later(NOTICED_MS + SPLIT_MS, lambda: _reconnect(disk, standby))
+    later(DETECTION_MS, lambda: isolate(world, standby))
+    later(DETECTION_MS + SPLIT_MS, world.heal)
+    later(DETECTION_MS + SPLIT_MS, lambda: _reconnect(disk, standby))
 
 
-def two_owners(trouble: Trouble, step: Step) -> None:
+def two_owners(trouble: FaultInjector, step: Step) -> None:
     """Storage and network split together, and both sides go on. The former owner may restart before they meet."""
     world, disk = trouble.world, disk_of(trouble.world)
-    if (roles := roles_in(trouble, step)) is None:
+    if (roles := owner_and_standby(trouble, step)) is None:
         return
     (owner, standby), later = roles, world.scheduler.later
     fork(world, owner)
     for number in range(int(step.picks[1] * 12)):
-        later(3_000 + 20 * number, lambda: change_something(world, standby))
+        later(3_000 + 20 * number, lambda: propose_entry(world, standby))
     if step.picks[2] < 0.5:
         later(SPLIT_MS - 100, lambda: world.crash_service(owner.name))
         later(SPLIT_MS + 100, lambda: world.start(owner.name))
@@ -115,7 +115,7 @@ def _reconnect(disk: SharedDisk, machine: Machine) -> None:
     disk.private.pop(machine.id, None)
 
 
-KINDS: Final[dict[str, Callable[[Trouble, Step], None]]] = {
+KINDS: Final[dict[str, Callable[[FaultInjector, Step], None]]] = {
     "restored quorum disk": restore_disk,
     "standby sees a copy": standby_sees_copy,
     "two owners": two_owners,

@@ -16,7 +16,7 @@ MAJORITY, RESERVATIONS, LEASES, LOCAL = "majority", "reservations", "leases", "l
 KINDS = (MAJORITY, RESERVATIONS, LEASES)
 
 
-def prepared(world: World, kind: str, node: NodeId) -> SetQuorum:
+def prepare_change(world: World, kind: str, node: NodeId) -> SetQuorum:
     """Another quorum for the cluster, by what the service on that node has read; its disk is prepared."""
     log = world.log
     assert isinstance(log, SwitchingLog)
@@ -42,13 +42,13 @@ def prepared(world: World, kind: str, node: NodeId) -> SetQuorum:
 
 def change_quorum(world: World, kind: str, node: NodeId) -> Generator[Update, Report | None, None]:
     """The script of an administrator who asks that node for it."""
-    yield prepared(world, kind, node)
+    yield prepare_change(world, kind, node)
 
 
 def change(world: World, kind: str, *, on: str | None = None) -> Report | None:
     """Give the command and wait for its outcome."""
     machine = world.node(on) if on else world.nodes[world.leader or NodeId(1)]
-    return world.do(prepared(world, kind, machine.id), on=machine.name)
+    return world.do(prepare_change(world, kind, machine.id), on=machine.name)
 
 
 def run_events(world: World, count: int) -> None:

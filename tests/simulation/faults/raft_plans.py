@@ -15,12 +15,12 @@ from clussvc.consensus.raft.persistence.journal import _Kind, _read_record
 from clussvc.global_update.updates import SetGroupProperties
 from clussvc.model.ids import NodeId
 from tests.simulation.components.machine import Machine
-from tests.simulation.faults.steps import Step, Trouble
-from tests.simulation.faults.targeted_plans import Scene
+from tests.simulation.faults.steps import FaultInjector, Step
+from tests.simulation.faults.targeted_plans import FaultScript
 from tests.simulation.logs.switching import log_frame
 
 
-class _LogScene(Scene):
+class _RaftFaultScript(FaultScript):
     """A scene in which frames of the log are watched, and commands given that fill it."""
 
     def give(self, machine: Machine, *, count: int, every_ms: float) -> None:
@@ -57,9 +57,9 @@ class _LogScene(Scene):
         self.network.send = self._send  # type: ignore[method-assign]
 
 
-def _leader_works_alone(trouble: Trouble, step: Step) -> None:
+def _isolated_leader_appends(trouble: FaultInjector, step: Step) -> None:
     """A leader is isolated and takes changes that it cannot commit; the others go on until their logs are compacted."""
-    scene = _LogScene(trouble, step)
+    scene = _RaftFaultScript(trouble, step)
     leader, other, *_ = scene.roles
     links = scene.all_links(leader)
     scene.cut(*links)
@@ -68,11 +68,11 @@ def _leader_works_alone(trouble: Trouble, step: Step) -> None:
     scene.at(step.for_ms, lambda: scene.mend(*links))
 
 
-def _power_fails_after_a_vote(trouble: Trouble, step: Step) -> None:
+def _power_fails_after_a_vote(trouble: FaultInjector, step: Step) -> None:
     """Two candidates cannot hear each other. The voter between them loses its power as soon as one has its vote, and
     that one its links; the other one asks when the voter is back. ``picks[2]`` below 0.5: it had decided to do so
     before, but its disk stands still, and the request waits for the disk."""
-    scene = _LogScene(trouble, step)
+    scene = _RaftFaultScript(trouble, step)
     voter, one, other = scene.roles[:3]
     candidates = {one.id: one, other.id: other}
     waiting: list[Machine] = []
@@ -107,17 +107,17 @@ def _power_fails_after_a_vote(trouble: Trouble, step: Step) -> None:
     scene.at(step.for_ms, end)
 
 
-def _power_fails_in_a_cut(trouble: Trouble, step: Step) -> None:
+def _power_fails_in_truncation(trouble: FaultInjector, step: Step) -> None:
     """One follower is off and the other one was started anew, while changes keep coming; should it cut off entries, its
     power fails in that very write, and the leader loses its links, so that the other two must go on."""
-    scene = _LogScene(trouble, step)
+    scene = _RaftFaultScript(trouble, step)
     leader, follower, absent = scene.roles[:3]
     links = scene.all_links(leader)
     disk = follower.disk
     write = disk.append
 
     def append(path: Path, data: bytes) -> None:
-        if not trouble.over and _cuts(data) and scene.random.random() < 0.5:
+        if not trouble.over and _has_truncation(data) and scene.random.random() < 0.5:
             disk.append = write  # type: ignore[method-assign]
             disk.writes_left = 0
             scene.at(0, lambda: scene.cut(*links))
@@ -138,7 +138,7 @@ def _power_fails_in_a_cut(trouble: Trouble, step: Step) -> None:
     scene.at(step.for_ms, end)
 
 
-def _cuts(data: bytes) -> bool:
+def _has_truncation(data: bytes) -> bool:
     """Whether one of these records of a journal cuts entries off."""
     offset = 0
     while (record := _read_record(data, offset)) is not None:
@@ -148,7 +148,7 @@ def _cuts(data: bytes) -> bool:
     return False
 
 
-class _AnswerOfAFormerTerm(_LogScene):
+class _StaleTermReply(_RaftFaultScript):
     """Among five, an answer stays on its way until the leader that it is for leads again in a later term.
 
     A leader gets many entries to one follower, whose answers stand still; the others elect another leader, and both
@@ -156,7 +156,7 @@ class _AnswerOfAFormerTerm(_LogScene):
     and that follower lose their power. The streams stand still here, and do not break; heartbeats pass all the time.
     """
 
-    def __init__(self, trouble: Trouble, step: Step) -> None:
+    def __init__(self, trouble: FaultInjector, step: Step) -> None:
         super().__init__(trouble, step)
         self.leader, self.follower, *self.others = self.roles
         self.still: dict[tuple[NodeId, NodeId], list[bytes]] = {}
@@ -250,14 +250,14 @@ class _AnswerOfAFormerTerm(_LogScene):
         self.world.start(*(machine.name for machine in self.roles))
 
 
-def _answer_of_a_former_term(trouble: Trouble, step: Step) -> None:
+def _stale_term_reply(trouble: FaultInjector, step: Step) -> None:
     """See the class."""
-    _AnswerOfAFormerTerm(trouble, step)
+    _StaleTermReply(trouble, step)
 
 
-KINDS: dict[str, Callable[[Trouble, Step], None]] = {
-    "leader works alone": _leader_works_alone,
+KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {
+    "leader works alone": _isolated_leader_appends,
     "power fails after a vote": _power_fails_after_a_vote,
-    "power fails in a cut": _power_fails_in_a_cut,
-    "answer of a former term": _answer_of_a_former_term,
+    "power fails in a cut": _power_fails_in_truncation,
+    "answer of a former term": _stale_term_reply,
 }

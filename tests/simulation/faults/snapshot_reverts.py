@@ -14,28 +14,28 @@ from typing import TYPE_CHECKING
 from clussvc.model.config import Config
 from tests.simulation.components.local_disk import DiskCopy
 from tests.simulation.components.machine import Machine
-from tests.simulation.logs.switching import Part, SwitchingLog
+from tests.simulation.logs.switching import LogMetadata, SwitchingLog
 
 if TYPE_CHECKING:
-    from tests.simulation.faults.steps import Step, Trouble
+    from tests.simulation.faults.steps import FaultInjector, Step
     from tests.simulation.world import World
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Earlier:
+class MachineSnapshot:
     """A machine's disk at some moment."""
 
     disk: DiskCopy
     stored: list[tuple[int, Config]]
-    part: Part
+    part: LogMetadata
     entries: int
     """So many entries were in the log when the copy was made."""
 
 
-def copy_of(world: World, machine: Machine) -> Earlier:
+def take_snapshot(world: World, machine: Machine) -> MachineSnapshot:
     """A copy that is made while the machine runs: what a loss of power at this moment would leave."""
     assert isinstance(world.log, SwitchingLog)
-    return Earlier(
+    return MachineSnapshot(
         disk=machine.disk.copy(),
         stored=list(machine.stored),
         part=world.log.part_of(machine),
@@ -43,7 +43,7 @@ def copy_of(world: World, machine: Machine) -> Earlier:
     )
 
 
-def may_be_put_back(world: World, machine: Machine, earlier: Earlier) -> bool:
+def may_revert(world: World, machine: Machine, earlier: MachineSnapshot) -> bool:
     """Whether every majority that there was since then keeps a node that has forgotten nothing."""
     configs = [config for _, config, _ in world.entries[max(0, earlier.entries - 1) :] if config is not None]
     fewest = min((len(config.voters) for config in configs), default=0)
@@ -51,7 +51,7 @@ def may_be_put_back(world: World, machine: Machine, earlier: Earlier) -> bool:
     return len(forgetful) <= fewest // 2
 
 
-def put_back(world: World, machine: Machine, earlier: Earlier) -> None:
+def revert(world: World, machine: Machine, earlier: MachineSnapshot) -> None:
     """The machine loses its power, and has the disk of that moment when it starts again."""
     assert isinstance(world.log, SwitchingLog)
     world.crash(machine.name)
@@ -62,17 +62,17 @@ def put_back(world: World, machine: Machine, earlier: Earlier) -> None:
     machine.has_forgotten = True
 
 
-def put_machine_back(trouble: Trouble, step: Step) -> None:
+def revert_machine(trouble: FaultInjector, step: Step) -> None:
     """A copy is made now; it takes the place of the disk later."""
     world, machine = trouble.world, trouble.machine(step.picks[0])
     if not machine.alive or machine.id not in world.config.voters:
         return
-    earlier = copy_of(world, machine)
+    earlier = take_snapshot(world, machine)
 
     def later() -> None:
-        if machine.wiped or not may_be_put_back(world, machine, earlier):
+        if machine.wiped or not may_revert(world, machine, earlier):
             return
-        put_back(world, machine, earlier)
+        revert(world, machine, earlier)
         pause_ms = 20 + 2_000 * step.picks[1] ** 2
         world.scheduler.later(pause_ms, lambda: None if trouble.over else world.start(machine.name))
 

@@ -18,7 +18,7 @@ from tests.simulation.components.machine import Machine
 from tests.simulation.components.quorum_disk import SharedDisk
 from tests.simulation.faults.quorum_changes import KINDS as KINDS_OF_QUORUM
 from tests.simulation.faults.quorum_changes import change_quorum
-from tests.simulation.faults.snapshot_reverts import put_machine_back
+from tests.simulation.faults.snapshot_reverts import revert_machine
 from tests.simulation.logs.disk import simulated_quorum, superblock
 from tests.simulation.logs.switching import SwitchingLog
 from tests.simulation.world import World
@@ -40,7 +40,7 @@ class Step:
         return f"at {self.at_ms} ms {self.kind} for {self.for_ms} ms, picks {', '.join(f'{p:.3f}' for p in self.picks)}"
 
 
-class Trouble:
+class FaultInjector:
     """Performs steps in a world."""
 
     def __init__(self, world: World) -> None:
@@ -55,7 +55,14 @@ class Trouble:
         if not self.over:
             self.world.tell(None, f"--- {step.kind} for {step.for_ms} ms")
             known = (
-                KINDS | DISK_KINDS | FITNESS_KINDS | WITNESS_KINDS | QUORUM_KINDS | PAST_KINDS | OUTAGE_KINDS | UNDRAWN
+                KINDS
+                | DISK_KINDS
+                | HEALTH_KINDS
+                | WITNESS_KINDS
+                | QUORUM_KINDS
+                | REVERT_KINDS
+                | OUTAGE_KINDS
+                | SCRIPTED_KINDS
             )
             known[step.kind](self, step)
 
@@ -558,67 +565,67 @@ class Trouble:
                     monitor.thaw()
 
 
-KINDS: dict[str, Callable[[Trouble, Step], None]] = {
-    "partition": Trouble.partition,
-    "isolation": Trouble.isolate,
-    "one-way cut": Trouble.cut_one_way,
-    "cut links": Trouble.cut_links,
-    "swizzled links": Trouble.swizzle,
-    "bad weather": Trouble.bad_weather,
-    "crash": Trouble.crash,
-    "crash of several": Trouble.crash_some,
-    "crash of a service": Trouble.crash_service,
-    "crash while writing": Trouble.crash_at_write,
-    "stopped service": Trouble.freeze,
-    "stalled core": Trouble.stall_core,
-    "suspended machine": Trouble.suspend,
-    "stopped service and monitor": Trouble.stop_everything,
-    "full disk": Trouble.disk_full,
-    "stalled disk": Trouble.disk_stalls,
-    "drift": Trouble.drift,
-    "drift beyond the budget": Trouble.drift_beyond,
-    "jump of the wall clock": Trouble.wall_clock_jumps,
-    "killed monitor": Trouble.kill_monitor,
-    "stopped monitor": Trouble.freeze_monitor,
-    "hanging monitor": Trouble.hang_monitor,
-    "failing resource": Trouble.fail_resource,
-    "unwilling resource": Trouble.resource_will_not,
-    "administration": Trouble.administer,
-    "new node": Trouble.add_node,
-    "eviction": Trouble.evict_node,
+KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {
+    "partition": FaultInjector.partition,
+    "isolation": FaultInjector.isolate,
+    "one-way cut": FaultInjector.cut_one_way,
+    "cut links": FaultInjector.cut_links,
+    "swizzled links": FaultInjector.swizzle,
+    "bad weather": FaultInjector.bad_weather,
+    "crash": FaultInjector.crash,
+    "crash of several": FaultInjector.crash_some,
+    "crash of a service": FaultInjector.crash_service,
+    "crash while writing": FaultInjector.crash_at_write,
+    "stopped service": FaultInjector.freeze,
+    "stalled core": FaultInjector.stall_core,
+    "suspended machine": FaultInjector.suspend,
+    "stopped service and monitor": FaultInjector.stop_everything,
+    "full disk": FaultInjector.disk_full,
+    "stalled disk": FaultInjector.disk_stalls,
+    "drift": FaultInjector.drift,
+    "drift beyond the budget": FaultInjector.drift_beyond,
+    "jump of the wall clock": FaultInjector.wall_clock_jumps,
+    "killed monitor": FaultInjector.kill_monitor,
+    "stopped monitor": FaultInjector.freeze_monitor,
+    "hanging monitor": FaultInjector.hang_monitor,
+    "failing resource": FaultInjector.fail_resource,
+    "unwilling resource": FaultInjector.resource_will_not,
+    "administration": FaultInjector.administer,
+    "new node": FaultInjector.add_node,
+    "eviction": FaultInjector.evict_node,
 }
 
-DISK_KINDS: dict[str, Callable[[Trouble, Step], None]] = {
-    "quorum disk cut off": Trouble.quorum_disk_cut_off,
-    "stalled quorum disk": Trouble.quorum_disk_stalls,
-    "failing quorum disk": Trouble.quorum_disk_fails,
-    "owner in trouble": Trouble.owner_cut_off,
+DISK_KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {
+    "quorum disk cut off": FaultInjector.quorum_disk_cut_off,
+    "stalled quorum disk": FaultInjector.quorum_disk_stalls,
+    "failing quorum disk": FaultInjector.quorum_disk_fails,
+    "owner in trouble": FaultInjector.owner_cut_off,
 }
 """What happens besides where there is a quorum disk."""
 
-FITNESS_KINDS: dict[str, Callable[[Trouble, Step], None]] = {
-    "closed port": Trouble.close_port,
-    "full disk": Trouble.disk_full,
+HEALTH_KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {
+    "closed port": FaultInjector.close_port,
+    "full disk": FaultInjector.disk_full,
 }
 """What lasts for long in every second story: a node is heard and cannot act."""
 
-OUTAGE_KINDS: dict[str, Callable[[Trouble, Step], None]] = {"shared outage": Trouble.shared_outage}
+OUTAGE_KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {"shared outage": FaultInjector.shared_outage}
 """What happens besides where something is missing everywhere for a while."""
 
-WITNESS_KINDS: dict[str, Callable[[Trouble, Step], None]] = {
-    "witness cut off": Trouble.witness_cut_off,
-    "stalled witness": Trouble.witness_stalls,
-    "failing witness": Trouble.witness_fails,
-    "half lost": Trouble.half_lost,
+WITNESS_KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {
+    "witness cut off": FaultInjector.witness_cut_off,
+    "stalled witness": FaultInjector.witness_stalls,
+    "failing witness": FaultInjector.witness_fails,
+    "half lost": FaultInjector.half_lost,
 }
 """What happens besides where there is a witness."""
-QUORUM_KINDS: dict[str, Callable[[Trouble, Step], None]] = {"change of the quorum": Trouble.change_quorum}
+QUORUM_KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {"change of the quorum": FaultInjector.change_quorum}
 """What happens besides where the quorum changes."""
 
-PAST_KINDS: dict[str, Callable[[Trouble, Step], None]] = {"machine put back": put_machine_back}
+REVERT_KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {"machine put back": revert_machine}
 """What happens besides where machines are put back to an earlier moment."""
 
-UNDRAWN: dict[str, Callable[[Trouble, Step], None]] = {}
+SCRIPTED_KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {}
 """Kinds that no seed draws, for stories that are written by hand; :mod:`tests.simulation.mutations.catalog` brings
 them.
 """
@@ -636,7 +643,7 @@ WEIGHTS = {
 """How often compared with the others; those that are not named count once."""
 
 
-def draw(rng: random.Random, *, until_ms: int, rate_per_s: float) -> list[Step]:
+def draw_steps(rng: random.Random, *, until_ms: int, rate_per_s: float) -> list[Step]:
     """The steps of a story."""
     kinds = list(KINDS)
     weights = [WEIGHTS.get(kind, 1) for kind in kinds]
@@ -676,7 +683,7 @@ def draw_lasting_faults(seed: int, *, until_ms: int) -> list[Step]:
     return [
         Step(
             at_ms=int(until_ms * rng.random()),
-            kind=rng.choice(list(FITNESS_KINDS)),
+            kind=rng.choice(list(HEALTH_KINDS)),
             picks=tuple(rng.random() for _ in range(4)),
             for_ms=int(1_000 * 20 ** rng.random()),
         )

@@ -19,10 +19,10 @@ from clussvc.model.ids import NodeId
 from clussvc.model.settings import LAN
 from tests.simulation.components import administrator as admin
 from tests.simulation.components.machine import Machine
-from tests.simulation.faults.steps import Step, Trouble
-from tests.simulation.run import TIE_BREAKERS, TROUBLE_MS, Plot, draw_parallel_groups, draw_plot
+from tests.simulation.faults.steps import FaultInjector, Step
+from tests.simulation.run import FAULT_PHASE_MS, TIE_BREAKERS, Scenario, draw_parallel_groups, draw_scenario
 
-Draw = Callable[[int], Plot]
+ScenarioFactory = Callable[[int], Scenario]
 
 FIRST_MS = 3_000
 """By then the groups of a story are online."""
@@ -30,12 +30,12 @@ FIRST_MS = 3_000
 # --- stories ------------------------------------------------------------------------------------------------------
 
 
-def drawn(*, log: str = "ordered", nodes: int = 3) -> Draw:
+def ordinary(*, log: str = "ordered", nodes: int = 3) -> ScenarioFactory:
     """The ordinary stories, with everything that can happen in them."""
-    return lambda seed: draw_plot(seed, nodes=nodes, log=log)
+    return lambda seed: draw_scenario(seed, nodes=nodes, log=log)
 
 
-def tempting(
+def focused(
     kinds: Mapping[str, float],
     *,
     log: str = "ordered",
@@ -44,55 +44,55 @@ def tempting(
     for_ms: tuple[int, int] = (50, 3_000),
     compaction_entries: int = 5_000,
     throughout: str = "",
-) -> Draw:
+) -> ScenarioFactory:
     """Stories of a few kinds of faults only, each with its weight. ``throughout`` begins with the story."""
 
-    def draw(seed: int) -> Plot:
+    def draw(seed: int) -> Scenario:
         rng = random.Random(seed)
         steps = [_step(rng, throughout, 0, (2_000, 4_000))] if throughout else []
         at_ms = 0.0
-        while (at_ms := at_ms + rng.expovariate(rate_per_s) * 1000) < TROUBLE_MS:
+        while (at_ms := at_ms + rng.expovariate(rate_per_s) * 1000) < FAULT_PHASE_MS:
             kind = rng.choices(list(kinds), list(kinds.values()))[0]
             steps.append(_step(rng, kind, at_ms, for_ms))
-        return _plot(seed, steps, log=log, nodes=nodes, compaction_entries=compaction_entries)
+        return _scenario(seed, steps, log=log, nodes=nodes, compaction_entries=compaction_entries)
 
     return draw
 
 
-def again_and_again(
+def repeated(
     kind: str,
     *,
     every_ms: int,
     for_ms: tuple[int, int],
     picks: Mapping[int, float] | None = None,
-    until_ms: int = TROUBLE_MS,
+    until_ms: int = FAULT_PHASE_MS,
     log: str = "ordered",
     nodes: int = 3,
     compaction_entries: int = 5_000,
-) -> Draw:
+) -> ScenarioFactory:
     """Stories of one kind of fault, one after another; ``picks`` fixes some of its choices."""
 
-    def draw(seed: int) -> Plot:
+    def draw(seed: int) -> Scenario:
         rng = random.Random(seed)
         steps = []
         for at_ms in range(FIRST_MS, until_ms, every_ms):
             steps.append(_step(rng, kind, at_ms + 300 * rng.random(), for_ms, picks or {}))
-        return _plot(seed, steps, log=log, nodes=nodes, compaction_entries=compaction_entries)
+        return _scenario(seed, steps, log=log, nodes=nodes, compaction_entries=compaction_entries)
 
     return draw
 
 
-def with_fence_devices(draw: Draw) -> Draw:
+def with_fence_devices(draw: ScenarioFactory) -> ScenarioFactory:
     """The same stories, told of nodes that others can switch off."""
     return lambda seed: replace(draw(seed), fence_devices=True)
 
 
-def with_separate_monitors(draw: Draw) -> Draw:
+def with_separate_monitors(draw: ScenarioFactory) -> ScenarioFactory:
     """The same stories, with resources that have monitors of their own."""
     return lambda seed: replace(draw(seed), separate_monitors=True)
 
 
-def with_parallel_groups(draw: Draw) -> Draw:
+def with_parallel_groups(draw: ScenarioFactory) -> ScenarioFactory:
     """The same stories, with groups that run on several nodes at once."""
     return lambda seed: replace(draw(seed), parallel=draw_parallel_groups(seed))
 
@@ -110,9 +110,9 @@ def _step(
     return Step(at_ms=int(at_ms), kind=kind, picks=chosen, for_ms=lasts_ms)
 
 
-def _plot(seed: int, steps: list[Step], *, log: str, nodes: int, compaction_entries: int) -> Plot:
+def _scenario(seed: int, steps: list[Step], *, log: str, nodes: int, compaction_entries: int) -> Scenario:
     witness, dynamic_votes = TIE_BREAKERS.get(log, (False, False))
-    return Plot(
+    return Scenario(
         seed=seed,
         nodes=nodes,
         log="raft" if log in TIE_BREAKERS else log,
@@ -128,10 +128,10 @@ def _plot(seed: int, steps: list[Step], *, log: str, nodes: int, compaction_entr
 # --- kinds of faults that are written down to the moment ------------------------------------------------------------
 
 
-class Scene:
+class FaultScript:
     """What several faults need that belong together. Roles are given from the leader on, the others as drawn."""
 
-    def __init__(self, trouble: Trouble, step: Step) -> None:
+    def __init__(self, trouble: FaultInjector, step: Step) -> None:
         self.trouble = trouble
         self.world = trouble.world
         self.network = trouble.world.network
@@ -179,9 +179,9 @@ def _ids(pairs: tuple[tuple[Machine, Machine], ...]) -> set[tuple[NodeId, NodeId
     return {(one.id, other.id) for one, other in pairs}
 
 
-def _streams_come_back_later(trouble: Trouble, step: Step) -> None:
+def _streams_recover_late(trouble: FaultInjector, step: Step) -> None:
     """A node is isolated until the others have declared it down; then heartbeats come back before the log does."""
-    scene = Scene(trouble, step)
+    scene = FaultScript(trouble, step)
     links = scene.all_links(trouble.machine(step.picks[1]))
     scene.cut_streams(*links)
     scene.cut(*links)
@@ -189,9 +189,9 @@ def _streams_come_back_later(trouble: Trouble, step: Step) -> None:
     scene.at(step.for_ms + 500, lambda: scene.mend_streams(*links))
 
 
-def _admission_is_read_late(trouble: Trouble, step: Step) -> None:
+def _admission_is_read_late(trouble: FaultInjector, step: Step) -> None:
     """A service is started anew and asks, and is admitted; it is isolated before it reads so, and declared down."""
-    scene = Scene(trouble, step)
+    scene = FaultScript(trouble, step)
     _, newborn, *_ = scene.roles
     links = scene.all_links(newborn)
     scene.cut_streams(*links)
@@ -201,9 +201,9 @@ def _admission_is_read_late(trouble: Trouble, step: Step) -> None:
     scene.at(step.for_ms + 1_600, lambda: scene.mend_streams(*links))
 
 
-def _restarted_behind_a_firewall(trouble: Trouble, step: Step) -> None:
+def _restarted_behind_a_firewall(trouble: FaultInjector, step: Step) -> None:
     """A service is started anew while streams reach its machine no more; heartbeats do."""
-    scene = Scene(trouble, step)
+    scene = FaultScript(trouble, step)
     machine = scene.roles[1]
     pairs = _ids(scene.all_links(machine))
     scene.world.close_ports(pairs)
@@ -211,9 +211,9 @@ def _restarted_behind_a_firewall(trouble: Trouble, step: Step) -> None:
     scene.at(step.for_ms, lambda: scene.world.open_ports(pairs))
 
 
-def _slow_report(trouble: Trouble, step: Step) -> None:
+def _slow_report(trouble: FaultInjector, step: Step) -> None:
     """What a voter reports to the coordinator is late; first the one, then the other hears nothing of a node."""
-    scene = Scene(trouble, step)
+    scene = FaultScript(trouble, step)
     judge, reporter, node = scene.roles[:3]
     late_ms = 250
     scene.network.slow_ms[reporter.id, judge.id] = late_ms
@@ -224,10 +224,10 @@ def _slow_report(trouble: Trouble, step: Step) -> None:
     scene.at(2_500, scene.network.slow_ms.clear)
 
 
-def _silences_in_turn(trouble: Trouble, step: Step) -> None:
+def _consecutive_silences(trouble: FaultInjector, step: Step) -> None:
     """First a voter hears nothing of a node, then the coordinator does. What the voter reported last says that it was
     silent for long, and is not followed by its next report until the coordinator's own silence is as long."""
-    scene = Scene(trouble, step)
+    scene = FaultScript(trouble, step)
     judge, reporter, node = scene.roles[:3]
     scene.cut((node, reporter))
     scene.at(650, lambda: scene.cut((node, judge)))
@@ -237,9 +237,9 @@ def _silences_in_turn(trouble: Trouble, step: Step) -> None:
     scene.at(step.for_ms, lambda: scene.mend((node, judge)))
 
 
-def _isolated_with_what_cannot_be_killed(trouble: Trouble, step: Step) -> None:
+def _isolated_with_unkillable_resources(trouble: FaultInjector, step: Step) -> None:
     """A node is isolated while nothing that runs on it can be terminated."""
-    scene = Scene(trouble, step)
+    scene = FaultScript(trouble, step)
     machine = trouble.machine(step.picks[1])
     links = scene.all_links(machine)
     stubborn = set(machine.running) - scene.world.behaviour.unkillable
@@ -249,9 +249,9 @@ def _isolated_with_what_cannot_be_killed(trouble: Trouble, step: Step) -> None:
     scene.at(step.for_ms + 500, lambda: scene.world.behaviour.unkillable.difference_update(stubborn))
 
 
-def _killed_with_what_cannot_be_killed(trouble: Trouble, step: Step) -> None:
+def _killed_with_unkillable_resources(trouble: FaultInjector, step: Step) -> None:
     """A service is killed while nothing that runs on its node can be terminated."""
-    scene = Scene(trouble, step)
+    scene = FaultScript(trouble, step)
     machine = trouble.machine(step.picks[1])
     stubborn = set(machine.running) - scene.world.behaviour.unkillable
     scene.world.behaviour.unkillable.update(stubborn)
@@ -260,9 +260,9 @@ def _killed_with_what_cannot_be_killed(trouble: Trouble, step: Step) -> None:
     scene.at(step.for_ms, lambda: scene.world.behaviour.unkillable.difference_update(stubborn))
 
 
-def _born_into_silence(trouble: Trouble, step: Step) -> None:
+def _voter_restarts_during_silence(trouble: FaultInjector, step: Step) -> None:
     """The coordinator hears nothing of a node; the other voter did, until its service was started anew."""
-    scene = Scene(trouble, step)
+    scene = FaultScript(trouble, step)
     judge, reporter, node = scene.roles[:3]
     scene.cut((node, judge))
 
@@ -274,9 +274,9 @@ def _born_into_silence(trouble: Trouble, step: Step) -> None:
     scene.at(2_500, lambda: scene.mend((node, judge), (node, reporter)))
 
 
-def _faster_behind_its_back(trouble: Trouble, step: Step) -> None:
+def _missed_faster_profile(trouble: FaultInjector, step: Step) -> None:
     """The cluster becomes faster while a node cannot read the log; then nobody hears it any more."""
-    scene = Scene(trouble, step)
+    scene = FaultScript(trouble, step)
     machine = trouble.machine(step.picks[1])
     links = scene.all_links(machine)
     trouble.administrator.run(admin.change_profile("lan"))
@@ -287,9 +287,9 @@ def _faster_behind_its_back(trouble: Trouble, step: Step) -> None:
     scene.at(3_500 + step.for_ms, lambda: scene.mend_streams(*links))
 
 
-def _faster_and_then_stopped(trouble: Trouble, step: Step) -> None:
+def _frozen_after_faster_profile(trouble: FaultInjector, step: Step) -> None:
     """The cluster becomes faster; a moment later a service stands still, and its monitors have the former lease."""
-    scene = Scene(trouble, step)
+    scene = FaultScript(trouble, step)
     machine = trouble.machine(step.picks[1])
     links = scene.all_links(machine)
     trouble.administrator.run(admin.change_profile("lan"))
@@ -307,7 +307,7 @@ def _faster_and_then_stopped(trouble: Trouble, step: Step) -> None:
     scene.at(1_800 + step.for_ms, go_on)
 
 
-def _late_proposals(trouble: Trouble, step: Step) -> None:
+def _late_proposals(trouble: FaultInjector, step: Step) -> None:
     """What a service proposes may be taken for lost, and reach the log long after it was proposed anew."""
     world = trouble.world
     rng = random.Random(step.picks[0])
@@ -316,7 +316,7 @@ def _late_proposals(trouble: Trouble, step: Step) -> None:
     def propose(machine: Machine, action: Propose) -> None:
         update = action.proposal.update
         parts = update.updates if isinstance(update, Batch) else (update,)
-        if trouble.over or rng.random() < 0.4 or not any(isinstance(each, _WORTH_REPEATING) for each in parts):
+        if trouble.over or rng.random() < 0.4 or not any(isinstance(each, _DELAYED_UPDATES) for each in parts):
             in_time(machine, action)
             return
         lost = ProposalFailed(
@@ -328,27 +328,27 @@ def _late_proposals(trouble: Trouble, step: Step) -> None:
     world.log.propose = propose  # type: ignore[method-assign]  # the log of this story alone
 
 
-_WORTH_REPEATING = (NodeUp, NodeDown, GroupReleased)
+_DELAYED_UPDATES = (NodeUp, NodeDown, GroupReleased)
 
 
-def _move(trouble: Trouble, step: Step) -> None:
+def _move(trouble: FaultInjector, step: Step) -> None:
     """An administrator moves a group."""
     group = trouble.group(step.picks[0])
     if group is not None:
         trouble.administrator.run(admin.move_group(group, trouble.member(step.picks[1])))
 
 
-KINDS: dict[str, Callable[[Trouble, Step], None]] = {
-    "streams come back later": _streams_come_back_later,
+KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {
+    "streams come back later": _streams_recover_late,
     "admission is read late": _admission_is_read_late,
     "restarted behind a firewall": _restarted_behind_a_firewall,
     "slow report": _slow_report,
-    "born into silence": _born_into_silence,
-    "silences in turn": _silences_in_turn,
-    "isolated with what cannot be killed": _isolated_with_what_cannot_be_killed,
-    "killed with what cannot be killed": _killed_with_what_cannot_be_killed,
-    "faster behind its back": _faster_behind_its_back,
-    "faster and then stopped": _faster_and_then_stopped,
+    "born into silence": _voter_restarts_during_silence,
+    "silences in turn": _consecutive_silences,
+    "isolated with what cannot be killed": _isolated_with_unkillable_resources,
+    "killed with what cannot be killed": _killed_with_unkillable_resources,
+    "faster behind its back": _missed_faster_profile,
+    "faster and then stopped": _frozen_after_faster_profile,
     "late proposals": _late_proposals,
     "move": _move,
 }

@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from tests.simulation.world import World
 
 CLUSTER = "5" * 32
-LINGERS_MS = 2_000
+LINGER_MS = 2_000
 """A service that gives the disk back ends so much later at most."""
 
 Call = Callable[[int], None]
@@ -143,7 +143,7 @@ class DiskQuorumLog:
         if member is not None and member.gives_back and member.power == machine.power:
             # The process ends when the disk has taken note that it is free.
             self._lingering[machine.id] = member
-            self.world.scheduler.later(LINGERS_MS, lambda: self._linger_no_more(machine, member))
+            self.world.scheduler.later(LINGER_MS, lambda: self._linger_no_more(machine, member))
 
     def _linger_no_more(self, machine: Machine, member: _Member) -> None:
         if self._lingering.get(machine.id) is member:

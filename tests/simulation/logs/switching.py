@@ -34,16 +34,16 @@ from tests.simulation.logs.raft import CLUSTER, RaftLog
 if TYPE_CHECKING:
     from tests.simulation.world import World
 
-LINGERS_MS = 1_000
+LINGER_MS = 1_000
 """So long a log that was left goes on, so that others read of it what they lack."""
-WORD_BYTES_MAX = 2 * 1024 * 1024
+CONTROL_BYTES_MAX = 2 * 1024 * 1024
 NOTICE_PAUSE_MS = 100
 _HEAD = struct.Struct("<IB")
-_LOG, _WORD = 0, 1
+_LOG, _CONTROL = 0, 1
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Part:
+class LogMetadata:
     """What a machine knows of the logs besides their files, at some moment."""
 
     quorum: Quorum
@@ -169,7 +169,7 @@ class SwitchingLog:
                 del self._lingering[machine.id]
                 self._models[former.generation].stop(machine)
 
-        self.world.scheduler.later(LINGERS_MS, end)
+        self.world.scheduler.later(LINGER_MS, end)
 
     def stop(self, machine: Machine) -> None:
         """See LogModel."""
@@ -185,12 +185,12 @@ class SwitchingLog:
         self._takes_part.pop(machine.id, None)
         self._beginning.pop(machine.id, None)
 
-    def part_of(self, machine: Machine) -> Part:
+    def part_of(self, machine: Machine) -> LogMetadata:
         """For a copy of its disk."""
         logs = {number: log.part_of(machine) for number, log in self._models.items() if isinstance(log, RaftLog)}
-        return Part(quorum=self.quorum_of(machine), beginning=self._beginning.get(machine.id), logs=logs)
+        return LogMetadata(quorum=self.quorum_of(machine), beginning=self._beginning.get(machine.id), logs=logs)
 
-    def put_back(self, machine: Machine, part: Part) -> None:
+    def put_back(self, machine: Machine, part: LogMetadata) -> None:
         """It knows again what it knew when the copy was made."""
         self._takes_part[machine.id] = part.quorum
         self._beginning.pop(machine.id, None)
@@ -277,8 +277,8 @@ class SwitchingLog:
         number, form = _HEAD.unpack_from(frame)
         body, machine = frame[_HEAD.size :], self.world.nodes[receiver]
         own = self.quorum_of(machine).generation
-        if form == _WORD:
-            self._heard(machine, sender, codec.decode_one_of(GenerationNotice | StateChunk, body, WORD_BYTES_MAX))
+        if form == _CONTROL:
+            self._heard(machine, sender, codec.decode_one_of(GenerationNotice | StateChunk, body, CONTROL_BYTES_MAX))
             return
         if number in (own, self._lingering.get(receiver)):
             self._models[number].deliver(sender, receiver, body)
@@ -288,7 +288,7 @@ class SwitchingLog:
             self._notice(machine, [sender])
 
     def _say(self, machine: Machine, receiver: NodeId, word: GenerationNotice | StateChunk) -> None:
-        frame = _HEAD.pack(0, _WORD) + codec.encode_value(word, max_bytes=WORD_BYTES_MAX)
+        frame = _HEAD.pack(0, _CONTROL) + codec.encode_value(word, max_bytes=CONTROL_BYTES_MAX)
         self.world.network.send(machine.id, receiver, frame)
 
     def _notice(self, machine: Machine, receivers: list[NodeId]) -> None:

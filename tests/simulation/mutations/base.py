@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from unittest.mock import patch
 
 from clussvc.global_update.apply.handlers import HANDLERS, TIMED_HANDLERS
-from tests.simulation.faults.targeted_plans import Draw
+from tests.simulation.faults.targeted_plans import ScenarioFactory
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -24,7 +24,7 @@ class Mutation:
     """The rules of the referee that count as noticed; ``liveness`` only where coming back is what is promised."""
     broken: Callable[[], AbstractContextManager[None]]
     """The product is broken while this is entered."""
-    plot: Draw
+    plot: ScenarioFactory
     """The story of a seed, with the faults that tempt this weakness."""
     seeds_max: int
     """Within how many seeds, from 1 on, it must be noticed."""

@@ -75,33 +75,33 @@ from clussvc.resources.state_machine import LocalResource
 from tests.simulation.components.machine import Machine
 from tests.simulation.components.monitors import SimMonitor
 from tests.simulation.faults import raft_plans, targeted_plans
-from tests.simulation.faults.steps import UNDRAWN
+from tests.simulation.faults.steps import SCRIPTED_KINDS
 from tests.simulation.faults.targeted_plans import (
-    again_and_again,
-    drawn,
-    tempting,
+    focused,
+    ordinary,
+    repeated,
     with_fence_devices,
     with_parallel_groups,
     with_separate_monitors,
 )
 from tests.simulation.mutations.base import Mutation, broken_by
-from tests.simulation.mutations.node_health import FITNESS_MUTATIONS
+from tests.simulation.mutations.node_health import HEALTH_MUTATIONS
 from tests.simulation.mutations.quorum_change import QUORUM_MUTATIONS
 from tests.simulation.mutations.quorum_disk import DISK_MUTATIONS
-from tests.simulation.mutations.replication import COPIES_MUTATIONS
-from tests.simulation.mutations.rollback import PAST_MUTATIONS
+from tests.simulation.mutations.replication import REPLICA_MUTATIONS
+from tests.simulation.mutations.rollback import REVERT_MUTATIONS
 from tests.simulation.mutations.witness import WITNESS_MUTATIONS
-from tests.simulation.run import tell
+from tests.simulation.run import run_scenario
 from tests.simulation.world import World
 
-UNDRAWN.update(targeted_plans.KINDS | raft_plans.KINDS)
+SCRIPTED_KINDS.update(targeted_plans.KINDS | raft_plans.KINDS)
 
 CPU_S_MAX = 60.0
 """Processor time after which no further seed is tried for a mutation; it then counts as not caught."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Caught:
+class Detection:
     """What became of a mutation. ``seed`` is 0 when nobody noticed it."""
 
     name: str
@@ -114,7 +114,7 @@ class Caught:
 # --- leases (R2, R4) ----------------------------------------------------------------------------------------------
 
 
-def _lease_without_end(table: HeartbeatTable, voters: frozenset[NodeId], now_ms: int) -> int:
+def _lease_never_expires(table: HeartbeatTable, voters: frozenset[NodeId], now_ms: int) -> int:
     del voters
     return now_ms + table._timing.lease_ms
 
@@ -140,7 +140,7 @@ def _lease_gap_while_asking(core: NodeCore, at_ms: int) -> None:
         _check_lease(core, at_ms)
 
 
-def _go_on_when_the_lease_is_back(core: NodeCore) -> None:
+def _resume_when_lease_returns(core: NodeCore) -> None:
     context, known = core._context, core._context.member
     if (
         core.phase is NodePhase.ASKING
@@ -163,7 +163,7 @@ def _handle_without_fence(core: NodeCore, event: Event, *, now_ms: int, wall_ms:
     return tuple(action for action in actions if not isinstance(action, FenceSelf))
 
 
-def _nothing_is_left(resources: LocalResources, name: str, report: EverythingTerminated) -> None:
+def _ignore_leftovers(resources: LocalResources, name: str, report: EverythingTerminated) -> None:
     _everything_terminated(resources, name, replace(report, left=()))
 
 
@@ -194,7 +194,7 @@ def _silence_until_reception(table: HeartbeatTable, peer: _Peer, heard: Received
     _take_silences(table, peer, replace(heard, acknowledged_ms=heard.received_ms))
 
 
-def _silence_as_if_always_there(table: HeartbeatTable, peer: _Peer, heard: ReceivedHeartbeat) -> None:
+def _silence_before_boot(table: HeartbeatTable, peer: _Peer, heard: ReceivedHeartbeat) -> None:
     hearings = tuple(
         each._replace(silent_ms=each.silent_ms if each.seq else 60_000) for each in heard.heartbeat.reports
     )
@@ -223,7 +223,7 @@ def _node_down_of_any_incarnation(config: Config, update: NodeDown, at_ms: int) 
     return _node_down(config, replace(update, incarnation=node.incarnation) if node is not None else update, at_ms)
 
 
-def _assign_what_is_owned(config: Config, update: AssignGroup, at_ms: int) -> Result:
+def _assign_owned_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
     group = config.groups.get(update.group)
     if group is None:
         return _assign_group(config, update, at_ms)
@@ -266,7 +266,7 @@ def _certain_if_known_online(*, online: bool, is_certain: bool) -> _ProviderStat
 # --- profiles -------------------------------------------------------------------------------------------------------
 
 
-def _silence_of_the_newest(config: Config, table: HeartbeatTable, member: Node) -> int:
+def _silence_of_newest_profile(config: Config, table: HeartbeatTable, member: Node) -> int:
     del table, member
     return config.timing.silence_ms()
 
@@ -281,13 +281,13 @@ def _version_read(heartbeats: HeartbeatControl) -> int:
 _end_with_service = SimMonitor.end_with_service
 
 
-def _say_first_end_later(monitor: SimMonitor) -> None:
+def _last_will_before_termination(monitor: SimMonitor) -> None:
     if not monitor.dead:
         monitor._environment.emptied(monitor.name)
     _end_with_service(monitor)
 
 
-def _the_first_sends(world: World, machine: Machine, power: int, name: str) -> None:
+def _first_monitor_sends_last_will(world: World, machine: Machine, power: int, name: str) -> None:
     del name
     if machine.power == power:
         world.send_will(machine)
@@ -361,7 +361,7 @@ def _truncate_without_fuse(journal: Journal, index: int) -> None:
     _truncate_from(journal, index)
 
 
-def _commit_all_that_is_there(follower: Follower, sender: int, term: int) -> None:
+def _commit_all_entries(follower: Follower, sender: int, term: int) -> None:
     follower._link.deliver(
         sender,
         {
@@ -379,11 +379,11 @@ def _answer_of_any_term(guard: Guard, sender: int, message: wire.AppendReply | w
     _receive_answer(guard, sender, msgspec.structs.replace(message, term=term))
 
 
-def _vote_for_anybody(elections: Elections, sender: int, message: wire.VoteRequest) -> None:
+def _vote_for_any_candidate(elections: Elections, sender: int, message: wire.VoteRequest) -> None:
     _receive_vote_request(elections, sender, msgspec.structs.replace(message, last_term=2**60, last_index=2**60))
 
 
-def _encourage_anybody(elections: Elections, sender: int, message: wire.PreVote) -> None:
+def _pre_vote_for_any_candidate(elections: Elections, sender: int, message: wire.PreVote) -> None:
     _receive_pre_vote(elections, sender, msgspec.structs.replace(message, last_term=2**60, last_index=2**60))
 
 
@@ -432,7 +432,7 @@ def _keep_term_in_memory(journal: Journal, term: int, voted_for: str | None) -> 
 _fence_ended = FenceCoordinator.record_result
 
 
-def _believe_failures(fencing: FenceCoordinator, ticket: int, *, off: bool, detail: str, now_ms: int) -> None:
+def _treat_failure_as_fenced(fencing: FenceCoordinator, ticket: int, *, off: bool, detail: str, now_ms: int) -> None:
     del off
     _fence_ended(fencing, ticket, off=True, detail=detail, now_ms=now_ms)
 
@@ -440,7 +440,7 @@ def _believe_failures(fencing: FenceCoordinator, ticket: int, *, off: bool, deta
 _fence_next = FenceCoordinator._next_order
 
 
-def _fenced_by_the_order(
+def _fenced_when_ordered(
     fencing: FenceCoordinator, config: Config, table: HeartbeatTable, member: Node, attempt: _Attempt, now_ms: int
 ) -> FenceOrder | None:
     order = _fence_next(fencing, config, table, member, attempt, now_ms)
@@ -498,7 +498,7 @@ def _terminate_once(local: LocalResource, detail: str, now_ms: int) -> None:
 
 # --- the table ----------------------------------------------------------------------------------------------------
 
-_RUNS = frozenset({"R1", "R2", "one owner"})
+_OWNERSHIP_RULES = frozenset({"R1", "R2", "one owner"})
 """However it begins, something runs where it must not."""
 
 _CUTS = {"partition": 2.0, "isolation": 2.0, "one-way cut": 2.0, "cut links": 2.0, "swizzled links": 1.0}
@@ -514,135 +514,135 @@ MUTATIONS: tuple[Mutation, ...] = (
         name="lease without end",
         breaks="R2",
         what="A node takes its lease for running, and feeds its monitors, although nobody hears it.",
-        caught_as=_RUNS,
-        broken=broken_by((HeartbeatTable, "quorum_until_ms", _lease_without_end)),
-        plot=drawn(),
+        caught_as=_OWNERSHIP_RULES,
+        broken=broken_by((HeartbeatTable, "quorum_until_ms", _lease_never_expires)),
+        plot=ordinary(),
         seeds_max=10,
     ),
     Mutation(
         name="lease of a minority",
         breaks="R2",
         what="One voter that hears a node is enough for its quorum, among five.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by((HeartbeatTable, "quorum_until_ms", _lease_of_any_voter)),
-        plot=drawn(nodes=5),
+        plot=ordinary(nodes=5),
         seeds_max=10,
     ),
     Mutation(
         name="lease from reception",
         breaks="R2",
         what="An acknowledged heartbeat extends the lease from when the answer came, not from when it was sent.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by((HeartbeatTable, "_extend_lease", _lease_from_reception)),
-        plot=again_and_again("one-way cut", every_ms=5_000, for_ms=(2_000, 3_000), picks={2: 0.6}),
+        plot=repeated("one-way cut", every_ms=5_000, for_ms=(2_000, 3_000), picks={2: 0.6}),
         seeds_max=10,
     ),
     Mutation(
         name="lease that comes back",
         breaks="R2",
         what="A node that had lost its lease goes on as the same incarnation when the lease is back.",
-        caught_as=_RUNS,
-        broken=broken_by((NodeCore, "_check_membership", _go_on_when_the_lease_is_back)),
-        plot=again_and_again("streams come back later", every_ms=4_000, for_ms=(1_050, 1_300)),
+        caught_as=_OWNERSHIP_RULES,
+        broken=broken_by((NodeCore, "_check_membership", _resume_when_lease_returns)),
+        plot=repeated("streams come back later", every_ms=4_000, for_ms=(1_050, 1_300)),
         seeds_max=10,
     ),
     Mutation(
         name="gap in the lease while asking",
         breaks="R2",
         what="An admission counts although the lease had a gap since it was asked for.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by((NodeCore, "_check_lease", _lease_gap_while_asking)),
-        plot=again_and_again("admission is read late", every_ms=4_500, for_ms=(300, 600)),
+        plot=repeated("admission is read late", every_ms=4_500, for_ms=(300, 600)),
         seeds_max=10,
     ),
     Mutation(
         name="no deadman",
         breaks="R4",
         what="Monitors go on when the service that fed them stands still (in the simulated monitors).",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by((SimMonitor, "_fire", lambda monitor, until_ms: None)),
-        plot=drawn(),
+        plot=ordinary(),
         seeds_max=10,
     ),
     Mutation(
         name="no fence",
         breaks="R4",
         what="A node that cannot terminate something does not fence itself, and neither do its monitors.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by((NodeCore, "handle", _handle_without_fence), _NO_LAST_RESORT),
-        plot=again_and_again("isolated with what cannot be killed", every_ms=4_000, for_ms=(1_000, 2_000)),
+        plot=repeated("isolated with what cannot be killed", every_ms=4_000, for_ms=(1_000, 2_000)),
         seeds_max=10,
     ),
     Mutation(
         name="no last resort",
         breaks="R4",
         what="A monitor whose service is dead does not end its machine when what it runs does not end.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by(_NO_LAST_RESORT),
-        plot=again_and_again("killed with what cannot be killed", every_ms=4_000, for_ms=(2_000, 3_000)),
+        plot=repeated("killed with what cannot be killed", every_ms=4_000, for_ms=(2_000, 3_000)),
         seeds_max=10,
     ),
     Mutation(
         name="will before the end",
         breaks="R1",
         what="The monitors of a dead service say that nothing runs before they have terminated it.",
-        caught_as=_RUNS,
-        broken=broken_by((SimMonitor, "end_with_service", _say_first_end_later)),
-        plot=tempting({"crash of a service": 1.0}),
+        caught_as=_OWNERSHIP_RULES,
+        broken=broken_by((SimMonitor, "end_with_service", _last_will_before_termination)),
+        plot=focused({"crash of a service": 1.0}),
         seeds_max=10,
     ),
     Mutation(
         name="will of the first monitor",
         breaks="R1",
         what="The first monitor that has terminated everything sends the will, and not the last.",
-        caught_as=_RUNS,
-        broken=broken_by((World, "_monitor_emptied", _the_first_sends)),
-        plot=with_separate_monitors(tempting({"crash of a service": 1.0})),
+        caught_as=_OWNERSHIP_RULES,
+        broken=broken_by((World, "_monitor_emptied", _first_monitor_sends_last_will)),
+        plot=with_separate_monitors(focused({"crash of a service": 1.0})),
         seeds_max=10,
     ),
     Mutation(
         name="what is left does not count",
         breaks="R4",
         what="A monitor that could not terminate everything is taken for clean, and has no last resort.",
-        caught_as=_RUNS,
-        broken=broken_by((LocalResources, "_everything_terminated", _nothing_is_left), _NO_LAST_RESORT),
-        plot=again_and_again("isolated with what cannot be killed", every_ms=4_000, for_ms=(1_000, 2_000)),
+        caught_as=_OWNERSHIP_RULES,
+        broken=broken_by((LocalResources, "_everything_terminated", _ignore_leftovers), _NO_LAST_RESORT),
+        plot=repeated("isolated with what cannot be killed", every_ms=4_000, for_ms=(1_000, 2_000)),
         seeds_max=10,
     ),
     Mutation(
         name="any end of an agent counts",
         breaks="R1",
         what="A node counts as fenced when its fence agent has ended, whatever it said.",
-        caught_as=_RUNS,
-        broken=broken_by((FenceCoordinator, "record_result", _believe_failures)),
-        plot=with_fence_devices(again_and_again("stopped service and monitor", every_ms=4_000, for_ms=(2_000, 3_000))),
+        caught_as=_OWNERSHIP_RULES,
+        broken=broken_by((FenceCoordinator, "record_result", _treat_failure_as_fenced)),
+        plot=with_fence_devices(repeated("stopped service and monitor", every_ms=4_000, for_ms=(2_000, 3_000))),
         seeds_max=20,
     ),
     Mutation(
         name="fenced without a device",
         breaks="R1",
         what="A node counts as fenced as soon as the order is given.",
-        caught_as=_RUNS,
-        broken=broken_by((FenceCoordinator, "_next_order", _fenced_by_the_order)),
-        plot=with_fence_devices(again_and_again("stopped service and monitor", every_ms=4_000, for_ms=(2_000, 3_000))),
+        caught_as=_OWNERSHIP_RULES,
+        broken=broken_by((FenceCoordinator, "_next_order", _fenced_when_ordered)),
+        plot=with_fence_devices(repeated("stopped service and monitor", every_ms=4_000, for_ms=(2_000, 3_000))),
         seeds_max=10,
     ),
     Mutation(
         name="one device for its level",
         breaks="R1",
         what="A node counts as fenced when one of its redundant power feeds is off.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by((fencing_rules, "fence_levels", _one_device_each)),
-        plot=with_fence_devices(again_and_again("stopped service and monitor", every_ms=4_000, for_ms=(2_000, 3_000))),
+        plot=with_fence_devices(repeated("stopped service and monitor", every_ms=4_000, for_ms=(2_000, 3_000))),
         seeds_max=20,
     ),
     Mutation(
         name="silence where fencing is required",
         breaks="R1",
         what="A silent node counts as down although it has to be fenced first.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by((regroup, "declare_down", _declare_down_by_silence)),
-        plot=with_fence_devices(again_and_again("stopped service and monitor", every_ms=4_000, for_ms=(2_000, 3_000))),
+        plot=with_fence_devices(repeated("stopped service and monitor", every_ms=4_000, for_ms=(2_000, 3_000))),
         seeds_max=10,
     ),
     Mutation(
@@ -651,7 +651,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         what="A node is declared down when its lease must be over; the release budget is not waited for.",
         caught_as=frozenset({"R3"}),
         broken=broken_by((Timing, "silence_ms", lambda timing: timing.lease_ms + 1)),
-        plot=drawn(),
+        plot=ordinary(),
         seeds_max=10,
     ),
     Mutation(
@@ -660,7 +660,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         what="A node is declared down after three tenths of the time.",
         caught_as=frozenset({"R3"}),
         broken=broken_by((Timing, "silence_ms", lambda timing: 3 * (timing.lease_ms + timing.release_budget_ms) // 10)),
-        plot=drawn(),
+        plot=ordinary(),
         seeds_max=10,
     ),
     Mutation(
@@ -669,25 +669,25 @@ MUTATIONS: tuple[Mutation, ...] = (
         what="The silence that one voter reports is enough to declare a node down.",
         caught_as=frozenset({"R3"}),
         broken=broken_by((HeartbeatTable, "common_silence_ms", _silence_of_one_voter)),
-        plot=drawn(),
+        plot=ordinary(),
         seeds_max=10,
     ),
     Mutation(
         name="judged by the newest profile",
         breaks="R3",
         what="A node that has not read of a faster profile is declared down by the silence of that one.",
-        caught_as=_RUNS,
-        broken=broken_by((regroup, "silence_needed_ms", _silence_of_the_newest)),
-        plot=again_and_again("faster behind its back", every_ms=8_000, for_ms=(1_000, 2_000)),
+        caught_as=_OWNERSHIP_RULES,
+        broken=broken_by((regroup, "silence_needed_ms", _silence_of_newest_profile)),
+        plot=repeated("faster behind its back", every_ms=8_000, for_ms=(1_000, 2_000)),
         seeds_max=10,
     ),
     Mutation(
         name="faster at once",
         breaks="R3",
         what="A node says that it acts by a faster profile while leases of the former one run.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by((HeartbeatControl, "announced_version", property(_version_read))),
-        plot=again_and_again("faster and then stopped", every_ms=6_000, for_ms=(1_000, 2_000)),
+        plot=repeated("faster and then stopped", every_ms=6_000, for_ms=(1_000, 2_000)),
         seeds_max=20,
     ),
     Mutation(
@@ -696,7 +696,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         what="The silences of a majority count although they were not at the same time.",
         caught_as=frozenset({"R3"}),
         broken=broken_by((HeartbeatTable, "common_silence_ms", _silences_at_different_times)),
-        plot=again_and_again("silences in turn", every_ms=5_000, for_ms=(1_600, 2_400)),
+        plot=repeated("silences in turn", every_ms=5_000, for_ms=(1_600, 2_400)),
         seeds_max=20,
     ),
     Mutation(
@@ -705,7 +705,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         what="A reported silence is taken to last until the report came, though it may have been written long before.",
         caught_as=frozenset({"R3"}),
         broken=broken_by((HeartbeatTable, "_record_silences", _silence_until_reception)),
-        plot=again_and_again("slow report", every_ms=4_500, for_ms=(850, 950)),
+        plot=repeated("slow report", every_ms=4_500, for_ms=(850, 950)),
         seeds_max=10,
     ),
     Mutation(
@@ -713,77 +713,71 @@ MUTATIONS: tuple[Mutation, ...] = (
         breaks="R3",
         what="A service that was started anew reports that it has never heard the others, as if it had listened.",
         caught_as=frozenset({"R3"}),
-        broken=broken_by((HeartbeatTable, "_record_silences", _silence_as_if_always_there)),
-        plot=again_and_again("born into silence", every_ms=4_500, for_ms=(350, 550)),
+        broken=broken_by((HeartbeatTable, "_record_silences", _silence_before_boot)),
+        plot=repeated("born into silence", every_ms=4_500, for_ms=(350, 550)),
         seeds_max=10,
     ),
     Mutation(
         name="asks before it is clean",
         breaks="R2",
         what="A node asks to be admitted anew while it still terminates what it ran.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by((MonitorPool, "clean", property(lambda pool: True))),
-        plot=drawn(),
+        plot=ordinary(),
         seeds_max=20,
     ),
     Mutation(
         name="released too early",
         breaks="R1",
         what="An owner says that it let a group go when it begins to stop it.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by((Sequencer, "step", _release_at_once)),
-        plot=drawn(),
+        plot=ordinary(),
         seeds_max=10,
     ),
     Mutation(
         name="failed means stopped",
         breaks="R1",
         what="A failed resource counts as stopped before it was terminated.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by((LocalResource, "stopped", property(_stopped_when_failed))),
-        plot=drawn(),
+        plot=ordinary(),
         seeds_max=20,
     ),
     Mutation(
         name="admitted twice",
         breaks="R1",
         what="A request for admission that was granted is granted again when it reaches the log a second time.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by((nodes, "node_up", _node_up_again)),
-        plot=tempting(
-            {"isolation": 1.0, "move": 1.0}, rate_per_s=4.0, for_ms=(900, 1_500), throughout="late proposals"
-        ),
+        plot=focused({"isolation": 1.0, "move": 1.0}, rate_per_s=4.0, for_ms=(900, 1_500), throughout="late proposals"),
         seeds_max=10,
     ),
     Mutation(
         name="death of any incarnation",
         breaks="R1",
         what="A declared death of an earlier incarnation ends the present one.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by((nodes, "node_down", _node_down_of_any_incarnation)),
-        plot=tempting(
-            {"isolation": 1.0, "move": 2.0}, rate_per_s=4.0, for_ms=(900, 1_500), throughout="late proposals"
-        ),
+        plot=focused({"isolation": 1.0, "move": 2.0}, rate_per_s=4.0, for_ms=(900, 1_500), throughout="late proposals"),
         seeds_max=10,
     ),
     Mutation(
         name="assigned though owned",
         breaks="R1",
         what="A group is assigned on an epoch that is over, though it is not released.",
-        caught_as=_RUNS,
-        broken=broken_by((ownership, "assign_group", _assign_what_is_owned)),
-        plot=tempting(
-            {"isolation": 1.0, "move": 1.0}, rate_per_s=4.0, for_ms=(900, 1_500), throughout="late proposals"
-        ),
+        caught_as=_OWNERSHIP_RULES,
+        broken=broken_by((ownership, "assign_group", _assign_owned_group)),
+        plot=focused({"isolation": 1.0, "move": 1.0}, rate_per_s=4.0, for_ms=(900, 1_500), throughout="late proposals"),
         seeds_max=10,
     ),
     Mutation(
         name="release of any epoch",
         breaks="R1",
         what="An owner's word that it let a group go counts for a later epoch as well.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by((ownership, "group_released", _released_of_any_epoch)),
-        plot=tempting({"move": 1.0}, rate_per_s=4.0, for_ms=(900, 1_500), throughout="late proposals"),
+        plot=focused({"move": 1.0}, rate_per_s=4.0, for_ms=(900, 1_500), throughout="late proposals"),
         seeds_max=10,
     ),
     Mutation(
@@ -792,7 +786,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         what="A resource is started while one that it depends on is not online.",
         caught_as=frozenset({"dependencies"}),
         broken=broken_by((machine_module, "blocked_by", _no_provider_is_missing)),
-        plot=drawn(),
+        plot=ordinary(),
         seeds_max=10,
     ),
     Mutation(
@@ -803,7 +797,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         broken=broken_by(
             (machine_module, "_ProviderStatus", _certain_if_known_online), (Sequencer, "monitor_died", lambda *_: None)
         ),
-        plot=with_separate_monitors(tempting({"killed monitor": 1.0})),
+        plot=with_separate_monitors(focused({"killed monitor": 1.0})),
         seeds_max=20,
     ),
     Mutation(
@@ -812,7 +806,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         what="A change that was proposed twice takes effect twice.",
         caught_as=frozenset({"applied once"}),
         broken=broken_by((apply_module, "_remember", _remember_nothing)),
-        plot=drawn(log="raft"),
+        plot=ordinary(log="raft"),
         seeds_max=30,
     ),
     Mutation(
@@ -821,7 +815,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         what="The image of the state leaves out which requests were applied.",
         caught_as=frozenset({"equal state"}),
         broken=broken_by((codec, "encode_config", _image_without_requests)),
-        plot=drawn(log="raft"),
+        plot=ordinary(log="raft"),
         seeds_max=30,
     ),
     Mutation(
@@ -830,7 +824,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         what="An administrator is told that a change is done when it is handed to the log.",
         caught_as=frozenset({"acknowledged"}),
         broken=broken_by((NodeCore, "_command_arrived", _answer_when_proposed)),
-        plot=drawn(),
+        plot=ordinary(),
         seeds_max=5,
     ),
     Mutation(
@@ -839,7 +833,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         what="An administrator is told that nothing was changed when nobody knows.",
         caught_as=frozenset({"acknowledged"}),
         broken=broken_by((reports, "outcome_unknown", _unknown_is_refused)),
-        plot=drawn(log="raft"),
+        plot=ordinary(log="raft"),
         seeds_max=30,
     ),
     Mutation(
@@ -850,7 +844,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         broken=broken_by(
             (Follower, "_deliver_append", _deliver_untrimmed), (Journal, "_truncate_from", _truncate_without_fuse)
         ),
-        plot=again_and_again("power fails in a cut", every_ms=8_000, for_ms=(4_000, 5_000), log="raft"),
+        plot=repeated("power fails in a cut", every_ms=8_000, for_ms=(4_000, 5_000), log="raft"),
         seeds_max=20,
     ),
     Mutation(
@@ -859,7 +853,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         what="Messages leave before the journal has reached the disk.",
         caught_as=frozenset({"one log", "one leader", "acknowledged", "equal state"}),
         broken=broken_by((Journal, "sync", _sync_nothing)),
-        plot=tempting(_POWER | _WORK, log="raft", for_ms=(100, 1_000)),
+        plot=focused(_POWER | _WORK, log="raft", for_ms=(100, 1_000)),
         seeds_max=30,
     ),
     Mutation(
@@ -868,9 +862,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         what="A node does not know after a restart for whom it has voted in this term.",
         caught_as=frozenset({"one log", "one leader"}),
         broken=broken_by((Journal, "_load", _load_without_vote)),
-        plot=again_and_again(
-            "power fails after a vote", every_ms=8_000, for_ms=(4_000, 5_000), picks={2: 0.0}, log="raft"
-        ),
+        plot=repeated("power fails after a vote", every_ms=8_000, for_ms=(4_000, 5_000), picks={2: 0.0}, log="raft"),
         seeds_max=10,
     ),
     Mutation(
@@ -879,9 +871,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         what="A node has after a restart only the term of its newest entry.",
         caught_as=frozenset({"one log", "one leader"}),
         broken=broken_by((Journal, "_load", _load_term_of_entries), (Journal, "setCurrentTerm", _keep_term_in_memory)),
-        plot=again_and_again(
-            "power fails after a vote", every_ms=8_000, for_ms=(4_000, 5_000), picks={2: 1.0}, log="raft"
-        ),
+        plot=repeated("power fails after a vote", every_ms=8_000, for_ms=(4_000, 5_000), picks={2: 1.0}, log="raft"),
         seeds_max=10,
     ),
     Mutation(
@@ -889,12 +879,8 @@ MUTATIONS: tuple[Mutation, ...] = (
         breaks="log",
         what="A piece of a snapshot commits whatever entries a node has (in pieces of 1 KB: one is not the whole).",
         caught_as=frozenset({"one log"}),
-        broken=broken_by(
-            (Follower, "_deliver_alive", _commit_all_that_is_there), (snapshot_sender, "CHUNK_BYTES", 1_024)
-        ),
-        plot=again_and_again(
-            "leader works alone", every_ms=8_000, for_ms=(4_000, 5_000), log="raft", compaction_entries=60
-        ),
+        broken=broken_by((Follower, "_deliver_alive", _commit_all_entries), (snapshot_sender, "CHUNK_BYTES", 1_024)),
+        plot=repeated("leader works alone", every_ms=8_000, for_ms=(4_000, 5_000), log="raft", compaction_entries=60),
         seeds_max=20,
     ),
     Mutation(
@@ -903,7 +889,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         what="A leader counts answers that were given to it in an earlier term.",
         caught_as=frozenset({"one log", "acknowledged"}),
         broken=broken_by((Guard, "_receive_answer", _answer_of_any_term)),
-        plot=again_and_again(
+        plot=repeated(
             "answer of a former term", every_ms=9_000, for_ms=(6_500, 7_000), log="raft", nodes=5, until_ms=14_000
         ),
         seeds_max=20,
@@ -914,10 +900,10 @@ MUTATIONS: tuple[Mutation, ...] = (
         what="A candidate that lacks entries gets votes.",
         caught_as=frozenset({"one log", "acknowledged"}),
         broken=broken_by(
-            (Elections, "receive_vote_request", _vote_for_anybody),
-            (Elections, "receive_pre_vote", _encourage_anybody),
+            (Elections, "receive_vote_request", _vote_for_any_candidate),
+            (Elections, "receive_pre_vote", _pre_vote_for_any_candidate),
         ),
-        plot=tempting(_CUTS | _POWER | _WORK, log="raft", for_ms=(100, 2_000)),
+        plot=focused(_CUTS | _POWER | _WORK, log="raft", for_ms=(100, 2_000)),
         seeds_max=30,
     ),
     Mutation(
@@ -929,25 +915,25 @@ MUTATIONS: tuple[Mutation, ...] = (
             (eligibility, "check_no_other_instance", lambda config, group, node_id: None),
             (Hosting, "occupied_by", lambda hosting, group, node: None),
         ),
-        plot=with_parallel_groups(drawn()),
+        plot=with_parallel_groups(ordinary()),
         seeds_max=10,
     ),
     Mutation(
         name="instances end unasked",
         breaks="R1",
         what="An instance too many disappears from the log although its owner has not let it go.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by((instances, "_remove", _remove_at_once)),
-        plot=with_parallel_groups(drawn()),
+        plot=with_parallel_groups(ordinary()),
         seeds_max=20,
     ),
     Mutation(
         name="epochs of instances forgotten",
         breaks="R1",
         what="An instance that comes again begins with the epochs that it had before.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by((instances, "_newest_epoch", lambda pattern, gone: pattern.epoch)),
-        plot=with_parallel_groups(drawn()),
+        plot=with_parallel_groups(ordinary()),
         seeds_max=20,
     ),
     Mutation(
@@ -956,7 +942,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         what="What a service has proposed and what was lost is never proposed again.",
         caught_as=frozenset({"liveness"}),
         broken=broken_by((ProposalTracker, "failed", _propose_once), (proposals, "PROPOSAL_TIMEOUT_MS", 10_000_000)),
-        plot=drawn(),
+        plot=ordinary(),
         seeds_max=30,
     ),
     Mutation(
@@ -965,7 +951,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         what="What could not be terminated is not terminated again.",
         caught_as=frozenset({"liveness"}),
         broken=broken_by((LocalResource, "termination_failed", _terminate_once)),
-        plot=tempting({"unwilling resource": 3.0, "administration": 1.0}),
+        plot=focused({"unwilling resource": 3.0, "administration": 1.0}),
         seeds_max=30,
     ),
     Mutation(
@@ -978,36 +964,36 @@ MUTATIONS: tuple[Mutation, ...] = (
             (failover_policy, "BACKOFF_MS", (0,)),
             (RestartBackoff, "retry_ms", lambda streak, action, period_ms: None),
         ),
-        plot=again_and_again("shared outage", every_ms=8_000, for_ms=(60_000, 60_000), until_ms=4_000),
+        plot=repeated("shared outage", every_ms=8_000, for_ms=(60_000, 60_000), until_ms=4_000),
         seeds_max=5,
     ),
     *DISK_MUTATIONS,
     *WITNESS_MUTATIONS,
-    *PAST_MUTATIONS,
-    *COPIES_MUTATIONS,
+    *REVERT_MUTATIONS,
+    *REPLICA_MUTATIONS,
     *QUORUM_MUTATIONS,
-    *FITNESS_MUTATIONS,
+    *HEALTH_MUTATIONS,
 )
 
 
 # --- the command --------------------------------------------------------------------------------------------------
 
 
-def named(name: str) -> Mutation:
+def mutation_named(name: str) -> Mutation:
     """The mutation of that name."""
     return next(mutation for mutation in MUTATIONS if mutation.name == name)
 
 
-def hunt(name: str, *, first: int = 1) -> Caught:
+def detect(name: str, *, first: int = 1) -> Detection:
     """Tell stories of a broken product until a promise is seen broken, that of the seed ``first`` before the others."""
-    mutation = named(name)
+    mutation = mutation_named(name)
     begin_s = time.process_time()
     for seed in dict.fromkeys([first, *range(1, mutation.seeds_max + 1)]):
         with mutation.broken():
-            ending = tell(mutation.plot(seed))
+            ending = run_scenario(mutation.plot(seed))
         if ending.rule in mutation.caught_as:
             passed_s = time.process_time() - begin_s
-            return Caught(name=name, seed=seed, rule=ending.rule, what=ending.what.splitlines()[0], cpu_s=passed_s)
+            return Detection(name=name, seed=seed, rule=ending.rule, what=ending.what.splitlines()[0], cpu_s=passed_s)
         if time.process_time() - begin_s > CPU_S_MAX:
             break
-    return Caught(name=name, seed=0, rule="", what="", cpu_s=time.process_time() - begin_s)
+    return Detection(name=name, seed=0, rule="", what="", cpu_s=time.process_time() - begin_s)

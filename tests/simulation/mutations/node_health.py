@@ -10,14 +10,14 @@ from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.membership.node_health import NodeHealth
 from clussvc.model.config import Node
 from clussvc.model.states import HealthFault, NodePhase
-from tests.simulation.faults.targeted_plans import again_and_again
+from tests.simulation.faults.targeted_plans import repeated
 from tests.simulation.mutations.base import Mutation, broken_by
 
-_UNFIT = frozenset({"fitness"})
-_CLOSED = again_and_again("closed port", every_ms=18_000, for_ms=(16_000, 18_000), picks={2: 0.9})
+_HEALTH_RULES = frozenset({"fitness"})
+_CLOSED = repeated("closed port", every_ms=18_000, for_ms=(16_000, 18_000), picks={2: 0.9})
 
 
-def _word_before_deed(health: HealthSupervisor) -> None:
+def _withdraw_before_release(health: HealthSupervisor) -> None:
     """As soon as something ails the node, and whatever runs."""
     context, known = health._context, health._context.member
     ails = health.fault is not HealthFault.NONE
@@ -32,17 +32,17 @@ def _word_before_deed(health: HealthSupervisor) -> None:
         context.propose("gone", gone)
 
 
-def _ill_is_gone(table: HeartbeatTable, member: Node) -> bool:
+def _fault_counts_as_withdrawal(table: HeartbeatTable, member: Node) -> bool:
     heartbeat = table.last(member.id)
     return heartbeat is not None and heartbeat.fault is not HealthFault.NONE
 
 
-FITNESS_MUTATIONS: tuple[Mutation, ...] = (
+HEALTH_MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="heard is fit",
         breaks="fitness",
         what="A node that is heard keeps its groups, though it cannot act.",
-        caught_as=_UNFIT,
+        caught_as=_HEALTH_RULES,
         broken=broken_by((NodeHealth, "must_withdraw", lambda fitness, timing, now_ms: False)),
         plot=_CLOSED,
         seeds_max=10,
@@ -51,7 +51,7 @@ FITNESS_MUTATIONS: tuple[Mutation, ...] = (
         name="gone and still heard",
         breaks="fitness",
         what="A node that has let go of everything goes on with its heartbeats, and nobody takes it at its word.",
-        caught_as=_UNFIT,
+        caught_as=_HEALTH_RULES,
         broken=broken_by(
             (HealthSupervisor, "suppresses_heartbeats", property(lambda health: False)),
             (HealthSupervisor, "propose_withdrawal", lambda health: None),
@@ -64,12 +64,12 @@ FITNESS_MUTATIONS: tuple[Mutation, ...] = (
         name="admitted without proof",
         breaks="fitness",
         what="A node asks whether or not it can follow the log, and the coordinator lets in whoever asks.",
-        caught_as=_UNFIT,
+        caught_as=_HEALTH_RULES,
         broken=broken_by(
             (NodeHealth, "may_request_admission", lambda fitness, contact, timing, now_ms: True),
             (health_module, "unhealthy_nodes", lambda *_: {}),
         ),
-        plot=again_and_again("restarted behind a firewall", every_ms=18_000, for_ms=(16_000, 18_000)),
+        plot=repeated("restarted behind a firewall", every_ms=18_000, for_ms=(16_000, 18_000)),
         seeds_max=10,
     ),
     Mutation(
@@ -77,8 +77,8 @@ FITNESS_MUTATIONS: tuple[Mutation, ...] = (
         breaks="R1",
         what="A node that cannot act says that it has let go before it has.",
         caught_as=frozenset({"R1", "one owner"}),
-        broken=broken_by((HealthSupervisor, "propose_withdrawal", _word_before_deed)),
-        plot=again_and_again("full disk", every_ms=9_000, for_ms=(7_000, 8_000)),
+        broken=broken_by((HealthSupervisor, "propose_withdrawal", _withdraw_before_release)),
+        plot=repeated("full disk", every_ms=9_000, for_ms=(7_000, 8_000)),
         seeds_max=10,
     ),
     Mutation(
@@ -86,7 +86,7 @@ FITNESS_MUTATIONS: tuple[Mutation, ...] = (
         breaks="R1",
         what="A node that says that something ails it counts as one that has let go.",
         caught_as=frozenset({"R1", "R3", "one owner"}),
-        broken=broken_by((regroup, "withdrawal_received", _ill_is_gone)),
+        broken=broken_by((regroup, "withdrawal_received", _fault_counts_as_withdrawal)),
         plot=_CLOSED,
         seeds_max=10,
     ),

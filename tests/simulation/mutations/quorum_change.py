@@ -20,40 +20,40 @@ from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.quorum.lease import QuorumLease
-from tests.simulation.faults.quorum_changes import RESERVATIONS, prepared
-from tests.simulation.faults.steps import UNDRAWN, Step, Trouble
-from tests.simulation.faults.targeted_plans import Draw, Scene, again_and_again, tempting
+from tests.simulation.faults.quorum_changes import RESERVATIONS, prepare_change
+from tests.simulation.faults.steps import SCRIPTED_KINDS, FaultInjector, Step
+from tests.simulation.faults.targeted_plans import FaultScript, ScenarioFactory, focused, repeated
 from tests.simulation.logs.history import SimState
 from tests.simulation.mutations.base import Mutation, broken_by
 
 CHANGE = "change of the quorum"
 _NETWORK = {"isolation": 3.0, "partition": 3.0, "cut links": 2.0, "one-way cut": 2.0, "administration": 2.0}
 _POWER = {"crash": 1.0, "stopped service": 3.0, "stalled core": 2.0}
-_RUNS = frozenset({"R1", "R2", "R3", "one owner"})
-_LOST = frozenset({"one log", "acknowledged", "equal state", "applied once"})
+_OWNERSHIP_RULES = frozenset({"R1", "R2", "R3", "one owner"})
+_LOG_RULES = frozenset({"one log", "acknowledged", "equal state", "applied once"})
 
 
-def _changing(*, log: str, nodes: int, kinds: dict[str, float], rate_per_s: float = 3.0) -> Draw:
+def _changing(*, log: str, nodes: int, kinds: dict[str, float], rate_per_s: float = 3.0) -> ScenarioFactory:
     """Stories in which the quorum changes again and again, in bad weather."""
-    return tempting({CHANGE: 6.0} | kinds, log=log, nodes=nodes, rate_per_s=rate_per_s, for_ms=(300, 4_000))
+    return focused({CHANGE: 6.0} | kinds, log=log, nodes=nodes, rate_per_s=rate_per_s, for_ms=(300, 4_000))
 
 
-def _cut_off_from_the_new_owner(trouble: Trouble, step: Step) -> None:
+def _cut_off_from_the_new_owner(trouble: FaultInjector, step: Step) -> None:
     """The leader chooses a quorum disk, and loses its link to a node with resources as soon as that is committed."""
-    scene = Scene(trouble, step)
+    scene = FaultScript(trouble, step)
     owner, *others = scene.roles
     victim = max(others, key=lambda machine: len(machine.running))
     link = (owner, victim), (victim, owner)
 
     def script() -> Generator[Any, Any, None]:
-        yield prepared(scene.world, RESERVATIONS, owner.id)
+        yield prepare_change(scene.world, RESERVATIONS, owner.id)
         scene.cut(*link)
         scene.at(step.for_ms, lambda: scene.mend(*link))
 
     trouble.administrator.run(script())
 
 
-UNDRAWN["cut off from the new owner"] = _cut_off_from_the_new_owner
+SCRIPTED_KINDS["cut off from the new owner"] = _cut_off_from_the_new_owner
 
 
 def _by_the_owner_alone(config: Config, table: HeartbeatTable, member: Node, jury: FailureQuorum, now_ms: int) -> int:
@@ -61,7 +61,7 @@ def _by_the_owner_alone(config: Config, table: HeartbeatTable, member: Node, jur
     return table.common_silence_ms(member.id, jury.voters, now_ms, newborn_grace_ms=regroup.FORMATION_GRACE_MS)
 
 
-def _without_what_was_left(jury: FailureQuorum, node: NodeId, *, silence_ms: int, lease_ms: int) -> int:
+def _ignore_former_disk(jury: FailureQuorum, node: NodeId, *, silence_ms: int, lease_ms: int) -> int:
     return _not_before(replace(jury, left_over_ms=None), node, silence_ms=silence_ms, lease_ms=lease_ms)
 
 
@@ -73,7 +73,7 @@ def _never_settles(mandate: QuorumLease, table: HeartbeatTable, *_: Any, **__: A
     return False
 
 
-def _bridge_without_end(mandate: QuorumLease, table: HeartbeatTable, voters: frozenset[NodeId], now_ms: int) -> int:
+def _extended_bridge(mandate: QuorumLease, table: HeartbeatTable, voters: frozenset[NodeId], now_ms: int) -> int:
     until_ms = _until(mandate, table, voters, now_ms)
     return max(until_ms, mandate.bridge_until_ms + 5_000) if mandate.bridge_until_ms > 0 else until_ms
 
@@ -86,16 +86,16 @@ QUORUM_MUTATIONS: tuple[Mutation, ...] = (
         name="unsettled nodes judged by the owner alone",
         breaks="R3",
         what="The owner of the new disk declares a node down that may act by the former majority.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by((regroup, "proven_silence_ms", _by_the_owner_alone)),
-        plot=again_and_again("cut off from the new owner", every_ms=60_000, for_ms=(4_000, 6_000), log="raft", nodes=5),
+        plot=repeated("cut off from the new owner", every_ms=60_000, for_ms=(4_000, 6_000), log="raft", nodes=5),
         seeds_max=20,
     ),
     Mutation(
         name="entries after a cut",
         breaks="log",
         what="What follows the last entry of a log is applied.",
-        caught_as=_LOST | {"no exception"},
+        caught_as=_LOG_RULES | {"no exception"},
         broken=broken_by((SimState, "retired", property(lambda state: False))),
         plot=_changing(log="disk-leases", nodes=3, kinds=_POWER | {"administration": 6.0}),
         seeds_max=40,
@@ -104,8 +104,8 @@ QUORUM_MUTATIONS: tuple[Mutation, ...] = (
         name="leases of the disk that was left are forgotten",
         breaks="R3",
         what="After a change away from a disk nobody waits for the last leases of its owner.",
-        caught_as=_RUNS,
-        broken=broken_by((FailureQuorum, "not_before_ms", _without_what_was_left)),
+        caught_as=_OWNERSHIP_RULES,
+        broken=broken_by((FailureQuorum, "not_before_ms", _ignore_former_disk)),
         plot=_changing(log="disk-leases", nodes=4, kinds=_NETWORK | _POWER),
         seeds_max=80,
     ),
@@ -113,7 +113,7 @@ QUORUM_MUTATIONS: tuple[Mutation, ...] = (
         name="back to the majority",
         breaks="R2",
         what="A node acts by the former majority though it has said that it acts by the disk alone.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by(
             (QuorumLease, "try_settle", _never_settles), (QuorumLease, "settled", lambda mandate, now_ms: True)
         ),
@@ -124,8 +124,8 @@ QUORUM_MUTATIONS: tuple[Mutation, ...] = (
         name="a bridge that is too long",
         breaks="R2",
         what="After a change away from a disk a node goes on for seconds by what it had.",
-        caught_as=_RUNS,
-        broken=broken_by((QuorumLease, "until_ms", _bridge_without_end)),
+        caught_as=_OWNERSHIP_RULES,
+        broken=broken_by((QuorumLease, "until_ms", _extended_bridge)),
         plot=_changing(log="disk-leases", nodes=3, kinds=_NETWORK | _POWER),
         seeds_max=40,
     ),

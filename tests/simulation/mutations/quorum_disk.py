@@ -27,30 +27,30 @@ from clussvc.quorum.disk.reader import LogReader
 from clussvc.quorum.disk.slots import SlotAccess
 from clussvc.quorum.disk_ownership import DiskOwnership
 from tests.simulation.faults import cloned_disks, late_writes
-from tests.simulation.faults.steps import DISK_KINDS, UNDRAWN
-from tests.simulation.faults.targeted_plans import Draw, again_and_again, tempting
+from tests.simulation.faults.steps import DISK_KINDS, SCRIPTED_KINDS
+from tests.simulation.faults.targeted_plans import ScenarioFactory, focused, repeated
 from tests.simulation.mutations.base import Mutation, broken_by
-from tests.simulation.run import Plot
+from tests.simulation.run import Scenario
 
 LEASES = "disk-leases"
 _DISK = dict.fromkeys(DISK_KINDS, 2.0) | {"administration": 3.0}
 _NETWORK = {"isolation": 2.0, "partition": 2.0, "cut links": 1.0, "one-way cut": 1.0, "administration": 2.0}
 _POWER = {"crash": 2.0, "crash of a service": 1.0, "stopped service": 2.0, "suspended machine": 1.0}
 _ALL = _DISK | _NETWORK | _POWER
-_RUNS = frozenset({"R1", "R2", "R3", "one owner"})
-_LOST = frozenset({"one log", "acknowledged", "equal state", "applied once"})
+_OWNERSHIP_RULES = frozenset({"R1", "R2", "R3", "one owner"})
+_LOG_RULES = frozenset({"one log", "acknowledged", "equal state", "applied once"})
 
 DISK_COPIES = "disk-copies"
 """Stands for the stories of :mod:`tests.simulation.faults.cloned_disks`."""
 
-UNDRAWN.update(cloned_disks.KINDS | late_writes.KINDS)
+SCRIPTED_KINDS.update(cloned_disks.KINDS | late_writes.KINDS)
 
 
-def _scripted(kind: str, nodes: int = 2) -> Draw:
-    return again_and_again(kind, every_ms=13_000, for_ms=(50, 1_500), log=LEASES, nodes=nodes)
+def _scripted(kind: str, nodes: int = 2) -> ScenarioFactory:
+    return repeated(kind, every_ms=13_000, for_ms=(50, 1_500), log=LEASES, nodes=nodes)
 
 
-def draw_disk_copies(seed: int, *, nodes: int | None = None) -> Plot:
+def draw_disk_copies(seed: int, *, nodes: int | None = None) -> Scenario:
     """A story in which the quorum disk is restored, copied or split."""
     rng = random.Random(f"disk copies of {seed}")
     return _scripted(rng.choice(list(cloned_disks.KINDS)), nodes or rng.choice([2, 2, 3, 4]))(seed)
@@ -63,11 +63,11 @@ def _ignore(*_: object) -> None:
 _take_lease = HeartbeatTable._extend_lease
 
 
-def _lease_of_anybody(table: HeartbeatTable, peer: _Peer, heard: ReceivedHeartbeat) -> None:
+def _lease_from_any_sender(table: HeartbeatTable, peer: _Peer, heard: ReceivedHeartbeat) -> None:
     _take_lease(table, peer, replace(heard, heartbeat=replace(heard.heartbeat, grants=True)))
 
 
-def _hold_for_longer(hold: DiskOwnership, table: HeartbeatTable) -> int:
+def _extended_disk_lease(hold: DiskOwnership, table: HeartbeatTable) -> int:
     if hold._yields_to is not None:
         return -1
     return hold._lease.until_ms + 1_500 if hold._lease is not None else table.granted_until_ms()
@@ -90,57 +90,57 @@ DISK_MUTATIONS: tuple[Mutation, ...] = (
         name="half a hold is waited for",
         breaks="one owner of the disk",
         what="A node takes the disk when its owner's slot has stood still for half a hold.",
-        caught_as=frozenset({"one owner of the disk", *_RUNS}),
+        caught_as=frozenset({"one owner of the disk", *_OWNERSHIP_RULES}),
         broken=broken_by((OwnerWatch, "lease_wait_ms", property(lambda watch: watch.own_hold_ms // 2))),
-        plot=tempting(_ALL, log=LEASES, for_ms=(50, 1_500)),
+        plot=focused(_ALL, log=LEASES, for_ms=(50, 1_500)),
         seeds_max=20,
     ),
     Mutation(
         name="choices are not kept to",
         breaks="one owner of the disk",
         what="Whoever contests proposes itself, though another node may have been chosen.",
-        caught_as=frozenset({"one owner of the disk", *_RUNS, *_LOST}),
+        caught_as=frozenset({"one owner of the disk", *_OWNERSHIP_RULES, *_LOG_RULES}),
         broken=broken_by(
             (arbitration, "choice_of", lambda slots, me, epoch, ballot=0: me),
             (arbitration, "claimed_twice", lambda slots, me, epoch: False),
             (QuorumDiskLog, "_check_rival", _ignore),
             (arbitration, "outvoted", lambda slots, me, epoch, ballot: False),
         ),
-        plot=tempting(_ALL, log=LEASES, nodes=4, for_ms=(50, 1_500)),
+        plot=focused(_ALL, log=LEASES, nodes=4, for_ms=(50, 1_500)),
         seeds_max=40,
     ),
     Mutation(
         name="leases of anybody",
         breaks="R2",
         what="A heartbeat gives a lease though its sender does not own the disk.",
-        caught_as=_RUNS,
-        broken=broken_by((HeartbeatTable, "_extend_lease", _lease_of_anybody)),
-        plot=tempting(_ALL, log=LEASES),
+        caught_as=_OWNERSHIP_RULES,
+        broken=broken_by((HeartbeatTable, "_extend_lease", _lease_from_any_sender)),
+        plot=focused(_ALL, log=LEASES),
         seeds_max=20,
     ),
     Mutation(
         name="hold goes on",
         breaks="R2",
         what="An owner acts on when its hold is over.",
-        caught_as=_RUNS,
-        broken=broken_by((DiskOwnership, "until_ms", _hold_for_longer)),
-        plot=tempting(_ALL, log=LEASES),
+        caught_as=_OWNERSHIP_RULES,
+        broken=broken_by((DiskOwnership, "until_ms", _extended_disk_lease)),
+        plot=focused(_ALL, log=LEASES),
         seeds_max=20,
     ),
     Mutation(
         name="log not read",
         breaks="log",
         what="A new owner does not read the log that the one before has left.",
-        caught_as=_LOST,
+        caught_as=_LOG_RULES,
         broken=broken_by((LogReader, "_replay", _read_nothing)),
-        plot=tempting(_ALL, log=LEASES),
+        plot=focused(_ALL, log=LEASES),
         seeds_max=20,
     ),
     Mutation(
         name="always the same areas",
         breaks="log",
         what="Every owner writes into the same areas, so that late writes of one before meet what is in use.",
-        caught_as=_LOST,
+        caught_as=_LOG_RULES,
         broken=broken_by((arbitration, "pair_for", lambda slots: 0)),
         plot=_scripted("late log write"),
         seeds_max=10,
@@ -149,16 +149,16 @@ DISK_MUTATIONS: tuple[Mutation, ...] = (
         name="slot without memory",
         breaks="one owner of the disk",
         what="A node that was started anew forgets what it has said on the disk.",
-        caught_as=frozenset({"one owner of the disk", *_RUNS, *_LOST}),
+        caught_as=frozenset({"one owner of the disk", *_OWNERSHIP_RULES, *_LOG_RULES}),
         broken=broken_by((SlotAccess, "_begin", _begin_without_memory)),
-        plot=tempting(_ALL, log=LEASES),
+        plot=focused(_ALL, log=LEASES),
         seeds_max=40,
     ),
     Mutation(
         name="slots with one copy",
         breaks="log",
         what="A slot is written over its own newest words, and an old word may come back.",
-        caught_as=frozenset({"one owner of the disk", *_RUNS, *_LOST}),
+        caught_as=frozenset({"one owner of the disk", *_OWNERSHIP_RULES, *_LOG_RULES}),
         broken=broken_by((SlotAccess, "_usable_copy", _one_copy)),
         plot=_scripted("late slot write"),
         seeds_max=10,
@@ -167,16 +167,16 @@ DISK_MUTATIONS: tuple[Mutation, ...] = (
         name="jury of nobody's past",
         breaks="R3",
         what="A new owner declares others down without waiting for what the one before has granted.",
-        caught_as=_RUNS,
+        caught_as=_OWNERSHIP_RULES,
         broken=broken_by((FailureQuorum, "not_before_ms", lambda jury, node, *, silence_ms, lease_ms: 0)),
-        plot=tempting(_NETWORK | {"owner in trouble": 6.0}, log=LEASES, nodes=4),
+        plot=focused(_NETWORK | {"owner in trouble": 6.0}, log=LEASES, nodes=4),
         seeds_max=60,
     ),
     Mutation(
         name="restored disk not noticed",
         breaks="log",
         what="The owner goes on writing to a disk that was restored from a copy, and leaves a gap in its log.",
-        caught_as=_LOST,
+        caught_as=_LOG_RULES,
         broken=broken_by((DiskOwner, "_replaced", _ignore)),
         plot=_scripted("restored quorum disk"),
         seeds_max=10,
@@ -185,7 +185,7 @@ DISK_MUTATIONS: tuple[Mutation, ...] = (
         name="a copy is taken over",
         breaks="one owner of the disk",
         what="A standby takes over a copy of the disk, on which the owner's slot never moves.",
-        caught_as=frozenset({"one owner of the disk", *_RUNS}),
+        caught_as=frozenset({"one owner of the disk", *_OWNERSHIP_RULES}),
         broken=broken_by((election, "is_stale", lambda slots, owner, counter: False)),
         plot=_scripted("standby sees a copy"),
         seeds_max=10,

@@ -8,20 +8,20 @@ from clussvc.global_update.checks import eligibility
 from clussvc.groups.planning import placement
 from clussvc.resources.replicas import sync_set
 from clussvc.resources.replicas.sync_set import SetPromotable, SetRequired, next_step
-from tests.simulation.faults.targeted_plans import tempting
+from tests.simulation.faults.targeted_plans import focused
 from tests.simulation.mutations.base import Mutation, broken_by
 
 
-def _agrees_at_once(leader, agreed, asked, seen):
+def _promotable_before_caught_up(leader, agreed, asked, seen):
     return next_step(leader, agreed, asked, replace(seen, complete=seen.streaming))
 
 
-def _agrees_first(leader, agreed, asked, seen):
+def _promotable_before_required(leader, agreed, asked, seen):
     new = (seen.streaming & seen.caught_up) - agreed
     return SetPromotable(nodes=agreed | new) if new else next_step(leader, agreed, asked, seen)
 
 
-def _ceases_to_wait_first(leader, agreed, asked, seen):
+def _unrequired_while_promotable(leader, agreed, asked, seen):
     return (
         SetRequired(replicas=seen.required - seen.lost)
         if seen.required & seen.lost
@@ -30,7 +30,7 @@ def _ceases_to_wait_first(leader, agreed, asked, seen):
 
 
 def _mutation(name, what, *changes):
-    draw = tempting({"crash": 3.0, "isolation": 3.0, "failing resource": 1.0}, rate_per_s=0.7)
+    draw = focused({"crash": 3.0, "isolation": 3.0, "failing resource": 1.0}, rate_per_s=0.7)
     return Mutation(
         name=name,
         breaks="commits",
@@ -42,17 +42,21 @@ def _mutation(name, what, *changes):
     )
 
 
-COPIES_MUTATIONS = (
+REPLICA_MUTATIONS = (
     _mutation(
-        "in step too early", "A copy may lead before it has caught up.", (sync_set, "next_step", _agrees_at_once)
+        "in step too early",
+        "A copy may lead before it has caught up.",
+        (sync_set, "next_step", _promotable_before_caught_up),
     ),
     _mutation(
-        "in step, not waited for", "A copy may lead before commits wait for it.", (sync_set, "next_step", _agrees_first)
+        "in step, not waited for",
+        "A copy may lead before commits wait for it.",
+        (sync_set, "next_step", _promotable_before_required),
     ),
     _mutation(
         "given up, still in step",
         "Commits cease to wait for a copy that may still lead.",
-        (sync_set, "next_step", _ceases_to_wait_first),
+        (sync_set, "next_step", _unrequired_while_promotable),
     ),
     _mutation(
         "any copy may lead",

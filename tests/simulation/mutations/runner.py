@@ -6,8 +6,8 @@ import concurrent.futures
 import logging
 import multiprocessing
 
-from tests.simulation.mutations.catalog import MUTATIONS, Caught, hunt, named
-from tests.simulation.run import tell
+from tests.simulation.mutations.catalog import MUTATIONS, Detection, detect, mutation_named
+from tests.simulation.run import run_scenario
 
 
 def report(*, jobs: int) -> int:
@@ -16,8 +16,8 @@ def report(*, jobs: int) -> int:
     print(f"{'mutation':<32} {'breaks':<14} {'seed':>4} {'of':>4} {'cpu s':>6}  caught by")
     context = multiprocessing.get_context("fork")
     with concurrent.futures.ProcessPoolExecutor(jobs, mp_context=context) as pool:
-        for caught, control in pool.map(_hunt, [mutation.name for mutation in MUTATIONS]):
-            mutation = named(caught.name)
+        for caught, control in pool.map(_detect_with_control, [mutation.name for mutation in MUTATIONS]):
+            mutation = mutation_named(caught.name)
             if not caught.seed:
                 verdict = "NOT CAUGHT"
             elif control:
@@ -34,8 +34,8 @@ def report(*, jobs: int) -> int:
     return 1 if failed else 0
 
 
-def _hunt(name: str) -> tuple[Caught, str]:
+def _detect_with_control(name: str) -> tuple[Detection, str]:
     """The mutation's end, and the rule that its story breaks without it (none, it is to be hoped)."""
     logging.disable(logging.CRITICAL)
-    caught = hunt(name)
-    return caught, tell(named(name).plot(caught.seed)).rule if caught.seed else ""
+    caught = detect(name)
+    return caught, run_scenario(mutation_named(name).plot(caught.seed)).rule if caught.seed else ""

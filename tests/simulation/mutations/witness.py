@@ -10,30 +10,30 @@ from clussvc.model.ids import NodeId
 from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.quorum.witness import WitnessAnswered, WitnessClient
 from tests.simulation.faults.steps import WITNESS_KINDS
-from tests.simulation.faults.targeted_plans import tempting
+from tests.simulation.faults.targeted_plans import focused
 from tests.simulation.mutations.base import Mutation, broken_by
 
 _HALVES = {"half lost": 3.0, "isolation": 1.0, "one-way cut": 0.5, "crash": 1.0, "administration": 3.0}
 _ALL = dict.fromkeys(WITNESS_KINDS, 1.0) | _HALVES
-_RUNS = frozenset({"R1", "R2", "R3", "one owner"})
-_LOST = frozenset({"one log", "one leader", "acknowledged", "equal state", "applied once", "no exception"})
+_OWNERSHIP_RULES = frozenset({"R1", "R2", "R3", "one owner"})
+_LOG_RULES = frozenset({"one log", "one leader", "acknowledged", "equal state", "applied once", "no exception"})
 
 _answered = WitnessClient.record_answer
 
 
-def _believes_its_own_wish(watch: WitnessClient, event: WitnessAnswered, now_ms: int) -> WitnessDecision | None:
+def _use_requested_decision(watch: WitnessClient, event: WitnessAnswered, now_ms: int) -> WitnessDecision | None:
     asked = watch._pending
     if asked is not None and asked.drop is not None and event.decision is not None:
         event = replace(event, decision=replace(event.decision, dropped=asked.drop))
     return _answered(watch, event, now_ms)
 
 
-def _a_decision_for_ever(watch: WitnessClient, config: Config | None) -> NodeId | None:
+def _decision_never_expires(watch: WitnessClient, config: Config | None) -> NodeId | None:
     decision = watch._decision
     return decision.dropped if config is not None and decision is not None else None
 
 
-def _nobody_is_needed(leadership: RaftLeader, synced: int) -> int:
+def _match_without_majority(leadership: RaftLeader, synced: int) -> int:
     return synced
 
 
@@ -42,27 +42,27 @@ WITNESS_MUTATIONS: tuple[Mutation, ...] = (
         name="everybody's own decision",
         breaks="R2",
         what="A node that asks the witness believes what it wished, whatever was decided before.",
-        caught_as=_RUNS | _LOST,
-        broken=broken_by((WitnessClient, "record_answer", _believes_its_own_wish)),
-        plot=tempting(_ALL, log="witness", nodes=2, for_ms=(300, 4_000)),
+        caught_as=_OWNERSHIP_RULES | _LOG_RULES,
+        broken=broken_by((WitnessClient, "record_answer", _use_requested_decision)),
+        plot=focused(_ALL, log="witness", nodes=2, for_ms=(300, 4_000)),
         seeds_max=20,
     ),
     Mutation(
         name="a decision for ever",
         breaks="R2",
         what="What the witness has decided for one version of the voters counts for later ones.",
-        caught_as=_RUNS | _LOST,
-        broken=broken_by((WitnessClient, "dropped", _a_decision_for_ever)),
-        plot=tempting(_ALL, log="witness", nodes=2, for_ms=(300, 4_000)),
+        caught_as=_OWNERSHIP_RULES | _LOG_RULES,
+        broken=broken_by((WitnessClient, "dropped", _decision_never_expires)),
+        plot=focused(_ALL, log="witness", nodes=2, for_ms=(300, 4_000)),
         seeds_max=20,
     ),
     Mutation(
         name="a stand-in that is never asked",
         breaks="the log",
         what="The stand-in confirms whatever the leader has, though no majority of an electorate has it.",
-        caught_as=_LOST | _RUNS,
-        broken=broken_by((RaftLeader, "_matched_by_a_majority", _nobody_is_needed)),
-        plot=tempting(_ALL, log="witness", nodes=4, for_ms=(300, 4_000)),
+        caught_as=_LOG_RULES | _OWNERSHIP_RULES,
+        broken=broken_by((RaftLeader, "_matched_by_a_majority", _match_without_majority)),
+        plot=focused(_ALL, log="witness", nodes=4, for_ms=(300, 4_000)),
         seeds_max=30,
     ),
 )

@@ -22,8 +22,8 @@ from clussvc.nlb.protocol.messages import (
     QuorumChanged,
     RuleState,
 )
-from tests.simulation.balancing.referee import BrokenPromise, Referee, settle_us
-from tests.simulation.balancing.segment import MS, Segment, Station, parameters
+from tests.simulation.balancing.checker import InvariantChecker, Violation, settle_us
+from tests.simulation.balancing.segment import MS, Segment, SimHost, parameters
 
 PROBES = (80, 443, 25, 9)
 """Ports of two shared rules, one for a single host, and one that only the default rule covers."""
@@ -34,7 +34,7 @@ OTHER_RULES = (
     "192.0.2.10 443 TCP Disabled",
     "All 53 UDP Single",
 )
-AS_MANY_RULES = ("All 80-90 TCP Multiple Single Equal", "192.0.2.10 443 TCP Multiple None 30", "All 25 TCP Multiple")
+SAME_COUNT_RULES = ("All 80-90 TCP Multiple Single Equal", "192.0.2.10 443 TCP Multiple None 30", "All 25 TCP Multiple")
 LEASE_MS = 480
 """After so long, at the latest, a node that was cut off knows that it has no quorum."""
 DECLARED_MS = 800
@@ -44,7 +44,7 @@ FIRST_ARBITRATION_SEED = 1_000_001
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Plot:
+class Scenario:
     """What the seed has drawn for the whole story."""
 
     seed: int
@@ -70,11 +70,11 @@ class Plot:
         return 2 * 5 * self.period_ms + 15 * self.period_ms + 20 * self.delay_us_max // MS + 700
 
 
-def draw(seed: int) -> Plot:
+def draw_scenario(seed: int) -> Scenario:
     """The plot of a seed."""
     random = Random(seed)
     period_ms = random.choice((100, 100, 25, 200))
-    return Plot(
+    return Scenario(
         seed=seed,
         hosts=random.choice((2, 3, 3, 4, 5)),
         buckets=960 if random.random() < 0.1 else 60,
@@ -88,10 +88,10 @@ def draw(seed: int) -> Plot:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Ending:
+class RunResult:
     """How a story ended. ``rule`` is empty if it ended well."""
 
-    plot: Plot
+    plot: Scenario
     rule: str
     what: str
     words: tuple[str, ...]
@@ -102,10 +102,10 @@ class Ending:
     frames: int
 
 
-class Story:
+class ScenarioRunner:
     """Tells one plot."""
 
-    def __init__(self, plot: Plot) -> None:
+    def __init__(self, plot: Scenario) -> None:
         self.plot = plot
         self.rule_states: dict[Convergence, dict[int, RuleState]] = {}
         self.random = Random(plot.seed + 1_000_003)
@@ -113,7 +113,7 @@ class Story:
         self.segment = Segment(
             random=self.random, delay_us_max=plot.delay_us_max, loss=plot.loss, duplicates=plot.duplicates
         )
-        self.referee = Referee(
+        self.referee = InvariantChecker(
             self.segment,
             probes=PROBES,
             buckets=plot.buckets,
@@ -146,7 +146,7 @@ class Story:
         """Do this within that time."""
         self.segment.at(self.segment.now_us + self.random.randint(low_ms * MS, high_ms * MS), what)
 
-    def some(self, *, alive: bool = True) -> Station | None:
+    def some(self, *, alive: bool = True) -> SimHost | None:
         """Any host that lives, or that does not."""
         found = [station for station in self.segment.stations.values() if station.alive == alive]
         return self.random.choice(found) if found else None
@@ -155,7 +155,7 @@ class Story:
         """A change reaches every host at its own moment, as the log does."""
         for host, station in self.segment.stations.items():
 
-            def change(station: Station = station, host: HostId = host) -> None:
+            def change(station: SimHost = station, host: HostId = host) -> None:
                 self.segment.tell(station, ParametersChanged(cluster=self.cluster_parameters(), host=self.hosts[host]))
 
             self.later(0, 60, change)
@@ -169,7 +169,7 @@ class Story:
             if host in self.up or host in self._admitted:
                 self._read_log(station, self._entry, frozenset(self.up))
 
-    def _read_log(self, station: Station, entry: int, up: frozenset[HostId]) -> None:
+    def _read_log(self, station: SimHost, entry: int, up: frozenset[HostId]) -> None:
         host, life = station.host.host, station.life
 
         def read_it() -> None:
@@ -182,7 +182,7 @@ class Story:
 
         self.later(0, 30, read_it)
 
-    def admit(self, station: Station) -> None:
+    def admit(self, station: SimHost) -> None:
         """The node becomes a member again, some time from now."""
         host, life = station.host.host, station.life
 
@@ -216,7 +216,7 @@ class Story:
         if station is not None:
             self.start_again(station)
 
-    def start_again(self, station: Station) -> None:
+    def start_again(self, station: SimHost) -> None:
         host = station.host.host
         self.say(f"host {host} starts again")
         self.segment.restart(station, self.cluster_parameters(), self.hosts[host], quorum=not self.plot.cluster)
@@ -282,7 +282,7 @@ class Story:
             station = self.segment.stations[host]
             life = station.life
 
-            def lose(station: Station = station, life: int = life) -> None:
+            def lose(station: SimHost = station, life: int = life) -> None:
                 if station.life == life and station.host.host in self.without_quorum:
                     self.segment.tell(station, QuorumChanged(held=False))
 
@@ -323,7 +323,7 @@ class Story:
 
     def rewrite(self) -> None:
         """The rules are changed."""
-        texts = self.random.choice((RULES, OTHER_RULES, AS_MANY_RULES))
+        texts = self.random.choice((RULES, OTHER_RULES, SAME_COUNT_RULES))
         self.say(f"other rules: {texts}")
         self.rules = parse_rules(texts)[0]
         self.spread_parameters()
@@ -348,7 +348,7 @@ class Story:
         self.say(f"{scope.text()} is {state.value} on host {station.host.host}")
         self.set_rules(station, state, scope)
 
-    def set_rules(self, station: Station, state: RuleState, scope: RuleScope) -> None:
+    def set_rules(self, station: SimHost, state: RuleState, scope: RuleScope) -> None:
         """Set the desired state of the rules in a scope on one host, until its process restarts."""
         machine, now_ms = station.machine, station.clock(self.segment.now_us)
         states = self.rule_states.setdefault(machine, {})
@@ -390,16 +390,16 @@ class Story:
 
     # --- telling ----------------------------------------------------------------------------------------------------
 
-    def tell(self) -> Ending:
+    def tell(self) -> RunResult:
         """The whole story."""
         rule = what = ""
         settled_ms = -1
         try:
             settled_ms = self._tell()
-        except BrokenPromise as broken:
+        except Violation as broken:
             rule, what = broken.rule, str(broken)
             self.say(str(broken))
-        return Ending(
+        return RunResult(
             plot=self.plot,
             rule=rule,
             what=what,
@@ -455,19 +455,19 @@ class Story:
             why = self.referee.unsettled()
         settled_ms = (segment.now_us - begin_us) // MS
         if why:
-            raise BrokenPromise("one map", f"after {settled_ms} ms: {why}")
+            raise Violation("one map", f"after {settled_ms} ms: {why}")
         segment.run(segment.now_us + 3 * self.plot.period_ms * MS)
         self.referee.watch()
         why = self.referee.unsettled()
         if why:
-            raise BrokenPromise("one map", f"the peace did not last: {why}")
+            raise Violation("one map", f"the peace did not last: {why}")
         return settled_ms
 
 
-class ArbitrationStory(Story):
+class ArbitrationRunner(ScenarioRunner):
     """A story in which heartbeats are lost in any pattern while claims pass. No overlap is excused."""
 
-    def __init__(self, plot: Plot) -> None:
+    def __init__(self, plot: Scenario) -> None:
         super().__init__(plot)
         self.referee.cuts_excuse = False
         self.segment.compact = self.random.random() < 0.5
@@ -478,11 +478,11 @@ class ArbitrationStory(Story):
         super()._first_start(host)
         self._introduce(self.segment.stations[host.host])
 
-    def start_again(self, station: Station) -> None:
+    def start_again(self, station: SimHost) -> None:
         super().start_again(station)
         self._introduce(station)
 
-    def _introduce(self, station: Station) -> None:
+    def _introduce(self, station: SimHost) -> None:
         self.segment.tell(station, HostsConfigured(hosts=frozenset(self.hosts)))
         self.segment.tell(station, HostsOnline(hosts=frozenset(self.hosts)))
 
@@ -519,6 +519,6 @@ class ArbitrationStory(Story):
         super().mend()
 
 
-def tell(plot: Plot) -> Ending:
+def run_scenario(plot: Scenario) -> RunResult:
     """Tells a story from its plot."""
-    return (ArbitrationStory if plot.arbitration else Story)(plot).tell()
+    return (ArbitrationRunner if plot.arbitration else ScenarioRunner)(plot).tell()

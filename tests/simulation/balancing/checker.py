@@ -14,14 +14,14 @@ from __future__ import annotations
 from clussvc.model.ids import HostId
 from clussvc.nlb.config.port_rule import FilteringMode
 from clussvc.nlb.protocol.messages import OwnershipTable, RuleState
-from tests.simulation.balancing.segment import MS, Segment, Station
+from tests.simulation.balancing.segment import MS, Segment, SimHost
 
-STUCK_US = 320_000
+PAUSED_GRACE_US = 320_000
 """An agent that stands still does not hear that its node has lost its quorum; then its monitor ends it, within the
 release budget, and before that its filter stops by its deadman."""
 
 
-class BrokenPromise(Exception):
+class Violation(Exception):
     """``rule`` is the promise in a few words."""
 
     def __init__(self, rule: str, what: str) -> None:
@@ -29,7 +29,7 @@ class BrokenPromise(Exception):
         self.rule = rule
 
 
-class Referee:
+class InvariantChecker:
     """Watches one segment. ``probes`` are the ports that clients use."""
 
     def __init__(self, segment: Segment, *, probes: tuple[int, ...], buckets: int, settle_us: int) -> None:
@@ -49,7 +49,7 @@ class Referee:
 
     # --- what is taken ----------------------------------------------------------------------------------------------
 
-    def taken(self, station: Station) -> dict[int, int]:
+    def taken(self, station: SimHost) -> dict[int, int]:
         """For each port, the bitmap of buckets of which new connections are accepted."""
         table = station.filtering(self._segment.now_us)
         if table is None:
@@ -78,7 +78,7 @@ class Referee:
             if bits:
                 taken[host] = bits
             if not station.quorum and not station.paused and table is not None:
-                raise BrokenPromise("no quorum, no traffic", f"host {host} accepts traffic")
+                raise Violation("no quorum, no traffic", f"host {host} accepts traffic")
         for port in self._probes:
             union = 0
             for host, ports in taken.items():
@@ -97,7 +97,7 @@ class Referee:
                 self.overlaps_excused += 1
                 continue
             bucket = (both & -both).bit_length() - 1
-            raise BrokenPromise(
+            raise Violation(
                 "one taker",
                 f"hosts {other} and {host} both take bucket {bucket} of port {port} ({both.bit_count()} in all)",
             )
@@ -107,7 +107,7 @@ class Referee:
         pair = frozenset({one, other})
         until_us = self.lease_until_us.get(pair)
         if until_us is not None:
-            late_us = STUCK_US if any(segment.stations[host].paused for host in pair) else 0
+            late_us = PAUSED_GRACE_US if any(segment.stations[host].paused for host in pair) else 0
             return segment.now_us < until_us + late_us
         if not self.cuts_excuse:
             return False
@@ -118,7 +118,7 @@ class Referee:
 
     def _watch_service(
         self,
-        station: Station,
+        station: SimHost,
         former: tuple[OwnershipTable | None, dict[int, int]] | None,
         table: OwnershipTable | None,
         bits: dict[int, int],
@@ -135,7 +135,7 @@ class Referee:
         for port, had in former[1].items():
             slot = table.slots[station.slot(table, port)]
             if had & ~bits.get(port, 0) and slot.passing is RuleState.ENABLED:
-                raise BrokenPromise("service goes on", f"host {station.host.host} gave up buckets of port {port}")
+                raise Violation("service goes on", f"host {station.host.host} gave up buckets of port {port}")
 
     # --- connections ------------------------------------------------------------------------------------------------
 
@@ -155,7 +155,7 @@ class Referee:
                 continue
             bit = 1 << connection.bucket
             if slot.owners[connection.bucket] != connection.host and not slot.kept & bit:
-                raise BrokenPromise(
+                raise Violation(
                     "connections stay",
                     f"host {connection.host} forgot one of port {connection.port}, bucket {connection.bucket}",
                 )
@@ -168,7 +168,7 @@ class Referee:
                 there = theirs.slots[other.slot(theirs, connection.port)]
                 owns = there.owners[connection.bucket] == other.host.host and there.passing is not RuleState.DISABLED
                 if owns and not there.dirty & bit:
-                    raise BrokenPromise(
+                    raise Violation(
                         "connections stay",
                         f"host {other.host.host} would answer packets of a connection of host {connection.host}, port"
                         f" {connection.port}, bucket {connection.bucket}",
